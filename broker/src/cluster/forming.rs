@@ -6,9 +6,9 @@
 //! lowest incarnation forms it, the others join. So two brokers whose disks are not mounted never form a new cluster
 //! while the third one is away.
 //!
-//! Two brokers never form a cluster each. If each has found the current start of the other, only the lower incarnation
-//! may. If one has decided while it knew a former start of the other, the other one never learns that it was found,
-//! because a broker that has decided looks for nobody any more.
+//! Two brokers never form separate clusters. If each has found the other's current incarnation, only the lower one may form
+//! a cluster. If A decided while it knew an earlier incarnation of B, the new B cannot form one: it waits until A has found
+//! it, and A stops asking once it has decided.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use super::image::{Image, MetadataIndex};
 use crate::base::Monotonic;
 use crate::transport::PeerError;
 
-/// The time after which two brokers that have found different ones are considered to have different lists. Until then,
+/// The time for which two brokers must find different sets of brokers before their lists count as different. Until then,
 /// one of the brokers may just have restarted.
 const DIFFERENCE_MAX: Duration = Duration::from_secs(3);
 
@@ -98,7 +98,7 @@ pub enum Waiting {
         /// The addresses that it still asks.
         missing: String,
     },
-    /// A broker has found other brokers than this one.
+    /// Another broker has found a different set of brokers.
     #[error(transparent)]
     Different(Difference),
 }
@@ -140,7 +140,7 @@ pub struct Forming {
     plan: BlankBroker,
     /// Whether it has found itself in its list.
     is_listed: bool,
-    /// The brokers that another one and this one have found, if these are different, and since when.
+    /// The sets of brokers found by another broker and by this one, if they differ, and since when.
     difference: Option<(BTreeSet<u64>, BTreeSet<u64>, Monotonic)>,
 }
 
@@ -273,7 +273,7 @@ fn obstacle(list: &[(String, ListedBroker)], is_listed: bool) -> Option<Waiting>
     })
 }
 
-/// The first broker that has found other ones than this one, and those that it has found.
+/// The first broker whose set of found brokers differs from this broker's, with that set.
 fn difference(
     list: &[(String, ListedBroker)],
     ours: &[(String, Option<u64>)],
@@ -314,7 +314,8 @@ fn with_reasons(absent: &[(String, String)]) -> String {
 /// Decides whether a broker that is alone in its cluster continues although `join` names other brokers.
 ///
 /// If the list names this broker, too, the others will join its cluster, as after a crash between forming the cluster and
-/// their joining. Otherwise, or if one of them belongs to another cluster, nobody would notice that this one does not join.
+/// their joining. Otherwise, or if one of them belongs to another cluster, the start is refused: the broker would stay alone
+/// unnoticed.
 pub fn continue_alone(
     image: &Image,
     list: &[(String, ListedBroker)],

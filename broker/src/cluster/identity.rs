@@ -164,7 +164,7 @@ impl Claim<'_> {
 /// | its own | new, or of the same cluster | | owns it |
 /// | any, with a vote | new, or of the same cluster | | votes, and registers with the leader of the voters |
 /// | its own | know of a later recovery | | refused: another broker owns it now |
-/// | its own, of a cluster with one broker | know that another cluster has this address | | refused, unless `cluster_id` names its own |
+/// | its own, of a cluster with one broker | know that another cluster has this address | | refused without its `cluster_id` |
 /// | its own, of a cluster with one broker | | some | refused: otherwise nobody would notice that it does not join |
 /// | a copy | new, or of the same cluster | | continues to copy |
 /// | present | of another cluster | | refused |

@@ -51,7 +51,7 @@ pub enum ClusterCall {
     },
     /// Asks any broker to get ready to vote, without a vote yet. Repeated calls have no further effect.
     PrepareVoter,
-    /// Asks a voter whether it would support an election, because it does not hear the leader either.
+    /// Asks a voter whether it would support an election, because it gets no messages from the leader either.
     SupportElection { to: VoterId },
 }
 

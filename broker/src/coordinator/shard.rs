@@ -289,10 +289,10 @@ async fn load_with_retries(
 ) -> Opened {
     // Waits until the previous writer has released the permit. The semaphore is never closed.
     let append_permit = append_permit.acquire_owned().await.expect("the semaphore is never closed");
-    // With the setting, the broker is already replacing what is lost.
+    // No advice with `skip_damage`: the broker is already replacing what is lost.
     let skippable = |is_lost: bool, way_out| (is_lost && !options.skip_damage).then_some(way_out);
     let unusable = |error: &PartitionError| {
-        // Otherwise no disk has space for the partition, which has lost nothing.
+        // Other errors mean that no disk has space for the partition; nothing is lost then.
         let is_lost = matches!(error, PartitionError::Offline { .. });
         failure.report(error, skippable(is_lost, CONTINUE_WITHOUT));
     };

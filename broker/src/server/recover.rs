@@ -1,5 +1,5 @@
-//! Recovers a cluster that has lost the majority of its voters, from the data folder of a stopped broker: describes its copy of the
-//! metadata, makes this broker the controller, or sets the metadata aside.
+//! Recovers a cluster that has lost the majority of its voters, from the data folder of a stopped broker: describes its copy of
+//! the metadata, makes this broker the controller, or sets the metadata aside.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -6,19 +6,20 @@
 //! | # | given | test |
 //! |---|---|---|
 //! | 2 | an idempotent producer that was idle until its state was discarded | `produce::idle_producer_continues_its_sequence` |
-//! | 5 | a first request for a topic that does not exist, then produce at once | `metadata::producer_creates_topic_by_asking_for_it` |
+//! | 5 | a request for a missing topic, then produce at once | `metadata::producer_creates_topic_by_asking_for_it` |
 //! | 6 | a partition without a leader | `partition_without_leader_names_no_replica_as_leader` in `frontend/kafka/metadata.rs` |
 //! | 7 | leader epochs before and after a restart | `metadata::client_recognises_a_restarted_broker` |
 //! | 8 | the settings of a topic that has only defaults | `admin::every_setting_of_an_unchanged_topic_is_a_default` |
 //! | 9 | `AlterConfigs` with one of two changed settings | `admin::alter_configs_replaces_all_settings` |
 //! | 10 | `cleanup.policy` gets and loses values | `admin::incremental_changes_of_lists_and_single_settings` |
-//! | 11 | a static member that returns with another session timeout | `static_member_returns_without_a_rebalance` in `components/classic/` |
+//! | 11 | a static member with a new session timeout | `static_member_returns_without_a_rebalance` in `components/classic/` |
 //! | 12 | a fetch at the log end offset | `fetch::entries_without_records_are_empty` |
 //! | 13 | Fetch 11, whose response names the preferred replica | `fetch::every_version_reads` |
 //! | 15 | a client with topic ids | `connection::topic_ids_are_served_everywhere_or_nowhere`, `topic_ids` |
 //! | 19 | three groups with members joining all the time | `groups::chained_groups_with_members_joining_all_the_time` |
 //! | 20 | a member without an assignment | `groups::member_without_an_assignment_can_parse_it` |
-//! | 21 | new partitions for two topics; a commit with metadata | `admin::new_partitions_of_several_topics`, `groups::tool_commits_offsets_without_a_member` |
+//! | 21 | new partitions for two topics | `admin::new_partitions_of_several_topics` |
+//! | 21 | a commit with metadata | `groups::tool_commits_offsets_without_a_member` |
 //! | 23 | a consumer that reconnects with its old fetch session | `fetch::session_remembers_partitions` |
 //! | 24 | Fetch 12, which librdkafka 2.5 sends whatever is listed | `fetch::every_version_reads` |
 //! | 26 | a session timeout of 300 s | `groups::session_timeouts_of_clients_are_accepted` |

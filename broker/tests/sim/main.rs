@@ -1,9 +1,10 @@
 //! Proves that a cluster never loses, duplicates or reorders an acknowledged record, whatever fails.
 //!
 //! Three to five brokers with their real logs, replicas, controller and metadata copies run in one thread, on simulated
-//! disks, clocks and a simulated network. In a fifth of the histories a model of the quorum keeps the metadata. A seed determines the whole history, byte for byte: `SEED=7` repeats one, `N=50`
-//! runs that one and the 49 after it. `invariants` lists what is checked after every step. At the end all faults are
-//! repaired; within a minute every record must be present on all replicas, once and in order.
+//! disks, clocks and a simulated network. In a fifth of the histories a model of the quorum keeps the metadata. A seed
+//! determines the whole history, byte for byte: `SEED=7` repeats one, `N=50` runs that one and the 49 after it. `invariants`
+//! lists what is checked after every step. At the end all faults are repaired; within a minute every record must be present on
+//! all replicas, once and in order.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -8,8 +8,8 @@ use thalweg_storage::fs::sim::SimDisk;
 /// The timeout for all waits at the gate. Longer than those of the tests, so that a test reports its own timeout first.
 const PATIENCE: Duration = Duration::from_mins(1);
 
-/// Blocks a thread in the middle of a sync, or before a write or read, while it is closed. Opens when it is dropped, so that a failing test leaves
-/// no blocked thread.
+/// Blocks a thread in the middle of a sync, or before a write or read, while it is closed. Opens when it is dropped, so that a
+/// failing test leaves no blocked thread.
 pub struct Gate(Arc<Shared>);
 
 #[derive(Default)]

@@ -119,8 +119,8 @@ impl StopReading {
 impl Input {
     /// Reads these files one after the other; `-`, or an empty list, means standard input.
     ///
-    /// Opens all files first, so that a misspelt name is reported before anything is sent. With `is_exact`, any bytes pass through
-    /// unchanged between the line ends.
+    /// Opens all files first, so that a misspelt name is reported before anything is sent. With `is_exact`, any bytes pass
+    /// through unchanged between the line ends.
     pub(super) fn read(files: &[PathBuf], is_exact: bool) -> Result<Self, Failure> {
         let standard_input = [PathBuf::from("-")];
         let files = if files.is_empty() { &standard_input } else { files };

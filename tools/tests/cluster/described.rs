@@ -6,7 +6,7 @@ const LINES: usize = 100;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_broker_shows_lag_and_problems() {
-    // Nobody replaces the controller.
+    // With a single voter, no other broker can become the controller.
     let mut cluster = Cluster::start(&["voters=1@127.0.0.1:9092"]);
     let created = cluster.run(&["topic", "create", "events", "-p", "3"]).good().stdout;
     assert!(created.contains("on 3 brokers: acks=all needs 2 of them in sync"), "{created}");

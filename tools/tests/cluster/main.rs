@@ -1,17 +1,20 @@
 //! Tests with three real broker processes that clients can continue when one of the brokers fails.
 //!
-//! | module | test |
-//! |---|---|
-//! | `commands` | A single `thalweg produce` and a single `thalweg consume --group` continue while three leaders are killed, each with a batch in flight: every line arrives once, and in order per key. |
-//! | `chaos` | Faults of every kind hit the controller and leaders. A checker judges all that producers, consumers and a group have seen. |
-//! | `leaders` | Leaders are killed, paused and isolated under load. No acknowledged record is lost, duplicated or reordered, in topics of each kind and with every codec; the copy of each broker is checked. |
-//! | `controller` | The same as `leaders` when one controller after the other is killed or stopped. |
-//! | `damage` | A new replica can copy a log with damaged records on its leader's disk: it gets them from another replica, or reports them as lost. |
-//! | `described` | Commands show the same lag through every broker, and name a controller that does not answer and lost replicas. |
-//! | `power_cut` | The same as `leaders` when one broker loses power, or all do. |
-//! | `removal` | A broker that was removed while it was isolated stops when it reaches the others. |
-//! | `forming` | New brokers with the same `join` list form a cluster, but not while one of them is missing. |
-//! | `failover` | Writes continue after each of these faults; prints how soon. |
+//! - `commands`: A single `thalweg produce` and a single `thalweg consume --group` continue while three leaders are killed,
+//!   each with a batch in flight: every line arrives once, and in order per key.
+//! - `chaos`: Faults of every kind hit the controller and leaders. A checker judges all that producers, consumers and a group
+//!   have seen.
+//! - `leaders`: Leaders are killed, paused and isolated under load. No acknowledged record is lost, duplicated or reordered, in
+//!   topics of each kind and with every codec; the copy of each broker is checked.
+//! - `controller`: The same as `leaders` when one controller after the other is killed or stopped.
+//! - `damage`: A new replica can copy a log with damaged records on its leader's disk: it gets them from another replica, or
+//!   reports them as lost.
+//! - `described`: Commands show the same lag through every broker, and name a controller that does not answer and lost
+//!   replicas.
+//! - `power_cut`: The same as `leaders` when one broker loses power, or all do.
+//! - `removal`: A broker that was removed while it was isolated stops when it reaches the others.
+//! - `forming`: New brokers with the same `join` list form a cluster, but not while one of them is missing.
+//! - `failover`: Writes continue after each of these faults; prints how soon.
 //!
 //! `N` is the number of faults in `chaos`, `leaders` and `failover`, and `MINUTES` the length of `chaos`. `SEED` determines
 //! which brokers fail. `SECONDS` is the time for which `commands` writes 5,000 lines per second.

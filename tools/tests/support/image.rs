@@ -8,7 +8,7 @@ use std::process::Command;
 use tempfile::TempDir;
 use thalweg_shutdown::cut_power;
 
-/// The size without another wish: enough for one cycle, and fast to create.
+/// The default size: enough for one cycle, and fast to create.
 const BYTES: u64 = 192 * 1024 * 1024;
 
 /// A mounted image.

@@ -1,5 +1,5 @@
 //! Elects leaders: the preferred replica, else another in-sync one, an eligible one, a recovering one, and finally the
-//! unclean one with the largest log end.
+//! unclean one with the latest leader epoch, then the largest log end.
 
 use thalweg_protocol::BrokerId;
 
@@ -74,7 +74,7 @@ fn best(
     best.map(|(_, replica)| replica.broker)
 }
 
-/// The unclean replica with the largest log end, once no replica is electable and all unclean ones have reported.
+/// The unclean replica whose log goes furthest, once no replica is electable and all unclean ones have reported.
 fn furthest(image: &Image, partition: &Partition) -> Option<BrokerId> {
     if !partition.isr.is_empty() || !partition.eligible.is_empty() {
         return None;

@@ -83,7 +83,8 @@ impl Placement {
     /// Chooses the brokers for `more` replicas besides those in `held`, the preferred leader first.
     ///
     /// The preferred leader is the broker that leads the fewest partitions, and a controller that nobody can replace only
-    /// if no other is left. Each other replica is placed on an unused rack if possible, then on the broker with the fewest replicas.
+    /// if no other is left. Each other replica is placed on an unused rack if possible, then on the broker with the fewest
+    /// replicas.
     fn choose(&self, held: &[BrokerId], more: usize) -> Vec<BrokerId> {
         let mut all = held.to_vec();
         let is_replicated = held.len() + more > 1;

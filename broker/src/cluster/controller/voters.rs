@@ -10,8 +10,8 @@
 //! | an operator has chosen voters | these |
 //!
 //! New voters are spread over racks. A voter stays until its broker is removed, or is fenced for [`REPLACED_AFTER`] while a
-//! live broker can take its place. A broker that returns without its disk has lost its vote and needs another one, so the same
-//! set is due again after each start of a voter.
+//! live broker can take its place. A voter may restart without its disk and then needs a new Raft log, so the same set is
+//! returned again after each restart of a voter.
 //!
 //! Invariants: only live brokers become voters; more than half of a new set is live.
 
@@ -35,7 +35,7 @@ pub(super) const REPLACED_AFTER: Duration = Duration::from_mins(5);
 /// More voters tolerate more failures, but each change of the metadata waits for more of them.
 const VOTERS_MAX: usize = 5;
 
-/// The time without an image after which the fenced time counts anew: this broker was suspended, or not the controller.
+/// A longer gap between two images resets `fenced_since`: this broker was suspended, or not the controller.
 const OBSERVED_WITHIN: Duration = Duration::from_mins(2);
 
 /// The choice of voters, as the controller remembers it.
@@ -44,7 +44,7 @@ pub struct VoterSelection {
     fenced_since: BTreeMap<BrokerId, Monotonic>,
     /// The time of the last image.
     observed: Monotonic,
-    /// The last start of each voter that is known to have its vote.
+    /// The broker epoch in which each voter's Raft log was last known to exist.
     voting: BTreeMap<BrokerId, BrokerEpoch>,
 }
 
@@ -121,7 +121,7 @@ impl VoterSelection {
     }
 }
 
-/// The current starts of those voters that are not fenced.
+/// The current broker epochs of those voters that are not fenced.
 fn live_starts(
     image: &Image,
     voters: &[BrokerId],

@@ -10,7 +10,7 @@ use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, MetadataPart};
 use crate::cluster::stored::{self, Effect, Entry, FORMAT, Snapshot, StoredError};
 
-/// If more entries than these arrive at once, they are stored as a snapshot.
+/// If more than this number of entries arrive at once, they are stored as a snapshot.
 const ENTRIES_APPENDED_MAX: usize = 8;
 
 /// An entry that is not stored yet, and its result.

@@ -92,7 +92,7 @@ fn read_snapshot(
     Ok(snapshot)
 }
 
-/// Opens the log file that continues the snapshot, or creates it if it cannot have contained an entry yet.
+/// Opens the log file that continues the snapshot, or creates it if a crash came before its first entry.
 fn open_log_file(
     files: &Arc<dyn FileSystem>,
     path: &Path,

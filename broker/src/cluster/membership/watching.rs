@@ -40,8 +40,8 @@ async fn examine_all(service: &ControllerService) {
     join_all(others.map(|broker| service.examine(broker))).await;
 }
 
-/// Checks all sessions periodically while this is the controller and there are other brokers. Requests run concurrently, so that a slow disk of
-/// the metadata log delays no check.
+/// Checks all sessions periodically while this is the controller and there are other brokers. Requests run concurrently, so
+/// that a slow disk of the metadata log delays no check.
 async fn fence_expired(service: &ControllerService) {
     let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);

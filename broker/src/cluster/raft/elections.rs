@@ -16,7 +16,7 @@ use crate::base::Monotonic;
 /// The time after the leader's last message in which `openraft` rejects every vote.
 pub(super) const LEASE: Duration = Duration::from_millis(300);
 
-/// The silence of a leader whose process may still run.
+/// The election timeout for a leader whose process may still run.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 /// The maximum of the random delay after the silence.
@@ -35,7 +35,7 @@ pub(super) struct Elections {
     has_ended: bool,
     /// The random part of each delay, from 0 to 1.
     random: f64,
-    /// No election starts before.
+    /// The earliest time of the next election.
     not_before: Monotonic,
 }
 

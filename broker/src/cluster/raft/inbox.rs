@@ -76,7 +76,7 @@ impl Inbox {
         }
     }
 
-    /// Whether no later leader than that of `term` is known.
+    /// Whether no leader of a term after `term` is known.
     fn is_current(&self, term: u64) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();

@@ -205,8 +205,8 @@ impl Quorum {
         })
     }
 
-    /// Whether this broker leads the voters and a majority has answered it recently. After a restart, a former leader first
-    /// believes that it still leads.
+    /// Whether this broker leads the voters and a majority has answered it recently. After a restart, a former leader starts
+    /// in the leader state, even if it was replaced.
     pub fn leads_majority(&self) -> bool {
         let Some(node) = self.node() else { return false };
         let is_alone = node.voters().only() == Some(node.voter);

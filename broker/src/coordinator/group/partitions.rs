@@ -50,7 +50,7 @@ impl Partitions {
         self.iter().any(|at| other.contains(at))
     }
 
-    /// Whether there are some, and all of their topics were deleted.
+    /// Whether the set is not empty, and all of its topics were deleted.
     pub fn were_deleted(&self, topics: &dyn Topics) -> bool {
         !self.is_empty() && self.by_topic().all(|(topic, _)| topics.was_deleted(topic))
     }

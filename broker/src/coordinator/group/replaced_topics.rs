@@ -1,8 +1,8 @@
 //! Topics that replace deleted ones of the same name.
 //!
-//! Committed offsets belong to the id of a topic. A group that has no members then would seem to read nothing of the new topic,
-//! and to have no lag there. So each offset of the old topic is replaced with an entry without an offset in the new one: the
-//! group reads that partition, and has committed nothing. Its next member starts as in any new topic.
+//! Committed offsets belong to a topic id. When a topic is created again, a group without members would therefore show no
+//! lag in it. So each offset in the old topic is replaced with an empty entry for the same partition of the new one: the group
+//! reads that partition, and has committed nothing. Its next member starts as in any new topic.
 
 use std::collections::HashMap;
 use std::sync::Arc;

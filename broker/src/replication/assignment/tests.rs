@@ -254,7 +254,7 @@ fn replica_without_folder_may_not_be_elected() {
     assert_eq!(reported(&world), [], "no other replica can be elected, and the folder may return");
 }
 
-/// The order may repeatedly arrive while the broker is offline. The first folder is then set aside, and later ones are
+/// A replica may be rebuilt several times while its broker is offline. The first folder is then set aside, and later ones are
 /// deleted.
 #[test]
 fn ordered_replica_is_created_again() {

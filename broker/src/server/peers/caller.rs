@@ -16,8 +16,8 @@ pub(super) struct Caller<'a> {
 }
 
 impl<'a> Caller<'a> {
-    /// Begins to authenticate this broker to the one at `address`, which is `expected` according to the metadata. If the mechanisms differ, the other broker responds with
-    /// the reason and logs it, too.
+    /// Begins to authenticate this broker to the one at `address`, which is `expected` according to the metadata. If the
+    /// mechanisms differ, the other broker responds with the reason and logs it, too.
     pub(super) fn new(
         secret: &'a ClusterSecret,
         address: IpAddr,

@@ -11,8 +11,8 @@
 //! A producer has up to five rows, oldest first. Kafka writes one, and uses the last if there are several. Producers
 //! are sorted by id, so that equal tables have equal files.
 //!
-//! The first row is that of the *discarded end*: the producer id is this end, the timestamp is -1, and there is no batch. Kafka and
-//! earlier releases ignore it. Kafka also writes rows without a batch, but with a timestamp.
+//! The first row is that of the *discarded end*: the producer id is this end, the timestamp is -1, and there is no batch. Kafka
+//! and earlier releases ignore it. Kafka also writes rows without a batch, but with a timestamp.
 
 use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 

@@ -42,7 +42,8 @@ pub struct Client {
     pub instance: Option<String>,
     pub subscription: Subscription,
     /// Whether it behaves like a Kafka consumer: it reports its partitions only after its target has changed or a heartbeat has
-    /// failed, releases partitions only after its last commit, and ignores those of topics that no longer exist when it gets them.
+    /// failed, releases partitions only after its last commit, and ignores those of topics that no longer exist when it gets
+    /// them.
     pub is_kafka: bool,
     /// The last target of a Kafka consumer.
     known: BTreeSet<TopicPartition>,
