@@ -30,7 +30,8 @@ use super::requests::RequestCounts;
 use super::response_memory::{encode_within, take_memory};
 use super::response_order::{Place, ResponseOrder};
 use super::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
-use crate::api::{Context, Failure, Response, Service, Started};
+use crate::api::groups::ClassicRequest;
+use crate::api::{Context, Failure, Request, Response, Service, Started};
 use crate::base::{Clock, Monotonic};
 use crate::coordinator::ClientInfo;
 use crate::frontend::{ConnectionCodec, Work};
@@ -140,6 +141,10 @@ impl Connection {
                 biased;
                 // First, so that one write can take many responses.
                 Some(finished) = self.pending.next(), if !self.pending.is_empty() => {
+                    if finished.request.awaits_rebalance {
+                        // Otherwise the wait would count as time in which the client has not read the response.
+                        self.inactivity.reset();
+                    }
                     self.respond(finished.place, finished.request, finished.result)?;
                 }
                 // Before reading, so that a client that only sends cannot delay its own responses.
@@ -247,8 +252,13 @@ impl Connection {
                     client: Arc::clone(&self.client),
                     early_end: self.early_end.clone(),
                 };
+                let awaits_rebalance = matches!(
+                    request,
+                    Request::Classic(ClassicRequest::Join(_) | ClassicRequest::Sync(_))
+                );
                 let started = self.service.begin(request, context);
-                self.proceed(OpenRequest { encoder, timer, bytes, is_exclusive }, started)
+                let request = OpenRequest { encoder, timer, bytes, is_exclusive, awaits_rebalance };
+                self.proceed(request, started)
             }
             Work::Refuse(failure, encoder) => {
                 tracing::debug!(client = %self.peer, %failure, "request refused");
@@ -256,7 +266,8 @@ impl Connection {
                     self.metrics.malformed(self.codec.frontend().label());
                 }
                 let place = self.order.begin();
-                let request = OpenRequest { encoder, timer, bytes, is_exclusive };
+                let request =
+                    OpenRequest { encoder, timer, bytes, is_exclusive, awaits_rebalance: false };
                 self.respond(place, request, Err(failure))
             }
             Work::Respond(response) => {
@@ -343,7 +354,11 @@ impl Connection {
     }
 
     fn awaited(&self) -> Awaited {
-        Awaited { unsent_bytes: self.unsent.bytes(), is_busy: self.is_busy() }
+        Awaited {
+            unsent_bytes: self.unsent.bytes(),
+            is_busy: self.is_busy(),
+            awaits_rebalance: self.pending.awaits_rebalance(),
+        }
     }
 
     /// When to run the loop again even if nothing happens.

@@ -8,6 +8,9 @@ use tokio::time::Instant;
 use super::closed::Closed;
 use super::limits::Limits;
 
+/// The longest rebalance timeout that a member can choose. Old versions of Kafka Streams do.
+const REBALANCE_MAX: Duration = Duration::from_millis((1 << 31) - 1);
+
 /// When bytes last moved on one connection.
 pub(super) struct Inactivity {
     limits: Arc<Limits>,
@@ -26,6 +29,8 @@ pub(super) struct Awaited {
     pub(super) unsent_bytes: usize,
     /// Whether requests have no response yet.
     pub(super) is_busy: bool,
+    /// Whether one of these waits for a rebalance of its group.
+    pub(super) awaits_rebalance: bool,
 }
 
 impl Inactivity {
@@ -60,6 +65,8 @@ impl Inactivity {
         let allowed = match awaited {
             Awaited { unsent_bytes: 1.., .. } => self.reader_max,
             Awaited { is_busy: false, .. } => limits.idle_max,
+            // The members of the group choose how long a rebalance may take, and the coordinator ends it.
+            Awaited { awaits_rebalance: true, .. } => limits.idle_max + REBALANCE_MAX,
             // A client that waits for a response is not idle; the request's own deadline ends that wait.
             Awaited { is_busy: true, .. } => limits.idle_max + limits.request_timeout_max,
         };
@@ -82,5 +89,50 @@ impl Inactivity {
             0 => Err(Closed::Idle(limits.idle_max)),
             bytes => Err(Closed::SlowReader { bytes, within: self.reader_max }),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::advance;
+
+    use super::*;
+    use crate::config::BrokerConfig;
+    use crate::metrics::Metrics;
+
+    const BUSY: Awaited = Awaited { unsent_bytes: 0, is_busy: true, awaits_rebalance: false };
+    const JOINING: Awaited = Awaited { awaits_rebalance: true, ..BUSY };
+
+    /// That of a Kafka client, with the default limits.
+    fn inactivity() -> Inactivity {
+        let config = BrokerConfig::default();
+        let metrics = Metrics::new(&config);
+        let limits = Limits::of(&config.limits, &metrics.connections, 1024, 0);
+        Inactivity::new(Arc::new(limits), true)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn join_stays_pending_for_the_longest_rebalance() {
+        let inactivity = inactivity();
+        advance(inactivity.limits.idle_max + inactivity.limits.request_timeout_max).await;
+        assert!(matches!(inactivity.check(BUSY), Err(Closed::Idle(_))));
+        assert!(inactivity.check(JOINING).is_ok());
+
+        let inactivity = self::inactivity();
+        advance(Duration::from_millis(i32::MAX.unsigned_abs().into())).await;
+        assert!(inactivity.check(JOINING).is_ok());
+        advance(inactivity.limits.idle_max).await;
+        assert!(matches!(inactivity.check(JOINING), Err(Closed::Idle(_))));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn join_excuses_no_slow_reader_or_unfinished_frame() {
+        let mut inactivity = inactivity();
+        advance(inactivity.reader_max).await;
+        let unread = Awaited { unsent_bytes: 1, ..JOINING };
+        assert!(matches!(inactivity.check(unread), Err(Closed::SlowReader { .. })));
+        inactivity.watch_frame(true);
+        advance(inactivity.limits.frame_max).await;
+        assert!(matches!(inactivity.check(JOINING), Err(Closed::SlowFrame(_))));
     }
 }

@@ -23,6 +23,8 @@ pub(super) struct OpenRequest {
     pub(super) bytes: usize,
     /// Whether it has to be complete before the next request begins.
     pub(super) is_exclusive: bool,
+    /// Whether it may wait for a rebalance of its group, beyond the time limit for requests.
+    pub(super) awaits_rebalance: bool,
 }
 
 /// A pending request that has its response now.
@@ -39,13 +41,15 @@ pub(super) struct Finished {
 pub(super) struct PendingRequests {
     requests: FuturesUnordered<BoxFuture<'static, Finished>>,
     bytes: usize,
+    /// The number of requests that wait for a rebalance.
+    rebalance_waiters: usize,
     /// The memory for pending requests of all connections.
     memory: Arc<ByteBudget>,
 }
 
 impl PendingRequests {
     pub(super) fn new(memory: Arc<ByteBudget>) -> Self {
-        Self { requests: FuturesUnordered::new(), bytes: 0, memory }
+        Self { requests: FuturesUnordered::new(), bytes: 0, rebalance_waiters: 0, memory }
     }
 
     pub(super) fn push(
@@ -55,6 +59,7 @@ impl PendingRequests {
         response: BoxFuture<'static, Result<Response, Failure>>,
     ) {
         self.bytes += request.bytes;
+        self.rebalance_waiters += usize::from(request.awaits_rebalance);
         let memory = self.memory.overdraw(request.bytes.max(REQUEST_BYTES_MIN));
         self.requests.push(Box::pin(async move {
             let result = response.await;
@@ -66,6 +71,7 @@ impl PendingRequests {
     pub(super) async fn next(&mut self) -> Option<Finished> {
         let finished = self.requests.next().await?;
         self.bytes -= finished.request.bytes;
+        self.rebalance_waiters -= usize::from(finished.request.awaits_rebalance);
         Some(finished)
     }
 
@@ -76,6 +82,10 @@ impl PendingRequests {
 
     pub(super) fn is_empty(&self) -> bool {
         self.requests.is_empty()
+    }
+
+    pub(super) const fn awaits_rebalance(&self) -> bool {
+        self.rebalance_waiters > 0
     }
 
     pub(super) fn count(&self) -> usize {
