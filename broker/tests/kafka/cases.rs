@@ -5,6 +5,7 @@
 //!
 //! | # | given | test |
 //! |---|---|---|
+//! | 1 | a fetch that fails by overload or a timeout | `overloaded_fetch_is_empty_and_throttled` in `frontend/kafka/fetch.rs` |
 //! | 2 | an idempotent producer that was idle until its state was discarded | `produce::idle_producer_continues_its_sequence` |
 //! | 5 | a request for a missing topic, then produce at once | `metadata::producer_creates_topic_by_asking_for_it` |
 //! | 6 | a partition without a leader | `partition_without_leader_names_no_replica_as_leader` in `frontend/kafka/metadata.rs` |

@@ -145,3 +145,77 @@ fn diverging_epoch(hint: Hint) -> DivergingEpoch {
 fn size(bytes: i32) -> usize {
     usize::try_from(bytes).unwrap_or_default()
 }
+
+#[cfg(test)]
+mod tests {
+    use std::marker::PhantomData;
+
+    use thalweg_protocol::kafka::fetch::{FetchPartition, FetchTopic};
+    use thalweg_protocol::kafka::{self, decode_response};
+    use thalweg_protocol::{PartitionIndex, TopicId, TopicPartition};
+
+    use super::*;
+    use crate::frontend::Work;
+
+    /// The response to a fetch from partitions 0 and 1, as the client decodes it, if the handler returns `result`.
+    fn respond(version: i16, result: Result<Response, Failure>) -> FetchResponse {
+        let partition =
+            |index| FetchPartition { partition: PartitionIndex::new(index), ..Default::default() };
+        let partitions = vec![partition(0), partition(1)];
+        let topic = FetchTopic { topic: "events".to_owned(), partitions, ..Default::default() };
+        let context = RequestContext {
+            version,
+            correlation_id: 1,
+            image: Arc::default(),
+            listener: &Arc::from("listener-0"),
+            fetch_session: &Arc::default(),
+            damage_log: &Arc::default(),
+            message: PhantomData,
+        };
+        let request = FetchRequest { topics: vec![topic], ..Default::default() };
+        let Work::Begin(_, encoder) = request.translate(&context).work else {
+            unreachable!("a fetch without a session needs its handler")
+        };
+        let frame = Bytes::from(encoder.encode(result.map(api::Response::Fetch)).chunks.concat());
+        decode_response::<FetchRequest>(version, frame.slice(4..)).unwrap().1
+    }
+
+    /// A result in which partitions 0 and 1 fail with these codes.
+    fn failed(codes: [ErrorCode; 2]) -> Response {
+        let item = |(index, code)| {
+            let at = TopicPartition::new(TopicId::NONE, PartitionIndex::new(index));
+            (at, Err(Failure::new(code, "details")))
+        };
+        Response { items: (0..).zip(codes).map(item).collect() }
+    }
+
+    #[track_caller]
+    fn check(result: impl Fn() -> Result<Response, Failure>, throttle_ms: i32, codes: [i16; 2]) {
+        for version in ApiKey::Fetch.versions() {
+            let response = respond(version, result());
+            assert_eq!(response.error_code, kafka::ErrorCode::NONE, "version {version}");
+            assert_eq!(response.throttle_time_ms, throttle_ms, "version {version}");
+            let entries: Vec<_> = response.responses[0]
+                .partitions
+                .iter()
+                .map(|entry| (entry.error_code.get(), entry.high_watermark, entry.records.clone()))
+                .collect();
+            let expected = codes.map(|code| (code, Offset::NONE, Some(Bytes::new())));
+            assert_eq!(entries, expected, "version {version}");
+        }
+    }
+
+    /// The Java consumer throws on errors 7 and 9.
+    #[test]
+    fn overloaded_fetch_is_empty_and_throttled() {
+        for code in [ErrorCode::Overloaded, ErrorCode::TimedOut] {
+            check(|| Err(Failure::new(code, "details")), 100, [0, 0]);
+            check(|| Ok(failed([ErrorCode::NotLeader, code])), 100, [6, 0]);
+        }
+    }
+
+    #[test]
+    fn other_failures_are_not_throttled() {
+        check(|| Ok(failed([ErrorCode::NotLeader, ErrorCode::OffsetOutOfRange])), 0, [6, 1]);
+    }
+}
