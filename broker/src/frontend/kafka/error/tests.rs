@@ -1,0 +1,222 @@
+use super::*;
+
+/// Failures for which a fetch has an entry without records and without an error.
+const EMPTY_IN_FETCH: &[ErrorCode] = &[
+    ErrorCode::TimedOut,
+    ErrorCode::OutcomeUnknown,
+    ErrorCode::Overloaded,
+    ErrorCode::LogTruncated,
+];
+
+/// Failures of other requests. A new code has to be added either here or to `in_fetch`.
+const NEVER_IN_FETCH: &[ErrorCode] = &[
+    ErrorCode::MalformedRequest,
+    ErrorCode::UnsupportedVersion,
+    ErrorCode::InvalidRequest,
+    ErrorCode::HandshakeRequired,
+    ErrorCode::AuthenticationFailed,
+    ErrorCode::TopicExists,
+    ErrorCode::InvalidTopicName,
+    ErrorCode::InvalidConfig,
+    ErrorCode::InvalidPartitions,
+    ErrorCode::InvalidReplicationFactor,
+    ErrorCode::TooManyPartitions,
+    ErrorCode::InvalidPlacement,
+    ErrorCode::NotEnoughReplicas,
+    ErrorCode::NotEnoughReplicasAfterAppend,
+    ErrorCode::NotController,
+    ErrorCode::CorruptBatch,
+    ErrorCode::BatchTooLarge,
+    ErrorCode::InvalidTimestamp,
+    ErrorCode::UnsupportedCodec,
+    ErrorCode::OutOfOrderSequence,
+    ErrorCode::DuplicateSequence,
+    ErrorCode::FencedProducerEpoch,
+    ErrorCode::UnknownProducer,
+    ErrorCode::TooManyProducers,
+    ErrorCode::InvalidRecord,
+    ErrorCode::CoordinatorLoading,
+    ErrorCode::NotCoordinator,
+    ErrorCode::UnknownMember,
+    ErrorCode::FencedMemberEpoch,
+    ErrorCode::StaleMemberEpoch,
+    ErrorCode::UnknownGroup,
+    ErrorCode::GroupNotEmpty,
+    ErrorCode::InvalidGroup,
+    ErrorCode::GroupFull,
+    ErrorCode::TooManyGroups,
+    ErrorCode::OffsetMetadataTooLarge,
+    ErrorCode::InvalidPattern,
+    ErrorCode::InstanceInUse,
+    ErrorCode::OffsetBeyondEnd,
+    ErrorCode::NotOwned,
+    ErrorCode::GroupKind,
+    ErrorCode::RebalanceInProgress,
+    ErrorCode::IllegalGeneration,
+    ErrorCode::InvalidSessionTimeout,
+];
+
+#[test]
+fn every_failure_has_a_code() {
+    for api in ApiKey::ALL {
+        for code in ErrorCode::ALL {
+            let kafka = kafka_error(*api, *code);
+            let is_fetch = *api == ApiKey::Fetch;
+            let is_empty = is_fetch && EMPTY_IN_FETCH.contains(code);
+            let is_bug =
+                *code == ErrorCode::Internal || (is_fetch && NEVER_IN_FETCH.contains(code));
+            assert_eq!(
+                (kafka == kafka::ErrorCode::NONE, kafka == kafka::ErrorCode::UNKNOWN_SERVER_ERROR),
+                (is_empty, is_bug),
+                "{api:?}: {code:?} becomes {kafka}"
+            );
+        }
+    }
+}
+
+#[track_caller]
+fn check(apis: &[ApiKey], rows: &[(ErrorCode, i16)]) {
+    for api in apis {
+        for (code, expected) in rows {
+            assert_eq!(kafka_error(*api, *code).get(), *expected, "{api:?} {code:?}");
+        }
+    }
+}
+
+#[test]
+fn codes_of_reads() {
+    let rows = [
+        (ErrorCode::Overloaded, 0),
+        (ErrorCode::TimedOut, 0),
+        (ErrorCode::StorageFull, 56),
+        (ErrorCode::StorageOffline, 56),
+        (ErrorCode::NotLeader, 6),
+        (ErrorCode::ShuttingDown, 6),
+        (ErrorCode::Corrupt, 2),
+    ];
+    check(&[ApiKey::Fetch], &rows);
+    // A new leader does not know the high watermark yet.
+    check(&[ApiKey::ListOffsets], &[(ErrorCode::LeaderNotAvailable, 78)]);
+}
+
+#[test]
+fn codes_of_produce() {
+    let rows = [
+        (ErrorCode::OutcomeUnknown, 7),
+        (ErrorCode::Overloaded, 19),
+        (ErrorCode::TooManyProducers, 19),
+        (ErrorCode::DuplicateSequence, 46),
+        (ErrorCode::FencedProducerEpoch, 47),
+        (ErrorCode::NotEnoughReplicas, 19),
+        (ErrorCode::NotEnoughReplicasAfterAppend, 20),
+    ];
+    check(&[ApiKey::Produce], &rows);
+}
+
+#[test]
+fn codes_of_groups() {
+    let apis = [
+        ApiKey::JoinGroup,
+        ApiKey::Heartbeat,
+        ApiKey::LeaveGroup,
+        ApiKey::OffsetCommit,
+        ApiKey::OffsetDelete,
+        ApiKey::DescribeGroups,
+        ApiKey::DeleteGroups,
+        ApiKey::ConsumerGroupHeartbeat,
+        ApiKey::ConsumerGroupDescribe,
+    ];
+    let [loading, moved, overloaded] = [
+        (ErrorCode::CoordinatorLoading, 14),
+        (ErrorCode::NotCoordinator, 16),
+        (ErrorCode::Overloaded, 15),
+    ];
+    check(&apis, &[loading, moved, overloaded]);
+    // The Java consumer stops on the usual code in these two.
+    check(&[ApiKey::SyncGroup], &[(ErrorCode::CoordinatorLoading, 27), moved, overloaded]);
+    check(&[ApiKey::OffsetFetch], &[loading, moved, (ErrorCode::Overloaded, 16)]);
+    let rows =
+        [(ErrorCode::GroupFull, 81), (ErrorCode::InvalidGroup, 24), (ErrorCode::UnknownGroup, 69)];
+    check(&apis, &rows);
+    check(&[ApiKey::DeleteGroups], &[(ErrorCode::GroupNotEmpty, 68)]);
+    check(&[ApiKey::ConsumerGroupHeartbeat], &[(ErrorCode::GroupKind, 69)]);
+    check(&[ApiKey::JoinGroup], &[(ErrorCode::GroupKind, 23)]);
+    check(&[ApiKey::OffsetCommit], &[(ErrorCode::OffsetMetadataTooLarge, 12)]);
+}
+
+#[test]
+fn codes_of_topics() {
+    let rows = [
+        (ErrorCode::TopicExists, 36),
+        (ErrorCode::InvalidTopicName, 17),
+        (ErrorCode::InvalidPartitions, 37),
+        (ErrorCode::InvalidReplicationFactor, 38),
+        (ErrorCode::InvalidConfig, 40),
+    ];
+    let apis = [
+        ApiKey::CreateTopics,
+        ApiKey::CreatePartitions,
+        ApiKey::AlterConfigs,
+        ApiKey::IncrementalAlterConfigs,
+    ];
+    check(&apis, &rows);
+}
+
+#[test]
+fn codes_of_transactions() {
+    let apis = [ApiKey::InitProducerId, ApiKey::FindCoordinator];
+    check(&apis, &[(ErrorCode::InvalidRequest, 42)]);
+}
+
+#[test]
+fn internal_error_has_a_number_instead_of_details() {
+    let reported = |code| report_internal(Failure::new(code, "details")).message;
+    assert_eq!(reported(ErrorCode::NotLeader), "details");
+    let message = reported(ErrorCode::Internal);
+    assert!(message.starts_with("internal error ") && !message.contains("details"));
+}
+
+#[test]
+fn classic_member_joins_again_if_its_group_moves() {
+    let sync = kafka_error(ApiKey::SyncGroup, ErrorCode::CoordinatorLoading);
+    assert_eq!(sync, kafka::ErrorCode::REBALANCE_IN_PROGRESS);
+    let heartbeat = kafka_error(ApiKey::Heartbeat, ErrorCode::GroupKind);
+    assert_eq!(heartbeat, kafka::ErrorCode::UNKNOWN_MEMBER_ID);
+}
+
+/// The Java consumer throws on other codes.
+#[test]
+fn java_consumer_repeats_requests_to_its_group() {
+    const EXPECTED: [(ApiKey, &[i16]); 4] = [
+        (ApiKey::JoinGroup, &[14, 15, 16, 25, 27]),
+        (ApiKey::SyncGroup, &[15, 16, 22, 25, 27]),
+        (ApiKey::OffsetCommit, &[3, 7, 14, 15, 16, 22, 25, 27]),
+        (ApiKey::OffsetFetch, &[14, 16]),
+    ];
+    // These do not concern the group.
+    let is_of_topic =
+        |code: &ErrorCode| matches!(code, ErrorCode::UnknownTopic | ErrorCode::UnknownPartition);
+    for code in ErrorCode::ALL.iter().filter(|it| it.is_retriable() && !is_of_topic(it)) {
+        for (api, expected) in EXPECTED {
+            let kafka = kafka_error(api, *code);
+            assert!(expected.contains(&kafka.get()), "{api:?}: {code:?} becomes {kafka}");
+        }
+    }
+}
+
+#[test]
+fn sarama_waits_for_a_new_topic() {
+    for code in [ErrorCode::TimedOut, ErrorCode::Overloaded, ErrorCode::NotController] {
+        let kafka = kafka_error(ApiKey::Metadata, code);
+        assert_eq!(kafka, kafka::ErrorCode::LEADER_NOT_AVAILABLE, "{code:?}");
+    }
+}
+
+#[test]
+fn java_consumer_expects_the_codes_of_fetch() {
+    const EXPECTED: [i16; 13] = [-1, 0, 1, 2, 3, 6, 29, 56, 74, 75, 78, 100, 103];
+    for code in ErrorCode::ALL {
+        let kafka = kafka_error(ApiKey::Fetch, *code);
+        assert!(EXPECTED.contains(&kafka.get()), "{code:?} becomes {kafka}");
+    }
+}
