@@ -23,7 +23,7 @@ use crate::support::{Broker, number, say};
 /// One message of each API, direction and version, as Kafka's own classes encode it.
 const MESSAGES: &str = include_str!("../../../protocol/tests/golden/kafka/messages.txt");
 
-/// The default in `make test`, which `N` multiplies. `FUZZ_SECONDS` replaces it.
+/// The default in `make test`, which `N` multiplies: `N=50` sends 1,000,000. `FUZZ_SECONDS` replaces it.
 const FRAMES: u64 = 20_000;
 
 const CLIENTS: u64 = 2;
