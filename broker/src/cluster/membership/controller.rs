@@ -135,7 +135,7 @@ impl ControllerService {
     /// former voter that it was replaced, but falls silent.
     pub fn is_observer(&self, image: &Image) -> bool {
         !self.controls(image) && !self.votes(image)
-            || self.quorum().is_in_charge() && !self.quorum().hears_leader()
+            || self.quorum().is_in_charge() && !self.quorum().has_leader()
     }
 
     /// Ends this broker's part in the quorum, before it stops.

@@ -31,7 +31,7 @@ const RETRY_MIN: Duration = Duration::from_millis(300);
 #[derive(Debug)]
 pub(super) struct Elections {
     /// The time of the leader's last message.
-    heard: Monotonic,
+    last_message: Monotonic,
     has_ended: bool,
     /// The random part of each delay, from 0 to 1.
     random: f64,
@@ -42,30 +42,30 @@ pub(super) struct Elections {
 impl Elections {
     /// Starts at `now`, as if a leader had just sent a message.
     pub(super) const fn new(now: Monotonic, random: f64) -> Self {
-        Self { heard: now, has_ended: false, random, not_before: Monotonic::ZERO }
+        Self { last_message: now, has_ended: false, random, not_before: Monotonic::ZERO }
     }
 
     /// Notes a message of the leader.
-    pub(super) const fn heard(&mut self, now: Monotonic) {
-        (self.heard, self.has_ended, self.not_before) = (now, false, Monotonic::ZERO);
+    pub(super) const fn leader_seen(&mut self, now: Monotonic) {
+        (self.last_message, self.has_ended, self.not_before) = (now, false, Monotonic::ZERO);
     }
 
     /// Notes that the leader's process has ended. `turn` is this voter's place among those that are left.
-    pub(super) fn ended(&mut self, now: Monotonic, turn: u32) {
+    pub(super) fn leader_ended(&mut self, now: Monotonic, turn: u32) {
         if !self.has_ended {
             self.has_ended = true;
-            self.not_before = self.heard.plus(LEASE).max(now).plus(TURN * turn);
+            self.not_before = self.last_message.plus(LEASE).max(now).plus(TURN * turn);
         }
     }
 
     /// Whether the leader has sent nothing for [`SILENCE_MAX`].
     pub(super) fn is_silent(&self, now: Monotonic) -> bool {
-        now.since(self.heard) >= SILENCE_MAX
+        now.since(self.last_message) >= SILENCE_MAX
     }
 
     /// Whether this voter supports the election of another one.
     pub(super) fn is_open(&self, now: Monotonic) -> bool {
-        let silence = now.since(self.heard);
+        let silence = now.since(self.last_message);
         silence >= LEASE && (self.has_ended || self.is_silent(now))
     }
 
@@ -73,7 +73,7 @@ impl Elections {
     pub(super) fn is_due(&self, now: Monotonic) -> bool {
         let delay =
             if self.has_ended { LEASE } else { SILENCE_MAX + DELAY_MAX.mul_f64(self.random) };
-        now.since(self.heard) >= delay && self.may_start(now)
+        now.since(self.last_message) >= delay && self.may_start(now)
     }
 
     /// Whether the pause after the last attempt is over.
@@ -99,12 +99,12 @@ mod tests {
     #[test]
     fn silent_leader_is_replaced_after_delay() {
         let mut elections = Elections::new(at(0), 0.5);
-        elections.heard(at(1_000));
+        elections.leader_seen(at(1_000));
         assert!(!elections.is_open(at(1_999)) && elections.is_open(at(2_000)));
         assert!(!elections.is_due(at(2_249)) && elections.is_due(at(2_250)));
         elections.attempted(at(2_250), 1.0);
         assert!(!elections.is_due(at(3_049)) && elections.is_due(at(3_050)));
-        elections.heard(at(3_050));
+        elections.leader_seen(at(3_050));
         assert!(!elections.is_open(at(3_100)) && !elections.is_due(at(3_100)), "there is a leader");
     }
 
@@ -112,8 +112,8 @@ mod tests {
     fn ended_leader_is_replaced_in_turns() {
         let ended = |turn| {
             let mut elections = Elections::new(at(0), 0.5);
-            elections.heard(at(1_000));
-            elections.ended(at(1_020), turn);
+            elections.leader_seen(at(1_000));
+            elections.leader_ended(at(1_020), turn);
             elections
         };
         assert!(!ended(0).is_due(at(1_299)) && ended(0).is_due(at(1_300)));
@@ -124,9 +124,9 @@ mod tests {
     #[test]
     fn repeated_report_does_not_hasten_the_next_attempt() {
         let mut elections = Elections::new(at(0), 0.0);
-        elections.ended(at(10), 0);
+        elections.leader_ended(at(10), 0);
         elections.attempted(at(300), 0.0);
-        elections.ended(at(310), 0);
+        elections.leader_ended(at(310), 0);
         assert!(!elections.is_due(at(599)) && elections.is_due(at(600)));
     }
 }

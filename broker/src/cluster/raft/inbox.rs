@@ -20,7 +20,7 @@ use crate::cluster::voters::VoterId;
 pub struct Inbox {
     raft: Raft<Types>,
     snapshot: Mutex<IncomingSnapshot>,
-    heard: Box<dyn Fn() + Send + Sync>,
+    on_leader: Box<dyn Fn() + Send + Sync>,
 }
 
 /// Why a message of another voter got no response.
@@ -38,13 +38,13 @@ pub enum InboxError {
 impl Inbox {
     pub fn new(raft: Raft<Types>) -> Self {
         let snapshot = Mutex::new(IncomingSnapshot::new(SNAPSHOT_BYTES_MAX));
-        Self { raft, snapshot, heard: Box::new(|| {}) }
+        Self { raft, snapshot, on_leader: Box::new(|| {}) }
     }
 
-    /// Calls `heard` for each message of the leader.
+    /// Calls `on_leader` for each message of the leader.
     #[must_use]
-    pub fn reporting_leader(self, heard: impl Fn() + Send + Sync + 'static) -> Self {
-        Self { heard: Box::new(heard), ..self }
+    pub fn reporting_leader(self, on_leader: impl Fn() + Send + Sync + 'static) -> Self {
+        Self { on_leader: Box::new(on_leader), ..self }
     }
 
     /// Handles one message and returns the encoded response.
@@ -57,7 +57,7 @@ impl Inbox {
                 }
                 let request: AppendEntriesRequest<Types> = request.try_into()?;
                 if self.is_current(request.vote.leader_id.term) {
-                    (self.heard)();
+                    (self.on_leader)();
                 }
                 let response = self.raft.append_entries(request).await?;
                 Ok(encode(&AppendReply::from(response)))
@@ -68,7 +68,7 @@ impl Inbox {
             }
             VoterRequest::SendSnapshot { piece } => {
                 if self.is_current(piece.term.get()) {
-                    (self.heard)();
+                    (self.on_leader)();
                 }
                 let response = self.receive_piece(piece).await?;
                 Ok(encode(&SnapshotReply::from(response)))

@@ -2,7 +2,7 @@
 //!
 //! `openraft` elects the leader and commits entries. Around it are ours: the log and the vote on disk (`log_store`), the
 //! messages between voters (`messages`, `snapshot_pieces`), which leave through `network` and arrive in `inbox`, and the
-//! decision when to hold an election (`elections`).
+//! decision when to hold an election (`elections`), which `campaign` carries out. `node` ties them together.
 //!
 //! Each voter applies committed entries to the same files in which an observer keeps its copy (`state_machine`). So the
 //! folder `metadata/` reads the same on every broker: a broker becomes a voter, is recovered and is upgraded with the copy
@@ -10,6 +10,7 @@
 //!
 //! Raft counts entries from 0, the metadata log from 1; `types` converts between them.
 
+mod campaign;
 mod elections;
 mod entries;
 mod inbox;
@@ -20,6 +21,7 @@ mod log_store;
 mod log_writer;
 mod messages;
 mod network;
+mod node;
 mod quorum;
 mod quorum_log;
 mod snapshot_pieces;

@@ -3,49 +3,34 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
-use openraft::{Config, EmptyNode, Raft, RaftMetrics, ServerState, SnapshotPolicy};
+use openraft::{EmptyNode, RaftMetrics, ServerState};
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_storage::fs::FileSystem;
 use tokio::sync::watch;
-use tokio::time::MissedTickBehavior;
 
-use super::elections::{Elections, LEASE, SILENCE_MAX};
-use super::inbox::Inbox;
+use super::campaign;
 use super::log_store::RaftLog;
 use super::network::{Network, VoterLink};
+use super::node::Node;
 use super::state_machine::CommittedEntries;
-use super::types::{Applied, Change, Types, voters};
-use crate::base::Clock;
+use super::types::{Applied, Change};
+use crate::base::{Clock, run_blocking};
 use crate::cluster::file_log::FileMetadataLog;
 use crate::cluster::image::{Image, Term};
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, Proposal};
-use crate::cluster::peers::{BrokerLink, ClusterCall, ClusterReply};
+use crate::cluster::peers::BrokerLink;
 use crate::cluster::record::VotersChanged;
 use crate::cluster::voters::{VoterId, Voters};
-
-/// The interval of the leader's messages to the other voters.
-const HEARTBEAT: Duration = Duration::from_millis(100);
-
-/// The interval in which a voter checks whether an election is due.
-const TICK: Duration = Duration::from_millis(25);
-
-/// The time for another voter to say whether it supports an election.
-const SUPPORT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The time for a majority to store an entry. Meanwhile the metadata thread does nothing else.
 const COMMIT_MAX: Duration = Duration::from_secs(2);
 
 /// The time for new voters to receive all entries. The change is then tried again.
 const CHANGE_MAX: Duration = Duration::from_secs(30);
-
-/// Entries that are kept for voters that were away; more are replaced by a snapshot.
-const ENTRIES_KEPT: u64 = 1_000;
 
 pub struct QuorumOptions {
     pub broker: BrokerId,
@@ -76,17 +61,6 @@ struct Shared {
     creating: tokio::sync::Mutex<()>,
 }
 
-struct Node {
-    voter: VoterId,
-    raft: Raft<Types>,
-    /// Another handle to the log of `raft`, until the node stops.
-    log: Mutex<Option<RaftLog>>,
-    inbox: Inbox,
-    elections: Arc<Mutex<Elections>>,
-    /// Whether committed entries wait for space on the disk. Another voter should lead then.
-    is_full: Arc<AtomicBool>,
-}
-
 /// Why this broker could not change the voters.
 #[derive(Debug, thiserror::Error)]
 pub enum QuorumError {
@@ -107,7 +81,7 @@ impl Quorum {
     pub async fn resume(&self) -> Result<(), QuorumError> {
         let (options, image) = (&self.shared.options, self.image());
         let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
-        match blocking(move || RaftLog::open(&files, &folder)).await? {
+        match run_blocking(move || RaftLog::open(&files, &folder)).await? {
             Some(log) => self.start(log).await,
             None => match image.voters().only() {
                 // This broker stopped between the two steps of `become_first_voter`. Nobody has voted yet.
@@ -150,7 +124,7 @@ impl Quorum {
         let number = self.voter().map_or_else(|| fastrand::u64(1..), |voter| voter.number);
         let voter = VoterId { broker, number };
         let copy = Arc::clone(&self.shared.options.copy);
-        let voter = blocking(move || {
+        let voter = run_blocking(move || {
             let mut copy = lock(&copy);
             let image = copy.image();
             if image.voters().is_quorum() {
@@ -200,37 +174,22 @@ impl Quorum {
 
     /// Whether this broker leads the voters, as far as it knows.
     pub fn leads(&self) -> bool {
-        self.node().is_some_and(|node| {
-            node.raft.metrics().borrow().state == ServerState::Leader && !node.is_full()
-        })
+        self.node().is_some_and(|node| node.leads())
     }
 
-    /// Whether this broker leads the voters and a majority has answered it recently. After a restart, a former leader starts
-    /// in the leader state, even if it was replaced.
+    /// Whether this broker leads the voters and a majority has answered it recently.
     pub fn leads_majority(&self) -> bool {
-        let Some(node) = self.node() else { return false };
-        let is_alone = node.voters().only() == Some(node.voter);
-        let metrics = node.raft.metrics();
-        let metrics = metrics.borrow();
-        let answered = metrics.millis_since_quorum_ack.map(Duration::from_millis);
-        metrics.state == ServerState::Leader
-            && !node.is_full()
-            && (is_alone || answered.is_some_and(|ago| ago < SILENCE_MAX))
+        self.node().is_some_and(|node| node.leads_majority())
     }
 
     /// Waits until this broker leads the voters, or until it no longer does.
     pub async fn until_leading(&self, leads: bool) {
-        let mut nodes = self.shared.node.subscribe();
-        // This channel never closes while the broker runs.
-        drop(nodes.wait_for(Option::is_some).await);
-        if let Some(node) = self.node() {
-            let mut metrics = node.raft.metrics();
-            let is_changed = |it: &RaftMetrics<_, _>| (it.state == ServerState::Leader) == leads;
-            let has_failed = metrics.wait_for(is_changed).await.is_err();
-            if has_failed && leads {
-                // The node has failed, and leads no more.
-                std::future::pending::<()>().await;
-            }
+        let mut metrics = self.started_node().await.raft.metrics();
+        let is_changed = |it: &RaftMetrics<_, _>| (it.state == ServerState::Leader) == leads;
+        let has_failed = metrics.wait_for(is_changed).await.is_err();
+        if has_failed && leads {
+            // The node has failed, and leads no more.
+            std::future::pending::<()>().await;
         }
     }
 
@@ -240,7 +199,7 @@ impl Quorum {
         if !self.is_in_charge() {
             return Ok(());
         }
-        let node = self.node().filter(|_| self.leads()).ok_or(MetadataLogError::NotLeader)?;
+        let node = self.node().filter(|node| node.leads()).ok_or(MetadataLogError::NotLeader)?;
         match tokio::time::timeout(COMMIT_MAX, node.raft.ensure_linearizable()).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) | Err(_) => Err(MetadataLogError::NotLeader),
@@ -249,7 +208,7 @@ impl Quorum {
 
     /// Commits a change. Returns once this broker's image includes it.
     pub(super) async fn commit(&self, change: Change) -> Result<Applied, MetadataLogError> {
-        let Some(node) = self.node().filter(|_| self.leads()) else {
+        let Some(node) = self.node().filter(|node| node.leads()) else {
             return Err(MetadataLogError::NotLeader);
         };
         // A leader without a majority would wait until it is back.
@@ -271,12 +230,12 @@ impl Quorum {
 
     /// Whether this broker's node supports the election of another voter.
     pub fn supports_election(&self) -> bool {
-        self.node().is_some_and(|node| lock(&node.elections).is_open(self.now()))
+        self.node().is_some_and(|node| node.elections().is_open(node.now()))
     }
 
     /// Whether the leader of the voters has sent a message recently, or is this broker.
-    pub fn hears_leader(&self) -> bool {
-        self.node().is_some_and(|node| !lock(&node.elections).is_silent(self.now()))
+    pub fn has_leader(&self) -> bool {
+        self.node().is_some_and(|node| !node.elections().is_silent(node.now()))
     }
 
     /// Notes that the process of the controller has ended, so that an election need not wait.
@@ -286,65 +245,13 @@ impl Quorum {
         let voters = image.voters().all();
         let others = voters.iter().filter(|voter| voter.broker != image.controller());
         let turn = others.take_while(|voter| **voter != node.voter).count();
-        lock(&node.elections).ended(self.now(), u32::try_from(turn).unwrap_or(u32::MAX));
+        node.elections().leader_ended(node.now(), u32::try_from(turn).unwrap_or(u32::MAX));
     }
 
     /// Holds elections when they are due. Runs as long as the broker.
     pub async fn hold_elections(&self) {
-        let mut ticks = tokio::time::interval(TICK);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        loop {
-            let mut nodes = self.shared.node.subscribe();
-            if nodes.wait_for(Option::is_some).await.is_err() {
-                return;
-            }
-            ticks.tick().await;
-            let Some(node) = self.node() else { continue };
-            node.raft.runtime_config().heartbeat(!node.is_full());
-            if node.is_full() {
-                continue;
-            }
-            if self.leads_majority() {
-                lock(&node.elections).heard(self.now());
-                continue;
-            }
-            let voters = node.voters();
-            if !self.leads()
-                && voters.all().contains(&node.voter)
-                && self.is_election_due(&node, &voters)
-            {
-                if self.is_supported(&node, &voters).await {
-                    tracing::info!("no controller answers: asking the voters to elect this broker");
-                    drop(node.raft.trigger().elect().await);
-                }
-                lock(&node.elections).attempted(self.now(), fastrand::f64());
-            }
-        }
-    }
-
-    fn is_election_due(&self, node: &Node, voters: &Voters) -> bool {
-        let (elections, now) = (lock(&node.elections), self.now());
-        // Without other voters there is no leader to wait for.
-        if voters.only().is_some() { elections.may_start(now) } else { elections.is_due(now) }
-    }
-
-    /// Asks the other voters before the election. A voter that was cut off would otherwise raise the term again and again, and
-    /// depose the leader when it is back.
-    async fn is_supported(&self, node: &Node, voters: &Voters) -> bool {
-        let others = voters.all().into_iter().filter(|voter| *voter != node.voter);
-        let ask = |voter: VoterId| async move {
-            let call = ClusterCall::SupportElection { to: voter };
-            let calls = &self.shared.options.calls;
-            let answer = calls.call_broker(voter.broker, call, SUPPORT_TIMEOUT).await;
-            matches!(answer, Ok(ClusterReply::Election(true))).then_some(voter)
-        };
-        let answers = join_all(others.map(ask)).await;
-        let supporters: BTreeSet<VoterId> =
-            answers.into_iter().flatten().chain([node.voter]).collect();
-        let has_majority = |group: &Vec<VoterId>| {
-            2 * group.iter().filter(|voter| supporters.contains(voter)).count() > group.len()
-        };
-        voters.groups.iter().all(has_majority)
+        let node = self.started_node().await;
+        campaign::run(&node, self.shared.options.calls.as_ref()).await;
     }
 
     /// The reason for which the node has stopped, if it has.
@@ -357,12 +264,7 @@ impl Quorum {
     /// Stops the node, so that the others elect another leader.
     pub async fn stop(&self) {
         if let Some(node) = self.node() {
-            let log = lock(&node.log).take();
-            // On a full disk, Raft would wait for space instead of stopping.
-            if let Some(log) = &log {
-                log.fail_if_full();
-            }
-            drop(node.raft.shutdown().await);
+            node.stop().await;
         }
     }
 
@@ -381,7 +283,7 @@ impl Quorum {
         let Shared { options, .. } = self.shared.as_ref();
         let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
         let copy = Arc::clone(&options.copy);
-        let log = blocking(move || {
+        let log = run_blocking(move || {
             let last = lock(&copy).last();
             RaftLog::create(&files, &folder, voter, last)
         });
@@ -390,24 +292,11 @@ impl Quorum {
 
     async fn start(&self, log: RaftLog) -> Result<(), QuorumError> {
         let options = &self.shared.options;
-        let (voter, handle) = (log.voter(), Mutex::new(Some(log.clone())));
         let network = Network::new(Arc::clone(&options.link));
         let committed = CommittedEntries::new(Arc::clone(&options.copy));
-        let is_full = committed.is_full();
-        let raft = Raft::new(voter, Arc::new(config()), network, log, committed).await;
-        let raft = raft.map_err(|error| QuorumError::Raft(error.to_string()))?;
-        let elections = Arc::new(Mutex::new(Elections::new(self.now(), fastrand::f64())));
-        let (heard, clock) = (Arc::clone(&elections), Arc::clone(&options.clock));
-        let inbox =
-            Inbox::new(raft.clone()).reporting_leader(move || lock(&heard).heard(clock.now()));
-        self.shared.node.send_replace(Some(Arc::new(Node {
-            voter,
-            raft,
-            log: handle,
-            inbox,
-            elections,
-            is_full,
-        })));
+        let node = Node::start(log, committed, network, Arc::clone(&options.clock)).await;
+        let node = node.map_err(|error| QuorumError::Raft(error.to_string()))?;
+        self.shared.node.send_replace(Some(Arc::new(node)));
         Ok(())
     }
 
@@ -415,49 +304,17 @@ impl Quorum {
         self.shared.node.borrow().clone()
     }
 
-    fn now(&self) -> crate::base::Monotonic {
-        self.shared.options.clock.now()
-    }
-}
-
-impl Node {
-    fn is_full(&self) -> bool {
-        self.is_full.load(Ordering::Relaxed)
-    }
-
-    /// The voters that Raft counts: those in the last entry that names any, even if it is not committed yet.
-    fn voters(&self) -> Voters {
-        let named = Arc::clone(&self.raft.metrics().borrow().membership_config);
-        named.log_id().map(|by| voters(&by, named.membership())).unwrap_or_default()
-    }
-}
-
-/// `hold_elections` decides about elections, so `openraft` holds none by itself.
-fn config() -> Config {
-    let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
-    Config {
-        cluster_name: "metadata".to_owned(),
-        heartbeat_interval: u64::try_from(HEARTBEAT.as_millis()).unwrap_or(u64::MAX),
-        election_timeout_min: lease - 1,
-        election_timeout_max: lease,
-        enable_elect: false,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(ENTRIES_KEPT),
-        max_in_snapshot_log_to_keep: ENTRIES_KEPT,
-        ..Config::default()
+    /// Waits until this broker has a node. It keeps that one until it stops.
+    async fn started_node(&self) -> Arc<Node> {
+        let mut nodes = self.shared.node.subscribe();
+        let started = nodes.wait_for(Option::is_some).await.ok().and_then(|node| node.clone());
+        started.expect("the quorum owns the sender")
     }
 }
 
 fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
     // A panic leaves nothing half changed: after a failed write the log refuses every further one.
     value.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// Runs work that waits for a disk outside the async workers.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, MetadataLogError> + Send + 'static,
-) -> Result<T, MetadataLogError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|panic| Err(MetadataLogError::Failed { first: panic.to_string() }))
 }
 
 impl fmt::Debug for Quorum {
