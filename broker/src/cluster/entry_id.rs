@@ -13,6 +13,13 @@ fields! {
         /// The CRC-32 of its bytes.
         pub checksum: u32,
     }
+
+    /// The end of a voter's log. In an election the later term counts as the longer log, then the higher index.
+    #[derive(Copy, Default, PartialOrd, Ord)]
+    pub struct LastEntry {
+        pub term: Term,
+        pub index: MetadataIndex,
+    }
 }
 
 impl EntryId {

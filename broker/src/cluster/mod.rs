@@ -57,7 +57,7 @@ pub use controller::{
     first_producer_id, is_healthy, stored_defaults,
 };
 pub use delta::Delta;
-pub use entry_id::EntryId;
+pub use entry_id::{EntryId, LastEntry};
 pub use file_log::{FileMetadataLog, FileMetadataLogOptions};
 pub use forming::{BlankBroker, Forming, FormingError, FormingStep, ListedBroker, continue_alone};
 pub use handle::{MetadataError, MetadataHandle};

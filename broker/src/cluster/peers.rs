@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
 
+use super::entry_id::LastEntry;
 use super::forming::BlankBroker;
 use super::image::{Endpoint, MetadataIndex};
 use super::metadata_log::{MetadataPart, MetadataPosition};
@@ -51,8 +52,8 @@ pub enum ClusterCall {
     },
     /// Asks any broker to get ready to vote, without a vote yet. Repeated calls have no further effect.
     PrepareVoter,
-    /// Asks a voter whether it would support an election, because it gets no messages from the leader either.
-    SupportElection { to: VoterId },
+    /// Asks a voter whether it would vote for the caller, whose log ends with `last`. Changes nothing.
+    SupportElection { to: VoterId, last: LastEntry },
 }
 
 /// A heartbeat of one start of a broker.

@@ -68,6 +68,8 @@ defects! {
     SnapshotWithoutLastEntry = "snapshot-without-last-entry",
     /// Apply a metadata entry although another one has changed the cluster since it was planned.
     ApplySuperseded = "apply-superseded",
+    /// Support the election of a voter that lacks entries, and so cannot win.
+    SupportShorterLog = "support-shorter-log",
     /// Accept a request with an old leader epoch.
     IgnoreLeaderEpoch = "ignore-leader-epoch",
     /// Return records above the high watermark to consumers.

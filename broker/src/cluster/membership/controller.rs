@@ -197,10 +197,8 @@ impl ControllerService {
                 Ok(voter) => ClusterReply::Voter(voter),
                 Err(error) => failed(ErrorCode::StorageOffline, error.to_string()),
             },
-            ClusterCall::SupportElection { to } => {
-                let supports =
-                    self.quorum().voter() == Some(to) && self.quorum().supports_election();
-                ClusterReply::Election(supports)
+            ClusterCall::SupportElection { to, last } => {
+                ClusterReply::Election(self.quorum().supports_election(to, last))
             }
             call if self.is_controller() => self.control(call, timeout).await,
             _ => self.refer(),

@@ -7,6 +7,7 @@ use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
 
 use super::{ClusterCall, ClusterReply, ControllerView, Failure, Heartbeat, HeartbeatReply};
+use crate::cluster::entry_id::LastEntry;
 use crate::cluster::field::Field;
 use crate::cluster::forming::BlankBroker;
 use crate::cluster::image::MetadataIndex;
@@ -62,9 +63,10 @@ impl ClusterCall {
                 writer.bytes(message);
             }
             Self::PrepareVoter => writer.u8(5),
-            Self::SupportElection { to } => {
+            Self::SupportElection { to, last } => {
                 writer.u8(6);
                 Field::encode(to, &mut writer);
+                Field::encode(last, &mut writer);
             }
         }
         writer.into_bytes()
@@ -97,7 +99,10 @@ impl ClusterCall {
                 message: reader.bytes("message to a voter")?,
             },
             5 => Self::PrepareVoter,
-            6 => Self::SupportElection { to: <VoterId as Field>::decode(&mut reader, "voter")? },
+            6 => Self::SupportElection {
+                to: <VoterId as Field>::decode(&mut reader, "voter")?,
+                last: <LastEntry as Field>::decode(&mut reader, "last entry")?,
+            },
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -239,7 +244,7 @@ fn decode_failure(reader: &mut Reader) -> Result<Failure, DecodeError> {
 mod tests {
     use super::*;
     use crate::cluster::entry_id::EntryId;
-    use crate::cluster::image::Endpoint;
+    use crate::cluster::image::{Endpoint, Term};
 
     fn voter() -> VoterId {
         VoterId { broker: BrokerId::new(3), number: u64::MAX }
@@ -266,7 +271,10 @@ mod tests {
             ClusterCall::DescribeController,
             ClusterCall::Raft { to: voter(), message: Bytes::from_static(b"message") },
             ClusterCall::PrepareVoter,
-            ClusterCall::SupportElection { to: voter() },
+            ClusterCall::SupportElection {
+                to: voter(),
+                last: LastEntry { term: Term::new(2), index: MetadataIndex::new(9) },
+            },
         ]
     }
 

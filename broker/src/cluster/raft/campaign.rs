@@ -50,9 +50,10 @@ fn is_due(node: &Node, voters: &Voters) -> bool {
 /// Asks the other voters before the election. A voter that was cut off would otherwise raise the term again and again, and
 /// depose the leader when it is back.
 async fn is_supported(node: &Node, voters: &Voters, calls: &dyn BrokerLink) -> bool {
+    let Some(last) = node.last() else { return false };
     let others = voters.all().into_iter().filter(|voter| *voter != node.voter);
     let ask = |voter: VoterId| async move {
-        let call = ClusterCall::SupportElection { to: voter };
+        let call = ClusterCall::SupportElection { to: voter, last };
         let answer = calls.call_broker(voter.broker, call, SUPPORT_TIMEOUT).await;
         matches!(answer, Ok(ClusterReply::Election(true))).then_some(voter)
     };

@@ -11,7 +11,10 @@
 
 use std::time::Duration;
 
+use thalweg_storage::defects::{Defect, planted};
+
 use crate::base::Monotonic;
+use crate::cluster::entry_id::LastEntry;
 
 /// The time after the leader's last message in which `openraft` rejects every vote.
 pub(super) const LEASE: Duration = Duration::from_millis(300);
@@ -63,10 +66,13 @@ impl Elections {
         now.since(self.last_message) >= SILENCE_MAX
     }
 
-    /// Whether this voter supports the election of another one.
-    pub(super) fn is_open(&self, now: Monotonic) -> bool {
-        let silence = now.since(self.last_message);
-        silence >= LEASE && (self.has_ended || self.is_silent(now))
+    /// Whether this voter, whose log ends with `own`, supports the election of a candidate whose log ends with `theirs`.
+    ///
+    /// A candidate with a shorter log cannot win. But each attempt would use up a term, in which it votes for itself, and so
+    /// keep the voter that can win from getting its vote.
+    pub(super) fn supports(&self, now: Monotonic, own: LastEntry, theirs: LastEntry) -> bool {
+        let has_all = theirs >= own || planted(Defect::SupportShorterLog);
+        has_all && now.since(self.last_message) >= LEASE
     }
 
     /// Whether this voter should hold an election now.
@@ -91,6 +97,7 @@ impl Elections {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::image::{MetadataIndex, Term};
 
     const fn at(ms: u64) -> Monotonic {
         Monotonic::from_ms(ms)
@@ -100,12 +107,11 @@ mod tests {
     fn silent_leader_is_replaced_after_delay() {
         let mut elections = Elections::new(at(0), 0.5);
         elections.leader_seen(at(1_000));
-        assert!(!elections.is_open(at(1_999)) && elections.is_open(at(2_000)));
         assert!(!elections.is_due(at(2_249)) && elections.is_due(at(2_250)));
         elections.attempted(at(2_250), 1.0);
         assert!(!elections.is_due(at(3_049)) && elections.is_due(at(3_050)));
         elections.leader_seen(at(3_050));
-        assert!(!elections.is_open(at(3_100)) && !elections.is_due(at(3_100)), "there is a leader");
+        assert!(!elections.is_due(at(3_100)), "there is a leader");
     }
 
     #[test]
@@ -118,7 +124,17 @@ mod tests {
         };
         assert!(!ended(0).is_due(at(1_299)) && ended(0).is_due(at(1_300)));
         assert!(!ended(1).is_due(at(1_374)) && ended(1).is_due(at(1_375)));
-        assert!(ended(1).is_open(at(1_300)), "it supports the first one meanwhile");
+    }
+
+    #[test]
+    fn support_needs_silence_and_a_complete_log() {
+        let last =
+            |term, index| LastEntry { term: Term::new(term), index: MetadataIndex::new(index) };
+        let elections = Elections::new(at(1_000), 0.5);
+        let supports = |ms, theirs| elections.supports(at(ms), last(3, 10), theirs);
+        assert!(!supports(1_299, last(3, 10)) && supports(1_300, last(3, 10)));
+        assert!(supports(1_300, last(3, 11)) && supports(1_300, last(4, 9)));
+        assert!(!supports(9_000, last(3, 9)) && !supports(9_000, last(2, 11)));
     }
 
     #[test]

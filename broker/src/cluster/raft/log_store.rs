@@ -14,8 +14,8 @@ use tokio::sync::oneshot;
 use super::log_content::{Item, LogContent, bytes_of};
 use super::log_file::LogFile;
 use super::log_writer::{Confirmation, LogWriter};
-use super::types::{Entry, LogId, StorageError, Types, Vote, log_id};
-use crate::cluster::entry_id::EntryId;
+use super::types::{Entry, LogId, StorageError, Types, Vote, log_id, metadata_index, term};
+use crate::cluster::entry_id::{EntryId, LastEntry};
 use crate::cluster::image::Term;
 use crate::cluster::log_folder::io;
 use crate::cluster::metadata_log::MetadataLogError;
@@ -62,6 +62,11 @@ impl RaftLog {
 
     pub const fn voter(&self) -> VoterId {
         self.voter
+    }
+
+    pub(super) fn last(&self) -> LastEntry {
+        let last = |id: LogId| LastEntry { term: term(&id), index: metadata_index(id.index) };
+        self.writer.read(LogContent::last).map(last).unwrap_or_default()
     }
 
     /// Treats a full disk as an error from now on. Call this before stopping Raft, which otherwise waits until there is space.

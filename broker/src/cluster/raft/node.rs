@@ -14,6 +14,7 @@ use super::network::Network;
 use super::state_machine::CommittedEntries;
 use super::types::{Types, voters};
 use crate::base::{Clock, Monotonic};
+use crate::cluster::entry_id::LastEntry;
 use crate::cluster::voters::{VoterId, Voters};
 
 /// The interval of the leader's messages to the other voters.
@@ -82,6 +83,11 @@ impl Node {
     pub(super) fn voters(&self) -> Voters {
         let named = Arc::clone(&self.raft.metrics().borrow().membership_config);
         named.log_id().map(|by| voters(&by, named.membership())).unwrap_or_default()
+    }
+
+    /// The end of the log; `None` once the node has stopped.
+    pub(super) fn last(&self) -> Option<LastEntry> {
+        lock(&self.log).as_ref().map(RaftLog::last)
     }
 
     pub(super) fn elections(&self) -> MutexGuard<'_, Elections> {

@@ -19,6 +19,7 @@ use super::node::Node;
 use super::state_machine::CommittedEntries;
 use super::types::{Applied, Change};
 use crate::base::{Clock, run_blocking};
+use crate::cluster::entry_id::LastEntry;
 use crate::cluster::file_log::FileMetadataLog;
 use crate::cluster::image::{Image, Term};
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, Proposal};
@@ -228,9 +229,10 @@ impl Quorum {
         node.inbox.receive(message).await.map_err(|error| error.to_string())
     }
 
-    /// Whether this broker's node supports the election of another voter.
-    pub fn supports_election(&self) -> bool {
-        self.node().is_some_and(|node| node.elections().is_open(node.now()))
+    /// Whether this broker is the voter `to`, and supports the election of a candidate whose log ends with `last`.
+    pub fn supports_election(&self, to: VoterId, last: LastEntry) -> bool {
+        let Some(node) = self.node().filter(|node| node.voter == to) else { return false };
+        node.last().is_some_and(|own| node.elections().supports(node.now(), own, last))
     }
 
     /// Whether the leader of the voters has sent a message recently, or is this broker.
