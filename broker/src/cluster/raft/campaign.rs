@@ -1,50 +1,63 @@
-//! Holds an election when `elections` finds one due and a majority of the voters supports it.
+//! The timers of a node. The leader sends heartbeats. Any other voter holds an election when `elections` finds one due and a
+//! majority supports it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::MissedTickBehavior;
 
 use super::node::Node;
+use crate::base::Monotonic;
 use crate::cluster::peers::{BrokerLink, ClusterCall, ClusterReply};
 use crate::cluster::voters::{VoterId, Voters};
 
-/// The interval in which a voter checks whether an election is due.
-const TICK: Duration = Duration::from_millis(25);
+/// The interval of the leader's messages to the other voters.
+const HEARTBEAT: Duration = Duration::from_millis(200);
 
 /// The time for another voter to say whether it supports an election.
 const SUPPORT_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Runs as long as the broker.
 pub(super) async fn run(node: &Node, calls: &dyn BrokerLink) {
-    let mut ticks = tokio::time::interval(TICK);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut role = node.raft.server_metrics();
     loop {
-        ticks.tick().await;
-        node.raft.runtime_config().heartbeat(!node.is_full());
-        if node.is_full() {
-            continue;
+        if node.leads() {
+            drop(node.raft.trigger().heartbeat().await);
         }
         if node.leads_majority() {
             node.elections().leader_seen(node.now());
-            continue;
         }
         let voters = node.voters();
-        if !node.leads() && voters.all().contains(&node.voter) && is_due(node, &voters) {
-            if is_supported(node, &voters, calls).await {
-                tracing::info!("no controller answers: asking the voters to elect this broker");
-                drop(node.raft.trigger().elect().await);
-            }
-            node.elections().attempted(node.now(), fastrand::f64());
+        let left = next_election(node, &voters).map(|due| due.since(node.now()));
+        if left == Some(Duration::ZERO) {
+            hold_election(node, &voters, calls).await;
+            continue;
+        }
+        tokio::select! {
+            () = tokio::time::sleep(left.unwrap_or(HEARTBEAT).min(HEARTBEAT)) => {}
+            // Both may bring an election forward.
+            () = node.until_leader_ended() => {}
+            Ok(()) = role.changed() => {}
         }
     }
 }
 
-fn is_due(node: &Node, voters: &Voters) -> bool {
-    let (elections, now) = (node.elections(), node.now());
+/// The time of this node's next election; `None` if it leads, or must not.
+fn next_election(node: &Node, voters: &Voters) -> Option<Monotonic> {
+    if node.leads() || node.is_full() || !voters.all().contains(&node.voter) {
+        return None;
+    }
+    let elections = node.elections();
     // Without other voters there is no leader to wait for.
-    if voters.only().is_some() { elections.may_start(now) } else { elections.is_due(now) }
+    Some(if voters.only().is_some() { elections.not_before() } else { elections.due() })
+}
+
+async fn hold_election(node: &Node, voters: &Voters, calls: &dyn BrokerLink) {
+    if is_supported(node, voters, calls).await {
+        tracing::info!("no controller answers: asking the voters to elect this broker");
+        drop(node.raft.trigger().elect().await);
+    }
+    node.elections().attempted(node.now(), fastrand::f64());
 }
 
 /// Asks the other voters before the election. A voter that was cut off would otherwise raise the term again and again, and

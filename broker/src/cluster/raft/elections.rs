@@ -75,16 +75,16 @@ impl Elections {
         has_all && now.since(self.last_message) >= LEASE
     }
 
-    /// Whether this voter should hold an election now.
-    pub(super) fn is_due(&self, now: Monotonic) -> bool {
+    /// The time of this voter's next election, unless the leader sends a message before.
+    pub(super) fn due(&self) -> Monotonic {
         let delay =
             if self.has_ended { LEASE } else { SILENCE_MAX + DELAY_MAX.mul_f64(self.random) };
-        now.since(self.last_message) >= delay && self.may_start(now)
+        self.last_message.plus(delay).max(self.not_before)
     }
 
-    /// Whether the pause after the last attempt is over.
-    pub(super) fn may_start(&self, now: Monotonic) -> bool {
-        now >= self.not_before
+    /// The end of the pause after the last attempt.
+    pub(super) const fn not_before(&self) -> Monotonic {
+        self.not_before
     }
 
     /// Notes that this voter has held an election, or has asked in vain for support.
@@ -107,11 +107,11 @@ mod tests {
     fn silent_leader_is_replaced_after_delay() {
         let mut elections = Elections::new(at(0), 0.5);
         elections.leader_seen(at(1_000));
-        assert!(!elections.is_due(at(2_249)) && elections.is_due(at(2_250)));
+        assert_eq!(elections.due(), at(2_250));
         elections.attempted(at(2_250), 1.0);
-        assert!(!elections.is_due(at(3_049)) && elections.is_due(at(3_050)));
+        assert_eq!(elections.due(), at(3_050));
         elections.leader_seen(at(3_050));
-        assert!(!elections.is_due(at(3_100)), "there is a leader");
+        assert_eq!(elections.due(), at(4_550), "there is a leader");
     }
 
     #[test]
@@ -122,8 +122,8 @@ mod tests {
             elections.leader_ended(at(1_020), turn);
             elections
         };
-        assert!(!ended(0).is_due(at(1_299)) && ended(0).is_due(at(1_300)));
-        assert!(!ended(1).is_due(at(1_374)) && ended(1).is_due(at(1_375)));
+        assert_eq!(ended(0).due(), at(1_300));
+        assert_eq!(ended(1).due(), at(1_375));
     }
 
     #[test]
@@ -143,6 +143,6 @@ mod tests {
         elections.leader_ended(at(10), 0);
         elections.attempted(at(300), 0.0);
         elections.leader_ended(at(310), 0);
-        assert!(!elections.is_due(at(599)) && elections.is_due(at(600)));
+        assert_eq!(elections.due(), at(600));
     }
 }

@@ -26,7 +26,7 @@ use crate::cluster::voters::VoterId;
 use crate::transport::PeerError;
 
 /// The largest changes in one request, in bytes; a single larger one is still sent. The response must arrive within a
-/// heartbeat interval, so a slow connection needs small requests.
+/// second, so a slow connection needs small requests.
 const ENTRIES_BYTES_MAX: usize = 256 * 1024;
 
 /// The time for a response to a piece of a snapshot. After the last piece the receiver stores the snapshot on its disk.
@@ -138,7 +138,8 @@ impl RaftNetwork<Types> for RemoteVoter {
         option: RPCOption,
     ) -> Result<VoteResponse<VoterId>, RPCError<VoterId, EmptyNode, RaftError<VoterId>>> {
         let request = VoterRequest::RequestVote { request: request.into() };
-        let response = self.call::<VoteReply, _>(request, option.soft_ttl()).await;
+        // The voter must sync its vote within this short time, so none of it is given away.
+        let response = self.call::<VoteReply, _>(request, option.hard_ttl()).await;
         response.map_err(|error| failure(&error))
     }
 

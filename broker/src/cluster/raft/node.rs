@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use openraft::error::Fatal;
 use openraft::{Config, Raft, ServerState, SnapshotPolicy};
+use tokio::sync::Notify;
 
 use super::elections::{Elections, LEASE, SILENCE_MAX};
 use super::inbox::Inbox;
@@ -17,8 +18,8 @@ use crate::base::{Clock, Monotonic};
 use crate::cluster::entry_id::LastEntry;
 use crate::cluster::voters::{VoterId, Voters};
 
-/// The interval of the leader's messages to the other voters.
-const HEARTBEAT: Duration = Duration::from_millis(100);
+/// The time for another voter to store entries and answer. Afterwards they are sent again.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Entries that are kept for voters that were away; more are replaced by a snapshot.
 const ENTRIES_KEPT: u64 = 1_000;
@@ -30,6 +31,7 @@ pub(super) struct Node {
     /// Another handle to the log of `raft`, until the node stops.
     log: Mutex<Option<RaftLog>>,
     elections: Arc<Mutex<Elections>>,
+    leader_ended: Notify,
     /// Whether committed entries wait for space on the disk. Another voter should lead then.
     is_full: Arc<AtomicBool>,
     clock: Arc<dyn Clock>,
@@ -50,7 +52,8 @@ impl Node {
             move || lock(&elections).leader_seen(clock.now())
         };
         let inbox = Inbox::new(raft.clone()).reporting_leader(on_leader);
-        Ok(Self { voter, raft, inbox, log: Mutex::new(Some(log)), elections, is_full, clock })
+        let (log, leader_ended) = (Mutex::new(Some(log)), Notify::new());
+        Ok(Self { voter, raft, inbox, log, elections, leader_ended, is_full, clock })
     }
 
     pub(super) async fn stop(&self) {
@@ -90,6 +93,16 @@ impl Node {
         lock(&self.log).as_ref().map(RaftLog::last)
     }
 
+    /// Notes that the leader has ended. `turn` is this voter's place among those that are left.
+    pub(super) fn leader_ended(&self, turn: u32) {
+        self.elections().leader_ended(self.now(), turn);
+        self.leader_ended.notify_one();
+    }
+
+    pub(super) async fn until_leader_ended(&self) {
+        self.leader_ended.notified().await;
+    }
+
     pub(super) fn elections(&self) -> MutexGuard<'_, Elections> {
         lock(&self.elections)
     }
@@ -99,15 +112,18 @@ impl Node {
     }
 }
 
-/// `campaign` decides about elections, so `openraft` holds none by itself.
+/// `campaign` sends heartbeats and holds elections, so the intervals of `openraft` serve only as its timeouts. That is why the
+/// one for heartbeats may be the longer one, which `Config::validate` would refuse.
 fn config() -> Config {
-    let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
+    let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     Config {
         cluster_name: "metadata".to_owned(),
-        heartbeat_interval: u64::try_from(HEARTBEAT.as_millis()).unwrap_or(u64::MAX),
-        election_timeout_min: lease - 1,
-        election_timeout_max: lease,
+        enable_heartbeat: false,
+        heartbeat_interval: ms(APPEND_TIMEOUT),
         enable_elect: false,
+        // The timeout of a request for a vote, which has to be below the lease.
+        election_timeout_min: ms(LEASE) - 1,
+        election_timeout_max: ms(LEASE),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(ENTRIES_KEPT),
         max_in_snapshot_log_to_keep: ENTRIES_KEPT,
         ..Config::default()

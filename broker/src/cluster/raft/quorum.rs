@@ -247,10 +247,10 @@ impl Quorum {
         let voters = image.voters().all();
         let others = voters.iter().filter(|voter| voter.broker != image.controller());
         let turn = others.take_while(|voter| **voter != node.voter).count();
-        node.elections().leader_ended(node.now(), u32::try_from(turn).unwrap_or(u32::MAX));
+        node.leader_ended(u32::try_from(turn).unwrap_or(u32::MAX));
     }
 
-    /// Holds elections when they are due. Runs as long as the broker.
+    /// Sends the leader's heartbeats, and holds elections when they are due. Runs as long as the broker.
     pub async fn hold_elections(&self) {
         let node = self.started_node().await;
         campaign::run(&node, self.shared.options.calls.as_ref()).await;
