@@ -71,7 +71,8 @@ pub use liveness::{HEARTBEAT_INTERVAL, Liveness, Verdict};
 pub use membership::{
     BrokerStatus, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
     Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, Presence, Reports, choose_voters,
-    copy_metadata, join_cluster, register_voter, take_part_in_elections, watch_brokers,
+    copy_metadata, hand_over_control, join_cluster, register_voter, take_part_in_elections,
+    watch_brokers,
 };
 pub use metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,

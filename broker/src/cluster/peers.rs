@@ -54,6 +54,8 @@ pub enum ClusterCall {
     PrepareVoter,
     /// Asks a voter whether it would vote for the caller, whose log ends with `last`. Changes nothing.
     SupportElection { to: VoterId, last: LastEntry },
+    /// Tells a voter that the controller is about to stop, and no longer leads.
+    Resigned,
 }
 
 /// A heartbeat of one start of a broker.
@@ -131,6 +133,8 @@ pub enum ClusterReply {
     Voter(VoterId),
     /// Whether the voter supports an election.
     Election(bool),
+    /// The call has no other result.
+    Noted,
 }
 
 /// Why the controller did not execute a call.

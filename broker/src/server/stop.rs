@@ -1,5 +1,5 @@
-//! Stops a broker in order: other brokers take over its leaderships, connections finish their requests, logs are synced and
-//! closed, and finally the directories are marked as cleanly stopped.
+//! Stops a broker in order: other brokers take over the role of the controller and its leaderships, connections finish their
+//! requests, logs are synced and closed, and finally the directories are marked as cleanly stopped.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,7 +8,7 @@ use thalweg_protocol::LeaderEpoch;
 
 use super::start::{Broker, Membership};
 use crate::base::parallel_for_each;
-use crate::cluster::ControllerRequest;
+use crate::cluster::{ControllerRequest, hand_over_control};
 use crate::partition::{Directory, Partition, Table};
 
 /// The time for dropped tasks to end. Nothing of value depends on them.
@@ -16,6 +16,9 @@ const ABANDON: Duration = Duration::from_millis(500);
 
 /// Logs that are closed at the same time. Closing waits for the disk.
 const CLOSERS_MAX: usize = 16;
+
+/// The time for the voters to elect another controller.
+const ELECTION_MAX: Duration = Duration::from_secs(3);
 
 /// The time for other brokers to take over the leaderships. Without a controller they cannot.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);
@@ -57,7 +60,7 @@ impl Broker {
         control.block_on(async { tokio::time::sleep(self.stop_delay).await });
     }
 
-    /// Lets other in-sync replicas lead while clients can still ask this broker for the new leaders.
+    /// Lets another voter be the controller and other in-sync replicas lead, while clients can still ask this broker for the new leaders.
     fn hand_over(&self, membership: &Membership) {
         let Some(control) = &self.control else { return };
         let image = membership.metadata.image();
@@ -65,6 +68,12 @@ impl Broker {
         // A retired broker has resigned already.
         if !has_heir || self.stop.is_cancelled() {
             return;
+        }
+        let elected = async {
+            tokio::time::timeout(ELECTION_MAX, hand_over_control(&membership.service)).await
+        };
+        if control.block_on(elected).is_err() {
+            tracing::warn!(waited = ?ELECTION_MAX, "the voters have not elected another controller");
         }
         let hand_over = hand_over(membership, &self.table);
         let handed = async { tokio::time::timeout(HAND_OVER_MAX, hand_over).await };

@@ -62,6 +62,18 @@ async fn each_controller_may_fail() {
     assert_eq!(read(&client, 60).await, (0..60).collect::<Vec<_>>());
 }
 
+/// With one voter down already, the next controller needs the vote of the one that stops.
+#[tokio::test]
+async fn stopping_controller_hands_over_its_role() {
+    let (mut cluster, client) = quorum().await;
+    assert_eq!(controller(&client).await, 1);
+    assert!(cluster.stop_broker(2));
+    assert!(cluster.stop_broker(1));
+    let image = cluster.image(3);
+    assert_eq!(image.controller(), BrokerId::new(3));
+    assert!(image.partitions().all(|(_, it)| it.leader == BrokerId::new(3)), "{image:?}");
+}
+
 #[tokio::test]
 async fn all_voters_restart() {
     let (mut cluster, client) = quorum().await;

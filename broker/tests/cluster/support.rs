@@ -9,7 +9,7 @@ use std::time::Duration;
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 use thalweg_broker::base::ByteSize;
-use thalweg_broker::cluster::Voters;
+use thalweg_broker::cluster::{Image, Voters};
 use thalweg_broker::config::{Address, BrokerConfig, Listener, Voter};
 use thalweg_broker::{Broker, StartError};
 use thalweg_client::{BrokerId, Client, DescribedPartition, NewTopic, Producer, Record, StartAt};
@@ -159,16 +159,19 @@ impl Cluster {
         receiver
     }
 
+    /// The metadata, as far as this broker knows.
+    pub fn image(&self, number: u16) -> Arc<Image> {
+        self.brokers[&number].cluster().unwrap().1
+    }
+
     /// The voters, as far as this broker knows.
     pub fn voters(&self, number: u16) -> Voters {
-        let (_, image) = self.brokers[&number].cluster().unwrap();
-        image.voters().clone()
+        self.image(number).voters().clone()
     }
 
     /// How many producer ids are reserved in the cluster, as far as this broker knows.
     pub fn producer_ids(&self, number: u16) -> i64 {
-        let (_, image) = self.brokers[&number].cluster().unwrap();
-        image.producer_next().get()
+        self.image(number).producer_next().get()
     }
 
     /// The response of a broker's `/readyz`.

@@ -200,6 +200,10 @@ impl ControllerService {
             ClusterCall::SupportElection { to, last } => {
                 ClusterReply::Election(self.quorum().supports_election(to, last))
             }
+            ClusterCall::Resigned => {
+                self.quorum().controller_ended();
+                ClusterReply::Noted
+            }
             call if self.is_controller() => self.control(call, timeout).await,
             _ => self.refer(),
         }

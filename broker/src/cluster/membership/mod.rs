@@ -18,5 +18,5 @@ pub use copying::copy_metadata;
 pub use heartbeats::{BrokerStatus, DirectoryTrouble, Heartbeats, HeartbeatsOptions};
 pub use joining::{JoinError, JoinOptions, join_cluster, register_voter};
 pub use presence::{Presence, Reports};
-pub use voting::{choose_voters, take_part_in_elections};
+pub use voting::{choose_voters, hand_over_control, take_part_in_elections};
 pub use watching::watch_brokers;

@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 
 use super::controller::ControllerService;
 use crate::cluster::VoterSelection;
-use crate::cluster::image::Image;
+use crate::cluster::image::{Broker, Image};
 use crate::cluster::request::ControllerRequest;
 
 /// The timeout of the request. Too few voters may answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The pause after a failed request.
+/// The pause before a request is repeated.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The pause after a change of the voters that failed.
@@ -48,6 +48,30 @@ async fn take_control(service: &ControllerService) {
             () = service.quorum().until_leading(false) => {}
             _ = newest.wait_for(|image| !service.controls(image)) => {}
         }
+    }
+}
+
+/// Has the voters elect another controller if this broker is the current one, and waits for the result. Call this before the
+/// broker stops: its own vote may be needed.
+pub async fn hand_over_control(service: &ControllerService) {
+    let image = service.image();
+    let is_heir = |other: &Arc<Broker>| {
+        other.id != service.broker() && !other.stopping && image.voters().of(other.id).is_some()
+    };
+    if !service.quorum().leads() || !image.live_brokers().any(is_heir) {
+        return;
+    }
+    let mut newest = service.metadata().subscribe();
+    let resign = async {
+        // A message that was still on its way may have undone the notice.
+        loop {
+            service.quorum().resign().await;
+            tokio::time::sleep(PAUSE).await;
+        }
+    };
+    tokio::select! {
+        () = resign => {}
+        _ = newest.wait_for(|image| !service.controls(image)) => {}
     }
 }
 

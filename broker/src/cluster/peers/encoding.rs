@@ -29,6 +29,7 @@ impl ClusterCall {
             Self::Raft { .. } => "send a message to a voter",
             Self::PrepareVoter => "prepare a voter",
             Self::SupportElection { .. } => "ask for an election",
+            Self::Resigned => "resign as the controller",
         }
     }
 
@@ -68,6 +69,7 @@ impl ClusterCall {
                 Field::encode(to, &mut writer);
                 Field::encode(last, &mut writer);
             }
+            Self::Resigned => writer.u8(7),
         }
         writer.into_bytes()
     }
@@ -103,6 +105,7 @@ impl ClusterCall {
                 to: <VoterId as Field>::decode(&mut reader, "voter")?,
                 last: <LastEntry as Field>::decode(&mut reader, "last entry")?,
             },
+            7 => Self::Resigned,
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -168,6 +171,7 @@ impl ClusterReply {
                 writer.u8(9);
                 Field::encode(plan, &mut writer);
             }
+            Self::Noted => writer.u8(10),
         }
         writer.into_bytes()
     }
@@ -209,6 +213,7 @@ impl ClusterReply {
             7 => Self::Voter(<VoterId as Field>::decode(&mut reader, "voter")?),
             8 => Self::Election(bool::decode(&mut reader, "support")?),
             9 => Self::WithoutCluster(<BlankBroker as Field>::decode(&mut reader, "plan")?),
+            10 => Self::Noted,
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -271,6 +276,7 @@ mod tests {
             ClusterCall::DescribeController,
             ClusterCall::Raft { to: voter(), message: Bytes::from_static(b"message") },
             ClusterCall::PrepareVoter,
+            ClusterCall::Resigned,
             ClusterCall::SupportElection {
                 to: voter(),
                 last: LastEntry { term: Term::new(2), index: MetadataIndex::new(9) },
@@ -311,6 +317,7 @@ mod tests {
             ClusterReply::Raft(Bytes::from_static(b"response")),
             ClusterReply::Voter(voter()),
             ClusterReply::Election(true),
+            ClusterReply::Noted,
             ClusterReply::WithoutCluster(BlankBroker::Waits {
                 list: vec![("broker-1.example:9092".to_owned(), Some(7))],
             }),

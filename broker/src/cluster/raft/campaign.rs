@@ -44,7 +44,7 @@ pub(super) async fn run(node: &Node, calls: &dyn BrokerLink) {
 
 /// The time of this node's next election; `None` if it leads, or must not.
 fn next_election(node: &Node, voters: &Voters) -> Option<Monotonic> {
-    if node.leads() || node.is_full() || !voters.all().contains(&node.voter) {
+    if node.leads() || !node.may_lead() || !voters.all().contains(&node.voter) {
         return None;
     }
     let elections = node.elections();

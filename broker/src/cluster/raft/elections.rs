@@ -7,7 +7,7 @@
 //! |---|---|
 //! | sends messages | none; a voter that was cut off cannot depose it |
 //! | is silent | after [`SILENCE_MAX`] and a random delay |
-//! | has ended: its port refuses connections | as soon as [`LEASE`] has passed, one voter after the other |
+//! | has resigned, or has ended: its port refuses connections | as soon as [`LEASE`] has passed, one voter after the other |
 
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ impl Elections {
         (self.last_message, self.has_ended, self.not_before) = (now, false, Monotonic::ZERO);
     }
 
-    /// Notes that the leader's process has ended. `turn` is this voter's place among those that are left.
+    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that are left.
     pub(super) fn leader_ended(&mut self, now: Monotonic, turn: u32) {
         if !self.has_ended {
             self.has_ended = true;

@@ -32,8 +32,10 @@ pub(super) struct Node {
     log: Mutex<Option<RaftLog>>,
     elections: Arc<Mutex<Elections>>,
     leader_ended: Notify,
-    /// Whether committed entries wait for space on the disk. Another voter should lead then.
+    /// Whether committed entries wait for space on the disk.
     is_full: Arc<AtomicBool>,
+    /// Whether the broker is about to stop.
+    has_resigned: AtomicBool,
     clock: Arc<dyn Clock>,
 }
 
@@ -53,7 +55,8 @@ impl Node {
         };
         let inbox = Inbox::new(raft.clone()).reporting_leader(on_leader);
         let (log, leader_ended) = (Mutex::new(Some(log)), Notify::new());
-        Ok(Self { voter, raft, inbox, log, elections, leader_ended, is_full, clock })
+        let has_resigned = AtomicBool::new(false);
+        Ok(Self { voter, raft, inbox, log, elections, leader_ended, is_full, has_resigned, clock })
     }
 
     pub(super) async fn stop(&self) {
@@ -67,7 +70,7 @@ impl Node {
 
     /// Whether this node leads the voters, as far as it knows.
     pub(super) fn leads(&self) -> bool {
-        self.raft.metrics().borrow().state == ServerState::Leader && !self.is_full()
+        self.raft.metrics().borrow().state == ServerState::Leader && self.may_lead()
     }
 
     /// Whether this node leads the voters and a majority has answered it recently.
@@ -78,8 +81,13 @@ impl Node {
         self.leads() && (is_alone || is_answered)
     }
 
-    pub(super) fn is_full(&self) -> bool {
-        self.is_full.load(Ordering::Relaxed)
+    /// If not, the node still votes and stores entries, but falls silent as a leader, so that the others elect another one.
+    pub(super) fn may_lead(&self) -> bool {
+        !self.is_full.load(Ordering::Relaxed) && !self.has_resigned.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn resign(&self) {
+        self.has_resigned.store(true, Ordering::Relaxed);
     }
 
     /// The voters that Raft counts: those in the last entry that names any, even if it is not committed yet.
@@ -93,7 +101,7 @@ impl Node {
         lock(&self.log).as_ref().map(RaftLog::last)
     }
 
-    /// Notes that the leader has ended. `turn` is this voter's place among those that are left.
+    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that are left.
     pub(super) fn leader_ended(&self, turn: u32) {
         self.elections().leader_ended(self.now(), turn);
         self.leader_ended.notify_one();

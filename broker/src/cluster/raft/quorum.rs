@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use openraft::{EmptyNode, RaftMetrics, ServerState};
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_storage::fs::FileSystem;
@@ -23,7 +24,7 @@ use crate::cluster::entry_id::LastEntry;
 use crate::cluster::file_log::FileMetadataLog;
 use crate::cluster::image::{Image, Term};
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, Proposal};
-use crate::cluster::peers::BrokerLink;
+use crate::cluster::peers::{BrokerLink, ClusterCall};
 use crate::cluster::record::VotersChanged;
 use crate::cluster::voters::{VoterId, Voters};
 
@@ -32,6 +33,9 @@ const COMMIT_MAX: Duration = Duration::from_secs(2);
 
 /// The time for new voters to receive all entries. The change is then tried again.
 const CHANGE_MAX: Duration = Duration::from_secs(30);
+
+/// The time for telling the other voters that the leader has resigned.
+const TELL_MAX: Duration = Duration::from_millis(200);
 
 pub struct QuorumOptions {
     pub broker: BrokerId,
@@ -240,7 +244,18 @@ impl Quorum {
         self.node().is_some_and(|node| !node.elections().is_silent(node.now()))
     }
 
-    /// Notes that the process of the controller has ended, so that an election need not wait.
+    /// Stops leading for good, and tells the other voters. This broker still votes.
+    pub async fn resign(&self) {
+        let Some(node) = self.node() else { return };
+        node.resign();
+        let others = node.voters().all().into_iter().filter(|voter| *voter != node.voter);
+        let calls = &self.shared.options.calls;
+        let tell = |to: VoterId| calls.call_broker(to.broker, ClusterCall::Resigned, TELL_MAX);
+        // A voter that is not reached notices the silence later.
+        join_all(others.map(tell)).await;
+    }
+
+    /// Notes that the controller has ended or resigned, so that an election need not wait.
     pub fn controller_ended(&self) {
         let Some(node) = self.node() else { return };
         let image = self.image();

@@ -112,6 +112,7 @@ impl Controller {
             ClusterCall::DescribeController
             | ClusterCall::Raft { .. }
             | ClusterCall::PrepareVoter
+            | ClusterCall::Resigned
             | ClusterCall::SupportElection { .. } => return,
         };
         context.send(Outgoing::Response(from, Message::Reply(number, reply)));
