@@ -1,6 +1,7 @@
 //! Starts a broker in this order: listen and respond to probes of other brokers, open the log directories, read the
 //! metadata, register, recover the partitions, serve clients.
 
+mod checks;
 mod cluster;
 mod directories;
 mod error;

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{LastStop, LogDir, Owner};
@@ -18,23 +17,19 @@ use super::{supervised, supervised_threads};
 use crate::api::peers::CallServer;
 use crate::cluster::{
     Broker, Claim, ControllerLink, ControllerRequest, ControllerRoute, ControllerService,
-    ControllerServiceOptions, ControllerView, Delta, Endpoint, FileMetadataLog,
-    FileMetadataLogOptions, Found, IdentityError, Image, JoinOptions, METADATA_VERSION,
-    MetadataError, MetadataHandle, MetadataLog, MetadataOptions, MetadataWorker, Probe, Probed,
-    Publisher, Quorum, QuorumLog, QuorumOptions, RegisteredDirectory, Registration, Rules,
-    StartRole, copy_metadata, first_producer_id, has_vote, join_cluster, register_voter,
+    ControllerServiceOptions, Delta, FileMetadataLog, FileMetadataLogOptions, Found, Image,
+    JoinOptions, METADATA_VERSION, MetadataError, MetadataHandle, MetadataLog, MetadataOptions,
+    MetadataWorker, Publisher, Quorum, QuorumLog, QuorumOptions, RegisteredDirectory, Registration,
+    Rules, StartRole, copy_metadata, first_producer_id, has_vote, join_cluster, register_voter,
     start_role, take_part_in_elections,
 };
-use crate::server::peers::{PeerLinks, ask_others};
+use crate::server::peers::PeerLinks;
 
 /// The time to register with the broker's own metadata.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The time for a broker without a cluster to join one. A broker of a cluster tries forever.
 pub(super) const JOIN_PATIENCE: Duration = Duration::from_secs(30);
-
-/// The time for other processes to report that they have this broker's metadata.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Requests that may wait for the metadata thread.
 const METADATA_REQUESTS_MAX: usize = 1_024;
@@ -155,55 +150,6 @@ impl Joining<'_> {
         };
         let registered = || image.brokers().find(holds).map(|broker| broker.id);
         self.listening.config.node_id.or(on_disk).or_else(registered).unwrap_or(BrokerId::NONE)
-    }
-
-    /// Checks that no other process uses this metadata. One may do so if the cluster was recovered without this broker, or
-    /// if this data is a copy of that of a running broker. Two controllers would split the cluster. A cluster of one broker
-    /// cannot be split, so it needs no check.
-    fn check_others(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
-        if image.brokers().len() == 1 {
-            return Ok(());
-        }
-        self.check_former_start(image, broker)?;
-        let others = self.ask_others(image, broker)?;
-        // A copy from before the recovery may have more entries: its broker could not take part in the recovery.
-        let current = others.iter().filter(|(_, view)| view.recovery == image.recovery());
-        let Some((by, view)) = current.max_by_key(|(_, view)| view.last) else { return Ok(()) };
-        let (by, ours, theirs) = (*by, image.index().get(), view.last.get());
-        if theirs > ours {
-            return Err(IdentityError::OlderMetadata { ours, by, theirs }.into());
-        }
-        Ok(())
-    }
-
-    /// Asks the other brokers for their view of the cluster. Fails if it was recovered without this broker.
-    fn ask_others(
-        &self,
-        image: &Image,
-        broker: BrokerId,
-    ) -> Result<Vec<(BrokerId, ControllerView)>, StartError> {
-        let asked = ask_others(self.listening.brokers.secret(), image, broker, PROBE_TIMEOUT);
-        let answers = self.listening.control.block_on(asked).into_iter();
-        let views: Vec<_> = answers.filter_map(|(by, view)| Some((by, view.ok()?))).collect();
-        let recovery = views.iter().map(|(_, view)| view.recovery).max().unwrap_or_default();
-        if recovery > image.recovery() {
-            for dir in self.directories {
-                dir.set_recovery(recovery)?;
-            }
-            return Err(IdentityError::Recovered { cluster: image.cluster() }.into());
-        }
-        Ok(views)
-    }
-
-    /// Checks that the registered start of this broker has ended. It may run if this data is a copy of its data.
-    fn check_former_start(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
-        let Some(former) = image.broker(broker) else { return Ok(()) };
-        let probe = |endpoint: &Endpoint| self.links.probe(endpoint.clone(), PROBE_TIMEOUT);
-        let found = self.listening.control.block_on(join_all(former.endpoints.iter().map(probe)));
-        if found.contains(&Probed::Incarnation(former.incarnation)) {
-            return Err(IdentityError::running(former).into());
-        }
-        Ok(())
     }
 
     /// Registers with this broker's own metadata.

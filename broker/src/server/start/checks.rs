@@ -1,0 +1,69 @@
+//! Asks the other brokers whether the metadata on this broker's disk may still be used.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use thalweg_protocol::BrokerId;
+
+use super::error::StartError;
+use super::join::Joining;
+use crate::cluster::{ControllerView, Endpoint, IdentityError, Image, Probe, Probed};
+use crate::server::peers::ask_others;
+
+/// The time for other processes to report that they have this broker's metadata.
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+
+impl Joining<'_> {
+    /// Checks that no other process uses this metadata. One may do so if the cluster was recovered without this broker, or
+    /// if this data is a copy of that of a running broker. Two controllers would split the cluster. A cluster of one broker
+    /// cannot be split, so it needs no check.
+    pub(super) fn check_others(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
+        if image.brokers().len() == 1 {
+            return Ok(());
+        }
+        self.check_former_start(image, broker)?;
+        let others = self.ask_others(image, broker)?;
+        // A copy from before the recovery may have more entries: its broker could not take part in the recovery.
+        let current = others.iter().filter(|(_, view)| view.recovery == image.recovery());
+        let Some((by, view)) = current.max_by_key(|(_, view)| view.last) else { return Ok(()) };
+        let (by, ours, theirs) = (*by, image.index().get(), view.last.get());
+        if theirs > ours {
+            return Err(IdentityError::OlderMetadata { ours, by, theirs }.into());
+        }
+        Ok(())
+    }
+
+    /// Asks the other brokers for their view of the cluster. Fails if it was recovered without this broker.
+    pub(super) fn ask_others(
+        &self,
+        image: &Image,
+        broker: BrokerId,
+    ) -> Result<Vec<(BrokerId, ControllerView)>, StartError> {
+        let asked = ask_others(self.listening.brokers.secret(), image, broker, PROBE_TIMEOUT);
+        let answers = self.listening.control.block_on(asked).into_iter();
+        let views: Vec<_> = answers.filter_map(|(by, view)| Some((by, view.ok()?))).collect();
+        let recovery = views.iter().map(|(_, view)| view.recovery).max().unwrap_or_default();
+        if recovery > image.recovery() {
+            for dir in self.directories {
+                dir.set_recovery(recovery)?;
+            }
+            return Err(IdentityError::Recovered { cluster: image.cluster() }.into());
+        }
+        Ok(views)
+    }
+
+    /// Checks that the registered start of this broker has ended. It may run if this data is a copy of its data.
+    pub(super) fn check_former_start(
+        &self,
+        image: &Image,
+        broker: BrokerId,
+    ) -> Result<(), StartError> {
+        let Some(former) = image.broker(broker) else { return Ok(()) };
+        let probe = |endpoint: &Endpoint| self.links.probe(endpoint.clone(), PROBE_TIMEOUT);
+        let found = self.listening.control.block_on(join_all(former.endpoints.iter().map(probe)));
+        if found.contains(&Probed::Incarnation(former.incarnation)) {
+            return Err(IdentityError::running(former).into());
+        }
+        Ok(())
+    }
+}
