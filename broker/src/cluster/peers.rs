@@ -12,6 +12,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
 
+use super::controller::RegisteredDirectory;
 use super::entry_id::LastEntry;
 use super::forming::BlankBroker;
 use super::image::{Endpoint, MetadataIndex};
@@ -56,6 +57,8 @@ pub enum ClusterCall {
     SupportElection { to: VoterId, last: LastEntry },
     /// Tells a voter that the controller is about to stop, and no longer leads.
     Resigned,
+    /// Asks any broker whether a log directory of `broker` is an older copy of the registered one.
+    CheckDirectory { broker: BrokerId, directory: RegisteredDirectory },
 }
 
 /// A heartbeat of one start of a broker.
@@ -135,6 +138,8 @@ pub enum ClusterReply {
     Election(bool),
     /// The call has no other result.
     Noted,
+    /// Whether the directory is an older copy.
+    OlderCopy(bool),
 }
 
 /// Why the controller did not execute a call.

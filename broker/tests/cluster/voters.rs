@@ -1,8 +1,11 @@
-//! The choice of voters: by an operator, and when a voter has lost its disk.
+//! The choice of voters: by an operator, and when a voter has lost its disk or comes back with an older one.
 
+use thalweg_broker::cluster::VoterId;
 use thalweg_client::{BrokerId, NewTopic, VoterChoice};
 
-use crate::support::{Cluster, within};
+use crate::support::{Cluster, copy_folder, start, within};
+
+const SECOND: BrokerId = BrokerId::new(2);
 
 #[tokio::test]
 async fn operators_choice_of_voters_reaches_all_brokers() {
@@ -30,33 +33,113 @@ async fn operators_choice_of_voters_reaches_all_brokers() {
     assert!(automatic.chosen.is_empty(), "{automatic:?}");
 }
 
+/// Three brokers, once all of them vote.
+async fn three_voters() -> Cluster {
+    let cluster = Cluster::start(3);
+    for number in 1..=3 {
+        voters_until(&cluster, number, |voters| voters.len() == 3).await;
+    }
+    cluster
+}
+
+/// Waits until a broker knows of no change of the voters in progress, and they satisfy the condition.
+async fn voters_until(cluster: &Cluster, number: u16, holds: impl Fn(&[VoterId]) -> bool) {
+    within(async {
+        while !matches!(&cluster.voters(number).groups[..], [voters] if holds(voters)) {
+            tokio::task::yield_now().await;
+        }
+    })
+    .await;
+}
+
+async fn create_topic(cluster: &Cluster, name: &str) {
+    let topic = NewTopic::new(name).partitions(1).replication_factor(1);
+    within(cluster.client().admin().create_topic(topic)).await.unwrap();
+}
+
+/// Proves that broker 2 votes: without it and broker 3 there is no majority.
+async fn second_broker_votes(cluster: &mut Cluster) {
+    cluster.abandon_broker(3);
+    create_topic(cluster, "later").await;
+}
+
 /// Its vote is lost with its disk. Without another one, the next failure would leave no majority.
 #[tokio::test]
 async fn voter_without_its_disk_gets_another_vote() {
-    let mut cluster = Cluster::start(3);
-    let all_vote = |cluster: &Cluster| {
-        let voters = cluster.voters(1);
-        voters.groups.len() == 1 && voters.groups[0].len() == 3
-    };
-    within(async {
-        while !all_vote(&cluster) {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await;
-    let lost = cluster.voters(1).of(BrokerId::new(2)).unwrap();
+    let mut cluster = three_voters().await;
+    let lost = cluster.voters(1).of(SECOND).unwrap();
     cluster.abandon_broker(2);
     let mut blank = cluster.config(2);
-    std::fs::remove_dir_all(&blank.data_dirs[0]).unwrap();
-    blank.node_id = Some(BrokerId::new(2));
+    let old_disk = blank.data_dirs[0].with_extension("old");
+    std::fs::rename(&blank.data_dirs[0], &old_disk).unwrap();
+    blank.node_id = Some(SECOND);
     cluster.start_with(2, blank);
+    voters_until(&cluster, 1, |voters| !voters.contains(&lost)).await;
+
+    let mut returned = cluster.config(4);
+    returned.data_dirs = vec![old_disk];
+    let refusal = start(returned).err().unwrap().to_string();
+    assert!(refusal.contains("broker 2 is running already"), "{refusal}");
+    assert!(refusal.contains("empty data folder"), "{refusal}");
+    second_broker_votes(&mut cluster).await;
+}
+
+#[tokio::test]
+async fn voter_from_an_older_backup_gives_up_its_vote() {
+    let mut cluster = three_voters().await;
+    let former = cluster.voters(1).of(SECOND).unwrap();
+    let folder = cluster.config(2).data_dirs[0].clone();
+    assert!(cluster.stop_broker(2));
+    copy_folder(&folder, &folder.with_extension("backup"));
+    cluster.start_broker(2);
+    create_topic(&cluster, "confirmed").await;
+    assert_eq!(cluster.voters(1).of(SECOND), Some(former), "a restart keeps the vote");
+
+    restore_second_broker(&mut cluster);
+    voters_until(&cluster, 1, |voters| !voters.contains(&former)).await;
+    second_broker_votes(&mut cluster).await;
+}
+
+/// A snapshot of a running broker has the mark of its last start, so only the leader notices that entries are missing.
+#[tokio::test]
+async fn voter_from_a_snapshot_gets_its_entries_again() {
+    let mut cluster = three_voters().await;
+    let folder = cluster.config(2).data_dirs[0].clone();
+    create_topic(&cluster, "before").await;
+    copy_folder(&folder, &folder.with_extension("backup"));
+    second_broker_votes(&mut cluster).await;
+    cluster.start_broker(3);
+
+    restore_second_broker(&mut cluster);
+    assert!(cluster.image(2).topic_named("later").is_some());
+    cluster.abandon_broker(3);
+    create_topic(&cluster, "last").await;
+}
+
+fn restore_second_broker(cluster: &mut Cluster) {
+    let folder = cluster.config(2).data_dirs[0].clone();
+    cluster.abandon_broker(2);
+    std::fs::remove_dir_all(&folder).unwrap();
+    std::fs::rename(folder.with_extension("backup"), &folder).unwrap();
+    cluster.start_broker(2);
+}
+
+#[tokio::test]
+async fn controller_can_be_voted_out() {
+    let mut cluster = three_voters().await;
+    cluster.start_broker(4);
+    let admin = cluster.client_of(4).admin();
+    let others = VoterChoice::Brokers([2, 3, 4].map(BrokerId::new).to_vec());
+    // It is refused while the new broker is still fenced.
+    within(async { while admin.choose_voters(others.clone()).await.is_err() {} }).await;
+    let lacks_first = |voters: &[VoterId]| voters.iter().all(|it| it.broker.get() != 1);
+    voters_until(&cluster, 4, lacks_first).await;
     within(async {
-        while cluster.voters(1).all().contains(&lost) || !all_vote(&cluster) {
+        while cluster.image(1).controller().get() == 1 {
             tokio::task::yield_now().await;
         }
     })
     .await;
-    cluster.abandon_broker(3);
-    let topic = NewTopic::new("later").partitions(1).replication_factor(1);
-    within(cluster.client().admin().create_topic(topic)).await.unwrap();
+    cluster.abandon_broker(1);
+    second_broker_votes(&mut cluster).await;
 }

@@ -43,7 +43,7 @@ pub(super) use brokers::{
 pub(super) use isr::change_isr;
 pub(super) use plan::Plan;
 pub(super) use producer_ids::reserve;
-pub(super) use registration::register;
+pub(super) use registration::{is_older_copy, register};
 pub(super) use removal::remove_broker;
 pub(super) use replicas::{elect, rebuild};
 pub(super) use topics::{alter, create, delete};

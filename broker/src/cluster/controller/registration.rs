@@ -277,7 +277,8 @@ fn restart(
     }
 }
 
-fn is_older_copy(known: &Broker, found: &RegisteredDirectory) -> bool {
+/// Whether the directory lacks the mark with which its broker has last registered it.
+pub(in crate::cluster) fn is_older_copy(known: &Broker, found: &RegisteredDirectory) -> bool {
     let last = known.marks.iter().find(|(directory, _)| *directory == found.id);
     last.is_some_and(|(_, mark)| !found.marks.contains(mark))
 }

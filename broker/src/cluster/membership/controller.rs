@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::heartbeats::BrokerStatus;
 use crate::base::{Clock, Monotonic};
-use crate::cluster::controller::{Refusal, Registration};
+use crate::cluster::controller::{Refusal, Registration, is_older_copy};
 use crate::cluster::handle::{MetadataError, MetadataHandle};
 use crate::cluster::identity::IdentityError;
 use crate::cluster::image::{Broker, Image};
@@ -189,6 +189,11 @@ impl ControllerService {
     async fn handle_call(&self, call: ClusterCall, timeout: Duration) -> ClusterReply {
         match call {
             ClusterCall::DescribeController => ClusterReply::Controller(self.describe_controller()),
+            ClusterCall::CheckDirectory { broker, directory } => {
+                let image = self.image();
+                let is_older = image.broker(broker).is_some_and(|it| is_older_copy(it, &directory));
+                ClusterReply::OlderCopy(is_older)
+            }
             ClusterCall::Raft { to, message } => match self.quorum().receive(to, message).await {
                 Ok(answer) => ClusterReply::Raft(answer),
                 Err(message) => failed(ErrorCode::InvalidRequest, message),
@@ -412,7 +417,7 @@ pub struct ControllerRoute {
 }
 
 impl ControllerLink for ControllerRoute {
-    /// After a restart, the metadata of a former controller may still name it. Others then know the next one.
+    /// The metadata of a former controller may still name it. Others then know the next one.
     fn is_here(&self) -> bool {
         let quorum = self.here.quorum();
         self.here.is_controller() && (!quorum.is_in_charge() || quorum.leads_majority())

@@ -7,6 +7,7 @@ use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
 
 use super::{ClusterCall, ClusterReply, ControllerView, Failure, Heartbeat, HeartbeatReply};
+use crate::cluster::controller::RegisteredDirectory;
 use crate::cluster::entry_id::LastEntry;
 use crate::cluster::field::Field;
 use crate::cluster::forming::BlankBroker;
@@ -30,6 +31,7 @@ impl ClusterCall {
             Self::PrepareVoter => "prepare a voter",
             Self::SupportElection { .. } => "ask for an election",
             Self::Resigned => "resign as the controller",
+            Self::CheckDirectory { .. } => "check a log directory",
         }
     }
 
@@ -70,6 +72,11 @@ impl ClusterCall {
                 Field::encode(last, &mut writer);
             }
             Self::Resigned => writer.u8(7),
+            Self::CheckDirectory { broker, directory } => {
+                writer.u8(8);
+                broker.encode(&mut writer);
+                Field::encode(directory, &mut writer);
+            }
         }
         writer.into_bytes()
     }
@@ -106,6 +113,10 @@ impl ClusterCall {
                 last: <LastEntry as Field>::decode(&mut reader, "last entry")?,
             },
             7 => Self::Resigned,
+            8 => Self::CheckDirectory {
+                broker: BrokerId::decode(&mut reader, "broker")?,
+                directory: <RegisteredDirectory as Field>::decode(&mut reader, "directory")?,
+            },
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -172,6 +183,10 @@ impl ClusterReply {
                 Field::encode(plan, &mut writer);
             }
             Self::Noted => writer.u8(10),
+            Self::OlderCopy(is_older) => {
+                writer.u8(11);
+                is_older.encode(&mut writer);
+            }
         }
         writer.into_bytes()
     }
@@ -214,6 +229,7 @@ impl ClusterReply {
             8 => Self::Election(bool::decode(&mut reader, "support")?),
             9 => Self::WithoutCluster(<BlankBroker as Field>::decode(&mut reader, "plan")?),
             10 => Self::Noted,
+            11 => Self::OlderCopy(bool::decode(&mut reader, "whether it is an older copy")?),
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -277,6 +293,10 @@ mod tests {
             ClusterCall::Raft { to: voter(), message: Bytes::from_static(b"message") },
             ClusterCall::PrepareVoter,
             ClusterCall::Resigned,
+            ClusterCall::CheckDirectory {
+                broker: BrokerId::new(3),
+                directory: RegisteredDirectory::new(DirectoryId::from_bytes([7; 16])),
+            },
             ClusterCall::SupportElection {
                 to: voter(),
                 last: LastEntry { term: Term::new(2), index: MetadataIndex::new(9) },
@@ -318,6 +338,7 @@ mod tests {
             ClusterReply::Voter(voter()),
             ClusterReply::Election(true),
             ClusterReply::Noted,
+            ClusterReply::OlderCopy(true),
             ClusterReply::WithoutCluster(BlankBroker::Waits {
                 list: vec![("broker-1.example:9092".to_owned(), Some(7))],
             }),

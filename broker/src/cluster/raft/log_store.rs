@@ -64,6 +64,14 @@ impl RaftLog {
         self.voter
     }
 
+    /// Ends the term that this voter led before its restart; its vote in that term stays. If its disk is an older copy, it
+    /// would otherwise write other entries under the ids of those that it has lost.
+    pub(super) async fn end_leadership(&self) -> Result<(), AnyError> {
+        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
+        let Some(vote) = self.writer.read(LogContent::vote).filter(is_own) else { return Ok(()) };
+        self.change(Item::Vote(Vote { committed: false, ..vote })).await
+    }
+
     pub(super) fn last(&self) -> LastEntry {
         let last = |id: LogId| LastEntry { term: term(&id), index: metadata_index(id.index) };
         self.writer.read(LogContent::last).map(last).unwrap_or_default()

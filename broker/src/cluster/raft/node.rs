@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use openraft::error::Fatal;
-use openraft::{Config, Raft, ServerState, SnapshotPolicy};
+use openraft::{Config, Raft, ServerState, SnapshotPolicy, StorageIOError};
 use tokio::sync::Notify;
 
 use super::elections::{Elections, LEASE, SILENCE_MAX};
@@ -13,7 +13,7 @@ use super::inbox::Inbox;
 use super::log_store::RaftLog;
 use super::network::Network;
 use super::state_machine::CommittedEntries;
-use super::types::{Types, voters};
+use super::types::{StorageError, Types, voters};
 use crate::base::{Clock, Monotonic};
 use crate::cluster::entry_id::LastEntry;
 use crate::cluster::voters::{VoterId, Voters};
@@ -47,6 +47,8 @@ impl Node {
         clock: Arc<dyn Clock>,
     ) -> Result<Self, Fatal<VoterId>> {
         let (voter, is_full) = (log.voter(), committed.is_full());
+        let ended = log.end_leadership().await;
+        ended.map_err(|error| StorageError::from(StorageIOError::write_vote(error)))?;
         let raft = Raft::new(voter, Arc::new(config()), network, log.clone(), committed).await?;
         let elections = Arc::new(Mutex::new(Elections::new(clock.now(), fastrand::f64())));
         let on_leader = {

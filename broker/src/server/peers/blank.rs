@@ -9,7 +9,7 @@ use thalweg_protocol::{BrokerId, ClusterId};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use super::greeting::describe;
+use super::greeting::call_once;
 use super::hello::PeerIdentity;
 use super::links::{PeerLinks, at};
 use super::open::Credentials;
@@ -53,7 +53,9 @@ async fn broker_at(address: &Address, credentials: &Credentials) -> ListedBroker
         return ListedBroker::Itself;
     }
     let peer = address.to_string();
-    let asked = describe(&peer, &[at(address)], Purpose::Joining, credentials, deadline).await;
+    let call = ClusterCall::DescribeController;
+    let asked =
+        call_once(&peer, &[at(address)], Purpose::Joining, call, credentials, deadline).await;
     match asked {
         Ok((PeerIdentity { incarnation, .. }, ClusterReply::WithoutCluster(plan))) => {
             ListedBroker::Blank { incarnation, plan }

@@ -35,45 +35,72 @@ pub(in crate::server) async fn ask_others(
     caller: BrokerId,
     within: Duration,
 ) -> Vec<(BrokerId, Result<ControllerView, PeerError>)> {
+    let (credentials, deadline) = (&credentials(secret, image, caller), Instant::now() + within);
+    let describe = async |other: &Broker| match ask(
+        other,
+        ClusterCall::DescribeController,
+        credentials,
+        deadline,
+    )
+    .await?
+    {
+        ClusterReply::Controller(view) => Ok(view),
+        reply => Err(PeerError::Broken {
+            peer: format!("broker {}", other.id),
+            api: Api::ClusterCall.name(),
+            reason: format!("its answer is of another kind: {reply:?}"),
+        }),
+    };
+    let others = image.brokers().filter(|other| other.id != caller);
+    join_all(others.map(|other| async { (other.id, describe(other).await) })).await
+}
+
+/// Like [`ask_others`], but sends one broker any call.
+pub(in crate::server) async fn ask_one(
+    secret: &ClusterSecret,
+    image: &Image,
+    caller: BrokerId,
+    other: &Broker,
+    call: ClusterCall,
+    within: Duration,
+) -> Result<ClusterReply, PeerError> {
+    ask(other, call, &credentials(secret, image, caller), Instant::now() + within).await
+}
+
+/// The credentials of a broker that has not started.
+fn credentials(secret: &ClusterSecret, image: &Image, caller: BrokerId) -> Credentials {
     let identity = PeerIdentity {
         cluster: image.cluster(),
         broker: caller,
         incarnation: uuid::Uuid::new_v4().as_u64_pair().0,
         recovery: image.recovery(),
     };
-    let credentials = Credentials { secret: secret.clone(), identity };
-    let deadline = Instant::now() + within;
-    let others = image.brokers().filter(|other| other.id != caller);
-    let asked = others.map(|other| async { (other.id, ask(other, &credentials, deadline).await) });
-    join_all(asked).await
+    Credentials { secret: secret.clone(), identity }
 }
 
 async fn ask(
     broker: &Broker,
+    call: ClusterCall,
     credentials: &Credentials,
     deadline: Instant,
-) -> Result<ControllerView, PeerError> {
+) -> Result<ClusterReply, PeerError> {
     let peer = format!("broker {}", broker.id);
     let candidates: Vec<_> = of(Some(broker.id), &broker.endpoints).collect();
-    match describe(&peer, &candidates, Purpose::Broker, credentials, deadline).await? {
-        (_, ClusterReply::Controller(view)) => Ok(view),
-        (_, other) => {
-            let reason = format!("its answer is of another kind: {other:?}");
-            Err(PeerError::Broken { peer, api: Api::ClusterCall.name(), reason })
-        }
-    }
+    let called = call_once(&peer, &candidates, Purpose::Broker, call, credentials, deadline).await;
+    called.map(|(_, reply)| reply)
 }
 
-/// Asks the first of `candidates` that accepts this broker for its view of the controller. Returns the broker and its reply.
-pub(super) async fn describe(
+/// Sends a call to the first of `candidates` that accepts this broker. Returns the broker and its reply.
+pub(super) async fn call_once(
     peer: &str,
     candidates: &[Candidate],
     purpose: Purpose,
+    call: ClusterCall,
     credentials: &Credentials,
     deadline: Instant,
 ) -> Result<(PeerIdentity, ClusterReply), PeerError> {
     let (connection, driver) = open(peer, candidates, purpose, credentials, deadline).await?;
-    let request = ClusterCallRequest { body: ClusterCall::DescribeController.encode() };
+    let request = ClusterCallRequest { body: call.encode() };
     let answer = tokio::select! {
         answer = connection.call(&request, deadline) => answer?,
         () = driver.run() => {

@@ -26,7 +26,7 @@ mod voters;
 pub(super) use accept::accept_broker;
 pub(super) use access::{BrokerAccess, Recovered};
 pub(super) use blank::BlankService;
-pub(super) use greeting::ask_others;
+pub(super) use greeting::{ask_one, ask_others};
 pub(super) use links::{PeerLinks, PeerOptions};
 pub(super) use secret::ClusterSecret;
 pub use secret::SecretError;

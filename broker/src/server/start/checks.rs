@@ -6,9 +6,12 @@ use futures_util::future::join_all;
 use thalweg_protocol::BrokerId;
 
 use super::error::StartError;
-use super::join::Joining;
-use crate::cluster::{ControllerView, Endpoint, IdentityError, Image, Probe, Probed};
-use crate::server::peers::ask_others;
+use super::join::{Joining, registered};
+use crate::cluster::{
+    ClusterCall, ClusterReply, ControllerView, Endpoint, IdentityError, Image, Probe, Probed,
+    forget_vote,
+};
+use crate::server::peers::{ask_one, ask_others};
 
 /// The time for other processes to report that they have this broker's metadata.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
@@ -33,8 +36,42 @@ impl Joining<'_> {
         Ok(())
     }
 
+    /// Checks that this voter may go on with its vote. Returns false if it has given it up, because its disk is an older copy:
+    /// it has confirmed entries that it no longer has, and could help to elect a controller that lacks them.
+    pub(super) fn keeps_vote(&self, image: &Image, broker: BrokerId) -> Result<bool, StartError> {
+        self.check_former_start(image, broker)?;
+        let others = self.ask_others(image, broker)?;
+        // Older metadata than this broker's may name a mark that it has dropped since.
+        let ahead = others.iter().filter(|(_, view)| view.last > image.index());
+        let Some((by, view)) = ahead.max_by_key(|(_, view)| view.last) else { return Ok(true) };
+        if !self.is_older_copy(image, broker, *by) {
+            return Ok(true);
+        }
+        if image.voters().only().is_some_and(|voter| voter.broker == broker) {
+            let (by, ours, theirs) = (*by, image.index().get(), view.last.get());
+            return Err(IdentityError::OlderMetadata { ours, by, theirs }.into());
+        }
+        tracing::warn!(
+            "the disk with the metadata was restored from an older copy: this broker gives up its vote, and becomes a new \
+             voter once a majority of the others answers"
+        );
+        forget_vote(self.fs.as_ref(), &self.metadata_folder())?;
+        Ok(false)
+    }
+
+    /// Whether broker `by` knows of a later start of this broker than the disk with the metadata does.
+    fn is_older_copy(&self, image: &Image, broker: BrokerId, by: BrokerId) -> bool {
+        let Some((dir, other)) = self.directories.first().zip(image.broker(by)) else {
+            return false;
+        };
+        let call = ClusterCall::CheckDirectory { broker, directory: registered(dir) };
+        let secret = self.listening.brokers.secret();
+        let asked = ask_one(secret, image, broker, other, call, PROBE_TIMEOUT);
+        matches!(self.listening.control.block_on(asked), Ok(ClusterReply::OlderCopy(true)))
+    }
+
     /// Asks the other brokers for their view of the cluster. Fails if it was recovered without this broker.
-    pub(super) fn ask_others(
+    fn ask_others(
         &self,
         image: &Image,
         broker: BrokerId,
@@ -53,11 +90,7 @@ impl Joining<'_> {
     }
 
     /// Checks that the registered start of this broker has ended. It may run if this data is a copy of its data.
-    pub(super) fn check_former_start(
-        &self,
-        image: &Image,
-        broker: BrokerId,
-    ) -> Result<(), StartError> {
+    fn check_former_start(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
         let Some(former) = image.broker(broker) else { return Ok(()) };
         let probe = |endpoint: &Endpoint| self.links.probe(endpoint.clone(), PROBE_TIMEOUT);
         let found = self.listening.control.block_on(join_all(former.endpoints.iter().map(probe)));

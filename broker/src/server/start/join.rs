@@ -104,14 +104,13 @@ impl Joining<'_> {
         self.links.follow(images.subscribe());
         self.listening.brokers.follow(images.subscribe());
         let place = start_role(&found, disks, ClusterId::random());
-        let place = self.role_among_listed(place, &image)?;
+        let mut place = self.role_among_listed(place, &image)?;
         match place {
             StartRole::Controller(cluster) if cluster == image.cluster() => {
                 self.check_others(&image, broker)?;
             }
-            StartRole::Voter(_) => {
-                self.check_former_start(&image, broker)?;
-                self.ask_others(&image, broker)?;
+            StartRole::Voter(cluster) if !self.keeps_vote(&image, broker)? => {
+                place = StartRole::Observer(cluster);
             }
             _ => {}
         }
@@ -135,7 +134,7 @@ impl Joining<'_> {
     }
 
     /// The folder of the metadata, in the first log directory.
-    fn metadata_folder(&self) -> PathBuf {
+    pub(super) fn metadata_folder(&self) -> PathBuf {
         let first = self.listening.config.data_dirs.first();
         first.map(|dir| dir.join(METADATA_FOLDER)).unwrap_or_default()
     }
@@ -351,7 +350,7 @@ impl Running {
 }
 
 /// Describes a log directory to the controller.
-fn registered(dir: &LogDir) -> RegisteredDirectory {
+pub(super) fn registered(dir: &LogDir) -> RegisteredDirectory {
     RegisteredDirectory {
         id: dir.directory_id(),
         marks: dir.marks(),

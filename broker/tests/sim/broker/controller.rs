@@ -113,6 +113,7 @@ impl Controller {
             | ClusterCall::Raft { .. }
             | ClusterCall::PrepareVoter
             | ClusterCall::Resigned
+            | ClusterCall::CheckDirectory { .. }
             | ClusterCall::SupportElection { .. } => return,
         };
         context.send(Outgoing::Response(from, Message::Reply(number, reply)));
