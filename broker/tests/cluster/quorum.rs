@@ -62,6 +62,28 @@ async fn each_controller_may_fail() {
     assert_eq!(read(&client, 60).await, (0..60).collect::<Vec<_>>());
 }
 
+#[tokio::test]
+async fn single_broker_grows_into_a_quorum() {
+    let mut cluster = Cluster::start(1);
+    let create = async |client: &Client, name: &str| {
+        within(client.admin().create_topic(NewTopic::new(name).partitions(1))).await.unwrap();
+    };
+    create(&cluster.client(), "old").await;
+    cluster.start_broker(2);
+    cluster.start_broker(3);
+    let client = cluster.client();
+    voters_until(&client, 3).await;
+    create(&client, "events").await;
+    in_sync(&client, 3).await;
+    let producer = client.producer().build().await.unwrap();
+    publish(&producer, 0..10).await;
+
+    cluster.abandon_broker(1);
+    publish(&producer, 10..20).await;
+    assert_eq!(read(&client, 20).await, (0..20).collect::<Vec<_>>());
+    assert!(cluster.image(2).topic_named("old").is_some());
+}
+
 /// With one voter down already, the next controller needs the vote of the one that stops.
 #[tokio::test]
 async fn stopping_controller_hands_over_its_role() {
