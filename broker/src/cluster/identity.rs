@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use thalweg_protocol::{BrokerId, ClusterId};
+use thalweg_storage::defects::{Defect, planted};
 
 use super::image::{Broker, Image};
 
@@ -199,7 +200,8 @@ pub fn start_role(
     // Metadata of the first release names no controller, because clusters had one broker.
     let is_own = [broker, BrokerId::NONE].contains(&image.controller());
     let is_only_voter = image.voters().only().is_some_and(|voter| voter.broker == broker);
-    let is_voter = has_vote || is_only_voter;
+    let was_voter = planted(Defect::BlankVoterVotes) && image.voters().of(broker).is_some();
+    let is_voter = has_vote || is_only_voter || was_voter;
     if (is_own || is_voter) && image.recovery() < recovery {
         return Err(IdentityError::Recovered { cluster });
     }

@@ -70,6 +70,14 @@ defects! {
     ApplySuperseded = "apply-superseded",
     /// Support the election of a voter that lacks entries, and so cannot win.
     SupportShorterLog = "support-shorter-log",
+    /// Hold an election without asking for support, also as a voter that is cut off.
+    ElectWithoutSupport = "elect-without-support",
+    /// Let a voter that has lost its log vote under its former identity.
+    BlankVoterVotes = "blank-voter-votes",
+    /// Let a controller that is cut off from the other voters fence brokers, and make other changes, in its own copy.
+    FenceWithoutMajority = "fence-without-majority",
+    /// Answer a heartbeat without asking the other voters whether this broker still leads them.
+    AnswerUnconfirmed = "answer-unconfirmed",
     /// Accept a request with an old leader epoch.
     IgnoreLeaderEpoch = "ignore-leader-epoch",
     /// Return records above the high watermark to consumers.

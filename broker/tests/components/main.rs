@@ -1,5 +1,5 @@
-//! Tests parts of the broker without its sockets: settings, metadata, the coordinator of groups, and the rules on
-//! replication. Each module says what it proves, and how.
+//! Tests parts of the broker without its sockets: settings, metadata and its quorum, the coordinator of groups, and the
+//! rules on replication. Each module says what it proves, and how.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -18,3 +18,4 @@ mod histories;
 mod interleavings;
 mod isr_model;
 mod metadata;
+mod quorum;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use thalweg_storage::defects::{Defect, planted};
 
 use super::node::Node;
 use crate::base::Monotonic;
@@ -53,7 +54,7 @@ fn next_election(node: &Node, voters: &Voters) -> Option<Monotonic> {
 }
 
 async fn hold_election(node: &Node, voters: &Voters, calls: &dyn BrokerLink) {
-    if is_supported(node, voters, calls).await {
+    if planted(Defect::ElectWithoutSupport) || is_supported(node, voters, calls).await {
         tracing::info!("no controller answers: asking the voters to elect this broker");
         drop(node.raft.trigger().elect().await);
     }

@@ -21,9 +21,6 @@ use crate::cluster::voters::{VoterId, Voters};
 /// The time for another voter to store entries and answer. Afterwards they are sent again.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Entries that are kept for voters that were away; more are replaced by a snapshot.
-const ENTRIES_KEPT: u64 = 1_000;
-
 pub(super) struct Node {
     pub(super) voter: VoterId,
     pub(super) raft: Raft<Types>,
@@ -45,11 +42,14 @@ impl Node {
         committed: CommittedEntries,
         network: Network,
         clock: Arc<dyn Clock>,
+        entries_kept: u64,
     ) -> Result<Self, Fatal<VoterId>> {
         let (voter, is_full) = (log.voter(), committed.is_full());
         let ended = log.end_leadership().await;
         ended.map_err(|error| StorageError::from(StorageIOError::write_vote(error)))?;
-        let raft = Raft::new(voter, Arc::new(config()), network, log.clone(), committed).await?;
+        let raft =
+            Raft::new(voter, Arc::new(config(entries_kept)), network, log.clone(), committed)
+                .await?;
         let elections = Arc::new(Mutex::new(Elections::new(clock.now(), fastrand::f64())));
         let on_leader = {
             let (elections, clock) = (Arc::clone(&elections), Arc::clone(&clock));
@@ -124,7 +124,7 @@ impl Node {
 
 /// `campaign` sends heartbeats and holds elections, so the intervals of `openraft` serve only as its timeouts. That is why the
 /// one for heartbeats may be the longer one, which `Config::validate` would refuse.
-fn config() -> Config {
+fn config(entries_kept: u64) -> Config {
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     Config {
         cluster_name: "metadata".to_owned(),
@@ -134,8 +134,8 @@ fn config() -> Config {
         // The timeout of a request for a vote, which has to be below the lease.
         election_timeout_min: ms(LEASE) - 1,
         election_timeout_max: ms(LEASE),
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(ENTRIES_KEPT),
-        max_in_snapshot_log_to_keep: ENTRIES_KEPT,
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(entries_kept),
+        max_in_snapshot_log_to_keep: entries_kept,
         ..Config::default()
     }
 }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use futures_util::future::join_all;
 use openraft::{EmptyNode, RaftMetrics, ServerState};
 use thalweg_protocol::{BrokerId, TimestampMs};
+use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::fs::FileSystem;
 use tokio::sync::watch;
 
@@ -50,6 +51,8 @@ pub struct QuorumOptions {
     pub link: Arc<dyn VoterLink>,
     pub calls: Arc<dyn BrokerLink>,
     pub clock: Arc<dyn Clock>,
+    /// Entries that are kept for voters that were away; more are replaced by a snapshot.
+    pub entries_kept: u64,
 }
 
 /// Cheap to clone.
@@ -88,6 +91,11 @@ impl Quorum {
         let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
         match run_blocking(move || RaftLog::open(&files, &folder)).await? {
             Some(log) => self.start(log).await,
+            None if planted(Defect::BlankVoterVotes)
+                && let Some(voter) = image.voters().of(options.broker) =>
+            {
+                self.create(voter).await
+            }
             None => match image.voters().only() {
                 // This broker stopped between the two steps of `become_first_voter`. Nobody has voted yet.
                 Some(voter) if voter.broker == options.broker => self.create(voter).await,
@@ -201,7 +209,7 @@ impl Quorum {
     /// Asks a majority of the voters whether this broker still leads them. Afterwards its image includes every entry that was
     /// committed before the call.
     pub async fn confirm(&self) -> Result<(), MetadataLogError> {
-        if !self.is_in_charge() {
+        if !self.is_in_charge() || planted(Defect::AnswerUnconfirmed) && self.leads() {
             return Ok(());
         }
         let node = self.node().filter(|node| node.leads()).ok_or(MetadataLogError::NotLeader)?;
@@ -311,7 +319,8 @@ impl Quorum {
         let options = &self.shared.options;
         let network = Network::new(Arc::clone(&options.link));
         let committed = CommittedEntries::new(Arc::clone(&options.copy));
-        let node = Node::start(log, committed, network, Arc::clone(&options.clock)).await;
+        let clock = Arc::clone(&options.clock);
+        let node = Node::start(log, committed, network, clock, options.entries_kept).await;
         let node = node.map_err(|error| QuorumError::Raft(error.to_string()))?;
         self.shared.node.send_replace(Some(Arc::new(node)));
         Ok(())

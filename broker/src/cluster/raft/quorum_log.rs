@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_protocol::BrokerId;
+use thalweg_storage::defects::{Defect, planted};
 use tokio::runtime::Handle;
 
 use super::quorum::Quorum;
@@ -43,7 +44,9 @@ impl MetadataLog for QuorumLog {
             let mut copy = self.quorum.copy();
             // Decided under the lock: after the first voter is named, nothing is written directly any more.
             let image = copy.image();
-            if !image.voters().is_quorum() {
+            let is_cut_off = || self.quorum.leads() && !self.quorum.leads_majority();
+            if !image.voters().is_quorum() || planted(Defect::FenceWithoutMajority) && is_cut_off()
+            {
                 // A former controller may have copied that the cluster was recovered without its voters.
                 let keepers = [BrokerId::NONE, self.quorum.broker()];
                 if !keepers.contains(&image.controller()) {

@@ -37,6 +37,9 @@ const METADATA_REQUESTS_MAX: usize = 1_024;
 /// The size at which a snapshot replaces the metadata log.
 const METADATA_SNAPSHOT_BYTES: u64 = 8 * 1024 * 1024;
 
+/// The entries that a voter keeps for others that were away.
+const VOTER_ENTRIES_KEPT: u64 = 1_000;
+
 /// The folder of the metadata in the first log directory.
 const METADATA_FOLDER: &str = "metadata";
 
@@ -284,6 +287,7 @@ impl Joining<'_> {
             link: Arc::<PeerLinks>::clone(self.links),
             calls: Arc::<PeerLinks>::clone(self.links),
             clock: Arc::clone(clock),
+            entries_kept: VOTER_ENTRIES_KEPT,
         });
         images.send_replace(Arc::clone(&image));
         let follow = move |_: &Arc<Image>, image: &Arc<Image>, _: &Delta| {

@@ -1,6 +1,5 @@
 //! Three Raft nodes in one process exchange encoded messages. Time is simulated.
 
-mod faults;
 mod store;
 
 use std::collections::{BTreeSet, HashMap};

@@ -1,0 +1,114 @@
+//! Sequences of faults that random histories rarely have. Each passes, and fails with a planted defect.
+
+use std::time::Duration;
+
+use thalweg_broker::cluster::{ClusterCall, Heartbeat, MetadataLog};
+use thalweg_protocol::BrokerId;
+use thalweg_storage::defects::{Defect, plant};
+
+use super::process::{blank_disk, open_copy};
+use super::world::{World, others};
+use crate::histories::Verdict;
+
+/// Long enough for several sessions and elections.
+const A_WHILE: Duration = Duration::from_secs(8);
+
+/// Gets three voters, the controller, and the two others.
+type Scenario = fn(&mut World, BrokerId, [BrokerId; 2]) -> Verdict;
+
+fn check(scenario: Scenario, defect: Defect, symptom: &str) {
+    let run = |defect: Option<Defect>| {
+        let _planted = defect.map(plant);
+        let mut world = World::with_defect(1, defect);
+        world.converge()?;
+        let controller = world.image().controller();
+        scenario(&mut world, controller, others(controller))?;
+        world.converge()
+    };
+    run(None).unwrap();
+    let wrong = run(Some(defect)).expect_err("the planted defect was not caught");
+    assert!(wrong.contains(symptom), "{wrong}");
+}
+
+#[test]
+fn voter_that_lacks_entries_gets_no_support() {
+    let scenario: Scenario = |world, controller, [complete, behind]| {
+        world.cut_power(behind);
+        world.pass(Duration::from_secs(1))?;
+        world.until_served(&[controller, complete])?;
+        world.cut_power(controller);
+        // The other one cannot win yet, so this one is sure to ask.
+        world.mute_elections(complete, true);
+        world.start(behind);
+        world.observer.get().supported.clear();
+        world.pass(A_WHILE)?;
+        if world.observer.get().supported.contains(&behind) {
+            return Err("a candidate that cannot win was supported".to_owned());
+        }
+        world.mute_elections(complete, false);
+        world.until_served(&[complete, behind])
+    };
+    check(scenario, Defect::SupportShorterLog, "cannot win");
+}
+
+#[test]
+fn voter_that_was_cut_off_raises_no_term() {
+    let scenario: Scenario = |world, _, [away, _]| {
+        let term = world.term_of_vote(away);
+        world.isolate(away);
+        world.pass(A_WHILE)?;
+        // One election may have been supported just before.
+        if world.term_of_vote(away) > term + 1 {
+            return Err("it has raised its term".to_owned());
+        }
+        Ok(())
+    };
+    check(scenario, Defect::ElectWithoutSupport, "raised its term");
+}
+
+#[test]
+fn controller_that_is_cut_off_fences_nobody() {
+    let scenario: Scenario = |world, controller, others| {
+        world.isolate(controller);
+        world.until_served(&others)?;
+        world.pass(A_WHILE)
+    };
+    check(scenario, Defect::FenceWithoutMajority, "another image");
+}
+
+#[test]
+fn replaced_controller_answers_no_heartbeat() {
+    let scenario: Scenario = |world, controller, others| {
+        world.isolate(controller);
+        world.until("another controller", |world| world.image().controller() != controller)?;
+        let (broker, applied) = (others[0], world.image().index());
+        let (offline, troubled) = Default::default();
+        let heartbeat = Heartbeat { broker, incarnation: 0, applied, offline, troubled };
+        world.call_from_outside(controller, ClusterCall::Heartbeat(heartbeat));
+        world.pass(A_WHILE)
+    };
+    check(scenario, Defect::AnswerUnconfirmed, "a heartbeat was answered");
+}
+
+/// Two voters commit changes. Then one of them is down, and the other one has lost its log and knows as little as the third.
+#[test]
+fn voter_without_its_log_does_not_vote() {
+    let scenario: Scenario = |world, controller, [blank, behind]| {
+        world.cut_power(behind);
+        for _ in 0..3 {
+            world.until_served(&[controller, blank])?;
+        }
+        world.cut_power(controller);
+        let disk = blank_disk(1);
+        let (mut source, mut target) = (open_copy(&world.disk(behind)), open_copy(&disk));
+        while target.last() != source.last() {
+            target.take_over(source.read_after(target.position(), 1 << 20)).unwrap();
+        }
+        drop((source, target));
+        world.replace_disk(blank, disk);
+        world.start(blank);
+        world.start(behind);
+        world.pass(A_WHILE)
+    };
+    check(scenario, Defect::BlankVoterVotes, "another image");
+}
