@@ -1,4 +1,4 @@
-//! One real broker in this process, and Kafka clients: real bytes on real sockets.
+//! Real brokers in this process, mostly one, and Kafka clients: real bytes on real sockets.
 //!
 //! The tests are named after what a client does. `client.rs` sends single requests in any version; kcat is the unmodified
 //! program.
@@ -41,6 +41,7 @@ mod rejected_batches;
 mod replay;
 mod sequences;
 mod sessions;
+mod several_brokers;
 #[path = "../one_broker/support.rs"]
 #[allow(dead_code, reason = "other tests use the rest")]
 mod support;
