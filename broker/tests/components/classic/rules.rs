@@ -477,8 +477,9 @@ fn static_member_returns_without_a_rebalance() {
     let mut bytes = subscription(&["t"]).to_vec();
     bytes.extend(b"owned partitions");
     let protocols = vec![MemberProtocol { name: "range".to_owned(), subscription: bytes.into() }];
+    let client = ClientInfo { name: "restarted".to_owned(), host: "new-host".to_owned() };
     let back = JoinGroup { session_timeout_ms: 300_000, protocols, ..static_join("c", "one") };
-    let back = tester.join(back);
+    let back = tester.join(JoinGroup { client, ..back });
     assert_eq!((back.generation, back.member.as_str()), (follower.generation, "c"));
     assert_eq!(decode(&tester.sync(&back, Vec::new()).assignment).1, [1]);
     assert_eq!(tester.beat(&leader), Ok(()));
@@ -488,7 +489,9 @@ fn static_member_returns_without_a_rebalance() {
     let fenced = tester.ask(Request::ClassicHeartbeat(fenced)).unwrap_err();
     assert_eq!(fenced.code(), ErrorCode::InstanceInUse);
     assert_eq!(tester.describe().members[1].session_timeout_ms, 300_000, "the new one applies");
+    assert_eq!(tester.describe().members[1].client.host, "new-host");
     tester.reload();
+    assert_eq!(tester.describe().members[1].client.host, "new-host", "it is stored");
     assert_eq!(decode(&tester.sync(&back, Vec::new()).assignment).1, [1]);
 }
 
