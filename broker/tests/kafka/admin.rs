@@ -1,6 +1,5 @@
 //! Topics, settings and log directories, as admin clients and tools use them.
 
-use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterableConfig,
 };
@@ -23,12 +22,14 @@ use thalweg_protocol::kafka::incremental_alter_configs::{
     ConfigChange, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource,
 };
 use thalweg_protocol::kafka::list_partition_reassignments::ListPartitionReassignmentsRequest;
+use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
+use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId};
 
 use crate::client::KafkaClient;
-use crate::data::batch;
+use crate::data::{batch, produce};
 use crate::support::Fixture;
 
 /// The types of resources.
@@ -513,4 +514,20 @@ async fn missing_features_have_clear_errors() {
     // `kafka-topics --describe` asks whether partitions move.
     let moves = client.call(0, &ListPartitionReassignmentsRequest::default()).await;
     assert_eq!((moves.error_code, moves.topics.len()), (ErrorCode::NONE, 0));
+}
+
+/// Both requests arrive in one write, so the second one is there before the topic exists.
+#[tokio::test]
+async fn produce_right_behind_create_topics_finds_the_topic() {
+    let fixture = Fixture::start();
+    let mut client = KafkaClient::connect(&fixture).await;
+    let create = CreateTopicsRequest { topics: vec![topic("events", &[])], ..Default::default() };
+    let produce = produce(-1, &[("events", batch(&["a"]))]);
+    let frames = [request_frame(7, 1, None, &create), request_frame(9, 2, None, &produce)];
+    client.send_bytes(&vec![frames.concat().concat().into()]).await;
+    let (id, created) = client.receive::<CreateTopicsRequest>(7).await;
+    assert_eq!((id, created.topics[0].error_code), (1, ErrorCode::NONE));
+    let (id, produced) = client.receive::<ProduceRequest>(9).await;
+    let entry = &produced.responses[0].partition_responses[0];
+    assert_eq!((id, entry.error_code, entry.base_offset), (2, ErrorCode::NONE, Offset::ZERO));
 }
