@@ -44,7 +44,9 @@ kill_broker() {
         SECONDS=0
         echo "$round" >"$work/round"
         for client in "${readers[@]}"; do
-            # A client that comes back with a new member id waits until the session of the old one expires.
+            # One session timeout is not enough. The restarted broker gives each stored member a whole session, and a client
+            # that comes back with a new member id waits until that of the old one expires. Only then can it rebalance, read
+            # and commit. The second timeout is for these steps, and for checking all clients in turn.
             wait_for $((2 * session_timeout - SECONDS)) goes_on "$round" || late[$client]+="$round "
         done
         [ "$SECONDS" -le "$slowest" ] || slowest=$SECONDS
