@@ -35,6 +35,7 @@ use crate::support::Fixture;
 /// The types of resources.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
 /// The sources of settings.
 const OF_TOPIC: i8 = 1;
@@ -514,6 +515,19 @@ async fn missing_features_have_clear_errors() {
     // `kafka-topics --describe` asks whether partitions move.
     let moves = client.call(0, &ListPartitionReassignmentsRequest::default()).await;
     assert_eq!((moves.error_code, moves.topics.len()), (ErrorCode::NONE, 0));
+}
+
+#[tokio::test]
+async fn group_shows_the_session_timeout_of_the_broker() {
+    let fixture = Fixture::start();
+    let mut client = KafkaClient::connect(&fixture).await;
+    let described = describe(&mut client, GROUP, "unused", None).await;
+    assert_eq!((described.error_code, described.configs.len()), (ErrorCode::NONE, 1));
+    let timeout = config(&described, "consumer.session.timeout.ms");
+    assert_eq!(
+        (timeout.value.as_deref(), timeout.config_source, timeout.read_only),
+        (Some("45000"), DEFAULT, true)
+    );
 }
 
 /// Both requests arrive in one write, so the second one is there before the topic exists.

@@ -27,6 +27,7 @@ use crate::frontend::{IncomingRequest, error_codes};
 /// The types of resources on the wire.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+const GROUP: i8 = 32;
 
 /// The owner of settings: its type and name on the wire.
 type Owner = (i8, String);
@@ -63,7 +64,9 @@ fn describe(
     let DescribeConfigsResource { resource_type, resource_name, configuration_keys } = resource;
     let error_code = error_code(ApiKey::DescribeConfigs, &result);
     let (configs, error_message) = match result {
-        Ok(settings) => (list(settings, configuration_keys.as_deref()), Some(String::new())),
+        Ok(settings) => {
+            (list(resource_type, settings, configuration_keys.as_deref()), Some(String::new()))
+        }
         Err(failure) => (Vec::new(), Some(failure.message)),
     };
     DescribedResource { error_code, error_message, resource_type, resource_name, configs }
@@ -74,6 +77,8 @@ fn find(resource_type: i8, name: &str) -> Result<Resource, Failure> {
         TOPIC => Ok(Resource::Topic(name.to_owned())),
         // Asks for what all brokers have in common.
         BROKER if name.is_empty() => Ok(Resource::Broker(BrokerId::NONE)),
+        // Every group has the settings of the broker, even before it exists.
+        GROUP => Ok(Resource::Broker(BrokerId::NONE)),
         BROKER => match name.parse() {
             Ok(id) => Ok(Resource::Broker(BrokerId::new(id))),
             Err(_) => Err(refuse(format!("broker {name:?}: expected a number"))),
@@ -87,9 +92,10 @@ fn refuse(message: String) -> Failure {
 }
 
 /// The settings with these names, or all of them.
-fn list(settings: Settings, keys: Option<&[String]>) -> Vec<DescribedConfig> {
+fn list(resource_type: i8, settings: Settings, keys: Option<&[String]>) -> Vec<DescribedConfig> {
     let mut configs: Vec<_> = match settings {
         Settings::Topic(settings) => settings.into_iter().map(settings::of_topic).collect(),
+        Settings::Broker { config, .. } if resource_type == GROUP => settings::of_group(&config),
         Settings::Broker { config, replication_factor } => {
             settings::of_broker(&config, replication_factor)
         }
@@ -145,6 +151,9 @@ fn change(
             "settings of brokers are in their configuration files, and apply after a restart"
                 .to_owned(),
         )),
+        GROUP => Err(refuse(format!(
+            "group {name:?} cannot have settings of its own; change `groups` in the configuration files of the brokers"
+        ))),
         _ => Err(refuse(format!("resource type {resource_type} of {name:?} has no settings here"))),
     };
     (owner, change)

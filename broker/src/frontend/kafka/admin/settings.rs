@@ -153,6 +153,14 @@ pub(super) fn of_broker(config: &BrokerConfig, replication_factor: usize) -> Vec
     configs
 }
 
+/// The settings of any group, which are those of this broker.
+pub(super) fn of_group(config: &BrokerConfig) -> Vec<DescribedConfig> {
+    let timeout = config.groups.consumer_session_timeout_ms;
+    let is_default = timeout == BrokerConfig::default().groups.consumer_session_timeout_ms;
+    let from = if is_default { SettingSource::Default } else { SettingSource::Broker };
+    vec![read_only("consumer.session.timeout.ms", ms(timeout), from, SettingType::Int)]
+}
+
 fn read_only(
     name: &str,
     value: String,
