@@ -1,7 +1,8 @@
 # Builds the program that runs librdkafka's tests. To be sourced.
 
 # entries_of <scenario>: the tests of the suite that need a broker, as "NUMBER_NAME, FLAGS…". The other ones test the client
-# alone or against a broker of its own, 0097 needs TLS, and those of share groups need Kafka 4.2.
+# alone or against a broker of its own, 0097 needs TLS, and those of share groups need Kafka 4.2. 0139 and 0150 use only
+# librdkafka's mock brokers, too, but lack the flag that says so.
 entries_of() {
     sed -n '/^struct test tests/,/{NULL}/p' "$suite/test.c" | tr -d '\n' | sed 's/_TEST(/\n/g' |
         grep '^[0-9]' | grep -vE '^(0097|0139|0150)|TEST_F_(LOCAL|MANUAL)|TEST_BRKVER\(4, 2' |
