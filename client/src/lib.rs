@@ -87,7 +87,7 @@ pub use thalweg_protocol::{
 
 pub use admin::{
     Admin, AlterTopic, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset,
-    NewTopic, OfflineReplica, PlannedReset, ResetTo, TopicListing, VoterChoice,
+    NewTopic, OfflineReplica, PlannedReset, ResetTo, TopicListing, VoterAttendance, VoterChoice,
 };
 pub use client::Client;
 pub use config::{Addresses, ClientBuilder};

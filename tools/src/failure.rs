@@ -89,10 +89,15 @@ const NOT_READY: &str =
 const NO_CONTROLLER: &str = "only that broker changes topics and elects leaders: start it again; if its disk is \
      lost, let another one take over with `thalweg cluster recover`";
 
+/// The way out of a lost majority.
+pub(crate) const NO_MAJORITY: &str = "start the voters that are down, or mend the network to them; only if their \
+     disks are lost, let a remaining broker take over: see `thalweg cluster recover --help`";
+
 /// Advice after a timeout. A broker that has answered is running.
 const fn silence(last: &CallError) -> &'static str {
     match last {
         CallError::NoController { .. } => NO_CONTROLLER,
+        CallError::NoMajority { .. } => NO_MAJORITY,
         CallError::Refused { .. } | CallError::NoLeader | CallError::NoCoordinator => NOT_READY,
         _ => UNREACHABLE,
     }

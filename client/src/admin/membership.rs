@@ -1,11 +1,14 @@
 //! The voters of the cluster, and brokers that never come back.
 
+use std::fmt;
+
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{
     RemoveBrokerRequest, RemoveBrokerResponse, VotersRequest, VotersResponse,
 };
 
 use super::Admin;
+use super::cluster::ANSWER_MAX;
 use crate::error::AdminError;
 use crate::router::Target;
 
@@ -22,11 +25,59 @@ pub enum VoterChoice {
     Single(BrokerId),
 }
 
+/// The voters that respond to this client, and those that do not.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VoterAttendance {
+    /// The voters that respond, in ascending order.
+    pub answering: Vec<BrokerId>,
+    /// The other voters, in ascending order.
+    pub silent: Vec<BrokerId>,
+}
+
+impl VoterAttendance {
+    /// The number of voters.
+    pub const fn voters(&self) -> usize {
+        self.answering.len() + self.silent.len()
+    }
+
+    /// The number of voters that elections and changes of the metadata need.
+    pub const fn majority(&self) -> usize {
+        self.voters() / 2 + 1
+    }
+
+    /// Whether a majority responds.
+    pub const fn has_majority(&self) -> bool {
+        self.answering.len() >= self.majority()
+    }
+}
+
+impl fmt::Display for VoterAttendance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (answering, voters, majority) = (self.answering.len(), self.voters(), self.majority());
+        let verb = if answering == 1 { "answers" } else { "answer" };
+        write!(f, "{answering} of the {voters} voters {verb}, and a majority is {majority}")?;
+        let silent: Vec<String> = self.silent.iter().map(ToString::to_string).collect();
+        match silent.as_slice() {
+            [] => Ok(()),
+            [one] => write!(f, "; no answer from broker {one}"),
+            several => write!(f, "; no answer from brokers {}", several.join(", ")),
+        }
+    }
+}
+
 impl Admin {
     /// The voters, the brokers that keep the metadata together.
     pub async fn voters(&self) -> Result<VotersResponse, AdminError> {
         let request = VotersRequest { choose: None, accept_single: false };
         self.router.ask_cluster("list the voters", Target::Any, &request, |it, _| Ok(it)).await
+    }
+
+    /// Checks which voters respond. Their states in [`voters`](Self::voters) do not show a lost
+    /// majority, because fencing a broker needs one.
+    pub async fn voter_attendance(&self) -> Result<VoterAttendance, AdminError> {
+        let voters = self.voters().await?.voters;
+        let limit = self.router.options().request_timeout.min(ANSWER_MAX);
+        Ok(self.router.attendance(&voters, limit).await)
     }
 
     /// Chooses the voters. Returns before the controller has changed them; [`voters`](Self::voters)

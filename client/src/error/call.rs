@@ -3,6 +3,8 @@
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode, Retry};
 
+use crate::admin::VoterAttendance;
+
 /// The reason why a single request to a broker failed.
 ///
 /// ```
@@ -128,6 +130,12 @@ pub enum CallError {
         /// Its address.
         address: String,
     },
+    /// The request needs a majority of the voters, and too few of them respond.
+    #[error("no majority: {attendance}")]
+    NoMajority {
+        /// The voters that respond, and those that do not.
+        attendance: VoterAttendance,
+    },
     /// The partition's leader is not known.
     #[error("the leader of the partition is not known")]
     NoLeader,
@@ -159,6 +167,7 @@ impl CallError {
             | Self::Handshake { .. }
             | Self::Resting { .. }
             | Self::NoController { .. }
+            | Self::NoMajority { .. }
             | Self::NoLeader
             | Self::NoCoordinator
             | Self::Lost { sent: false, .. } => Retry::AfterRefresh,

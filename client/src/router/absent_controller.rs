@@ -1,4 +1,5 @@
-//! Finds out whether an operation waits, or has failed, because the controller does not respond.
+//! Finds out whether an operation waits, or has failed, because the controller or a majority of
+//! the voters does not respond.
 //!
 //! Another broker holds back a request for the controller until the deadline, so its response does
 //! not name the cause.
@@ -6,16 +7,18 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use thalweg_protocol::native::DescribeClusterRequest;
+use futures_util::future::{join, join_all};
+use thalweg_protocol::native::{DescribeClusterRequest, DescribedVoter, VotersRequest};
 use tokio::time::{sleep, timeout};
 
 use super::Router;
 use super::waiting::Wait;
+use crate::admin::VoterAttendance;
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 use crate::pool::Lane;
 
-/// The time limit for each of the two questions, unless the operation had less.
+/// The time limit for each question, unless the operation had less.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// The interval at which a waiting operation asks for the controller. Most operations end earlier.
@@ -41,16 +44,52 @@ impl Router {
         AdminError::Unreachable { operation, attempts, waited_ms, last }
     }
 
-    /// Asks any broker for the controller, and checks whether that responds. `None` if it does, or
-    /// if no broker responds.
+    /// Asks any broker for the controller, and checks whether that and a majority of the voters
+    /// respond. `None` if they do, or if no broker responds.
     async fn absent_controller(&self) -> Option<CallError> {
         let question = DescribeClusterRequest {};
         let limit = self.options.api_timeout.min(ANSWER_MAX);
         let (_, cluster) = timeout(limit, self.ask_any(&question)).await.ok()?.ok()?;
         let controller = cluster.brokers.iter().find(|it| it.id == cluster.controller)?;
         let address = address(&controller.host, controller.port);
-        let answer = self.pool.call(&address, Lane::Control, &question, limit).await;
+        let answer = self.pool.call(&address, Lane::Control, &question, limit);
+        let (answer, lost) = join(answer, self.lost_majority(cluster.brokers.len(), limit)).await;
         let (broker, address) = (controller.id, address.to_string());
-        answer.is_err().then_some(CallError::NoController { broker, address })
+        lost.or(answer.is_err().then_some(CallError::NoController { broker, address }))
+    }
+
+    /// `None` if a majority responds, or if the controller is the only voter.
+    async fn lost_majority(&self, brokers: usize, limit: Duration) -> Option<CallError> {
+        if brokers == 1 {
+            return None;
+        }
+        let question = VotersRequest { choose: None, accept_single: false };
+        let (_, listed) = timeout(limit, self.ask_any(&question)).await.ok()?.ok()?;
+        let attendance = self.attendance(&listed.voters, limit).await;
+        let is_lost = attendance.voters() > 1 && !attendance.has_majority();
+        is_lost.then_some(CallError::NoMajority { attendance })
+    }
+
+    /// Sends a request to all voters in parallel, including fenced ones, which may still vote.
+    pub(crate) async fn attendance(
+        &self,
+        voters: &[DescribedVoter],
+        limit: Duration,
+    ) -> VoterAttendance {
+        let question = &DescribeClusterRequest {};
+        let asked = voters.iter().filter(|it| it.role != "learner").map(|it| async move {
+            // A removed broker has no address.
+            let address = address(&it.host, it.port);
+            let answers = !it.host.is_empty()
+                && self.pool.call(&address, Lane::Control, question, limit).await.is_ok();
+            (it.broker, answers)
+        });
+        let asked: Vec<_> = asked.collect();
+        let mut attendance = VoterAttendance::default();
+        for (broker, answers) in join_all(asked).await {
+            let list = if answers { &mut attendance.answering } else { &mut attendance.silent };
+            list.push(broker);
+        }
+        attendance
     }
 }

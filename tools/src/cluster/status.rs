@@ -6,8 +6,8 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, BrokerId, ClusterDescription, DescribedBroker, DescribedDirectory, OfflineReplica,
-    ReplicatedTopic,
+    Admin, AdminError, BrokerId, CallError, ClusterDescription, DescribedBroker,
+    DescribedDirectory, OfflineReplica, ReplicatedTopic, VoterAttendance,
 };
 
 use super::progress::{CatchUp, catch_up};
@@ -33,8 +33,15 @@ impl StatusArgs {
         let admin = self.connect.client()?.admin();
         let mut described = admin.describe_cluster().await?;
         let (mut behind, mut offline, mut silent) = (Vec::new(), Vec::new(), Vec::new());
+        let mut voters = None;
         if described.brokers.len() > 1 {
-            let found = admin.describe_brokers().await?.into_iter();
+            let (found, attendance) =
+                tokio::join!(admin.describe_brokers(), admin.voter_attendance());
+            voters = match attendance {
+                Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => None,
+                attendance => Some(attendance?),
+            };
+            let found = found?.into_iter();
             let mut found: HashMap<_, _> = found.map(|broker| (broker.id, broker)).collect();
             for broker in &mut described.brokers {
                 match found.remove(&broker.id) {
@@ -44,13 +51,20 @@ impl StatusArgs {
             }
             (behind, offline) = look_twice(&admin).await?;
         }
+        let voters = voters.unwrap_or_else(|| sole_voter(described.controller, &silent));
         if console.is_json() {
-            console.json(&Shown::of(&described, &behind, &silent))
+            console.json(&Shown::of(&described, &behind, &silent, &voters))
         } else {
-            let trouble = Trouble::find(&admin, &described, silent, offline).await;
+            let trouble = Trouble::find(&admin, &described, silent, voters, offline).await;
             table(&described, &behind, &trouble, console)
         }
     }
+}
+
+/// The attendance in a cluster of one broker, or of a release without voters.
+fn sole_voter(controller: BrokerId, silent: &[BrokerId]) -> VoterAttendance {
+    let (silent, answering) = [controller].into_iter().partition(|it| silent.contains(it));
+    VoterAttendance { answering, silent }
 }
 
 /// Takes two samples and returns the brokers with lagging replicas, and the replicas that cannot catch up because they are
@@ -72,6 +86,9 @@ struct Shown<'a> {
     cluster: String,
     controller: i32,
     controller_answers: bool,
+    voters: usize,
+    voters_answering: usize,
+    majority_answers: bool,
     topics: u32,
     partitions: u32,
     partitions_leaderless: u32,
@@ -110,11 +127,19 @@ struct ShownDirectory<'a> {
 }
 
 impl<'a> Shown<'a> {
-    fn of(cluster: &'a ClusterDescription, behind: &'a [CatchUp], silent: &[BrokerId]) -> Self {
+    fn of(
+        cluster: &'a ClusterDescription,
+        behind: &'a [CatchUp],
+        silent: &[BrokerId],
+        voters: &VoterAttendance,
+    ) -> Self {
         Self {
             cluster: cluster.cluster.to_string(),
             controller: cluster.controller.get(),
             controller_answers: !silent.contains(&cluster.controller),
+            voters: voters.voters(),
+            voters_answering: voters.answering.len(),
+            majority_answers: voters.has_majority(),
             topics: cluster.topics,
             partitions: cluster.partitions,
             partitions_leaderless: cluster.partitions_leaderless,
@@ -162,7 +187,7 @@ fn table(
     trouble: &Trouble,
     console: &mut Console,
 ) -> Result<(), Failure> {
-    if let Some(line) = trouble.controller(cluster) {
+    if let Some(line) = trouble.headline(cluster) {
         console.line(&line)?;
     }
     console.line(&format!(

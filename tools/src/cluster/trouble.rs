@@ -2,9 +2,11 @@
 
 use thalweg_client::{
     Admin, BrokerId, ClusterDescription, DescribedTopic, OfflineReplica, TopicListing,
+    VoterAttendance,
 };
 
 use super::progress::CatchUp;
+use crate::failure::NO_MAJORITY;
 use crate::values;
 
 /// Maximum number of partitions or topics that a message names; it counts the others.
@@ -15,6 +17,7 @@ const NAMED_MAX: usize = 10;
 pub(super) struct Trouble {
     /// Brokers that did not answer.
     silent: Vec<BrokerId>,
+    voters: VoterAttendance,
     /// Replicas whose disk, folder or log is missing or unusable.
     offline: Vec<OfflineReplica>,
     /// Partitions without a leader, such as `events:2 (replicas on 3)`.
@@ -31,6 +34,7 @@ impl Trouble {
         admin: &Admin,
         cluster: &ClusterDescription,
         silent: Vec<BrokerId>,
+        voters: VoterAttendance,
         offline: Vec<OfflineReplica>,
     ) -> Self {
         let (mut leaderless, mut single) = (Vec::new(), Vec::new());
@@ -49,11 +53,36 @@ impl Trouble {
             let found: Vec<_> = found.into_iter().filter_map(|(_, it)| it).flatten().collect();
             strays = (found.len(), found.iter().map(|it| it.bytes).sum());
         }
-        Self { silent, offline, leaderless, single, strays }
+        Self { silent, voters, offline, leaderless, single, strays }
     }
 
-    /// The warning to show first: without a controller the cluster cannot recover by itself, and the states shown are old.
-    pub(super) fn controller(&self, cluster: &ClusterDescription) -> Option<String> {
+    /// The warning to show first: without a majority or a controller the metadata cannot change, so the states shown are old.
+    pub(super) fn headline(&self, cluster: &ClusterDescription) -> Option<String> {
+        self.lost_majority(cluster).or_else(|| self.controller(cluster))
+    }
+
+    /// `None` for a single voter, which is the controller.
+    fn lost_majority(&self, cluster: &ClusterDescription) -> Option<String> {
+        let voters = &self.voters;
+        if voters.voters() <= 1 || voters.has_majority() {
+            return None;
+        }
+        let controller = if voters.silent.contains(&cluster.controller) {
+            "is among them, and no other one can be elected"
+        } else {
+            "answers, but cannot change anything"
+        };
+        Some(format!(
+            "NO MAJORITY: {voters}. The controller, broker {}, {controller}.\n\
+             Elections, groups and changes of topics wait, and so do writes with acks=all where a broker that is down is in \
+             sync. Committed records can be read where the leader runs (`thalweg consume` with --follow or --count). \
+             The states below are the last known ones.\n  \
+             hint: {NO_MAJORITY}\n",
+            cluster.controller
+        ))
+    }
+
+    fn controller(&self, cluster: &ClusterDescription) -> Option<String> {
         let controller = cluster.brokers.iter().find(|it| it.id == cluster.controller);
         let silent = controller.filter(|it| self.silent.contains(&it.id));
         silent.map(|it| {
@@ -104,6 +133,9 @@ impl Trouble {
             )
         });
         let mut warnings: Vec<String> = restoring.collect();
+        if self.voters.has_majority() && !self.voters.silent.is_empty() {
+            warnings.push(self.voters.to_string());
+        }
         warnings.extend(cluster.brokers.iter().filter_map(|it| self.offline_replicas(it.id)));
         if cluster.partitions_below_min_isr > 0 {
             warnings.push(format!(
@@ -218,6 +250,26 @@ mod tests {
         assert_eq!(silent(2).controller(&cluster), None);
         let line = silent(1).controller(&cluster).unwrap();
         assert!(line.starts_with("controller 1 DOES NOT ANSWER at 10.0.0.1:9092"), "{line}");
+    }
+
+    #[test]
+    fn silent_voters_are_counted() {
+        let cluster = cluster(["online"; 3]);
+        let trouble = |answering: &[i32], silent: &[i32]| {
+            let ids = |ids: &[i32]| ids.iter().copied().map(BrokerId::new).collect();
+            let voters = VoterAttendance { answering: ids(answering), silent: ids(silent) };
+            Trouble { silent: ids(silent), voters, ..Trouble::default() }
+        };
+        let headline = |answering, silent| trouble(answering, silent).headline(&cluster);
+        assert_eq!(headline(&[1, 2], &[3]), None);
+        assert_eq!(
+            trouble(&[1, 2], &[3]).warnings(&cluster),
+            ["2 of the 3 voters answer, and a majority is 2; no answer from broker 3"]
+        );
+        assert!(headline(&[1], &[2, 3]).unwrap().contains("broker 1, answers, but"));
+        assert!(headline(&[3], &[1, 2]).unwrap().contains("broker 1, is among them"));
+        assert!(headline(&[2, 3], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
+        assert!(headline(&[], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
     }
 
     #[test]
