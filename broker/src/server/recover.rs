@@ -14,7 +14,7 @@ use super::peers::{ClusterSecret, SecretError, ask_others};
 use crate::base::{Clock, SystemClock};
 use crate::cluster::{
     ControllerView, FileMetadataLog, FileMetadataLogOptions, Image, MetadataLog, MetadataLogError,
-    Partition, Proposal, Refusal, VoterId, forget_vote, plan_recovery, take_over_entries,
+    Partition, Proposal, Refusal, VoterId, Voters, forget_vote, plan_recovery, take_over_entries,
 };
 use crate::transport::PeerError;
 
@@ -60,6 +60,18 @@ pub enum RecoverError {
          start this broker again"
     )]
     MajorityLives {
+        answering: usize,
+        /// The number of voters.
+        voters: usize,
+    },
+    /// The voters that answer are a majority together with this one.
+    #[error(
+        "this broker is a voter, and with it {} of the {voters} voters would run, which is a majority: nothing was changed. \
+         Start this broker again: that restores the majority, and loses nothing",
+        answering + 1
+    )]
+    MajorityWithThis {
+        /// The number of other voters that answer.
         answering: usize,
         /// The number of voters.
         voters: usize,
@@ -188,7 +200,8 @@ impl StoppedBroker {
         if image.sole_controller() == self.broker {
             return Err(RecoverError::IsController { broker: self.broker });
         }
-        check_others(&image, &ask_others(&self.secret, &image, self.broker, ANSWER_MAX).await)?;
+        let answers = ask_others(&self.secret, &image, self.broker, ANSWER_MAX).await;
+        check_others(&image, self.broker, &answers)?;
         let folder = self.dir.path().join(METADATA_FOLDER);
         take_over_entries(self.dir.fs(), &folder, &mut self.log)?;
         let image = self.log.image();
@@ -223,25 +236,47 @@ impl StoppedBroker {
     }
 }
 
-/// Refuses the recovery if another broker is in contact with the controller, was recovered, has more entries, or cannot be
-/// asked.
+/// Refuses the recovery if the voters in `running` can elect a controller, alone or once `stopped` is started.
+fn check_majority(
+    voters: &Voters,
+    stopped: BrokerId,
+    running: &[BrokerId],
+) -> Result<(), RecoverError> {
+    let runs = |voter: &VoterId| running.contains(&voter.broker);
+    let can_elect = |votes: &dyn Fn(&VoterId) -> bool| {
+        let has_majority =
+            |group: &Vec<VoterId>| 2 * group.iter().filter(|it| votes(it)).count() > group.len();
+        voters.is_quorum() && voters.groups.iter().all(has_majority)
+    };
+    let all = voters.all();
+    let answering = all.iter().filter(|it| runs(it)).count();
+    if can_elect(&runs) {
+        Err(RecoverError::MajorityLives { answering, voters: all.len() })
+    } else if can_elect(&|voter| runs(voter) || voter.broker == stopped) {
+        Err(RecoverError::MajorityWithThis { answering, voters: all.len() })
+    } else {
+        Ok(())
+    }
+}
+
+/// Refuses the recovery on `stopped` if the voters can still have a majority, or if another broker was recovered, is in contact
+/// with the controller, has more entries, or cannot be asked.
 fn check_others(
     image: &Image,
+    stopped: BrokerId,
     answers: &[(BrokerId, Result<ControllerView, PeerError>)],
 ) -> Result<(), RecoverError> {
     let ours = image.index().get();
-    let voters = image.voters().all();
-    let runs = |voter: &&VoterId| answers.iter().any(|(by, it)| *by == voter.broker && it.is_ok());
-    let answering = voters.iter().filter(runs).count();
-    if 2 * answering > voters.len() {
-        return Err(RecoverError::MajorityLives { answering, voters: voters.len() });
+    let views = || answers.iter().filter_map(|(by, it)| Some((*by, it.as_ref().ok()?)));
+    // First, because a recovered broker no longer votes with the former voters.
+    if let Some((by, _)) = views().find(|(_, view)| view.recovery > image.recovery()) {
+        return Err(RecoverError::Recovered { by });
     }
+    let running: Vec<BrokerId> = views().map(|(by, _)| by).collect();
+    check_majority(image.voters(), stopped, &running)?;
     for (by, answer) in answers {
         let by = *by;
         match answer {
-            Ok(view) if view.recovery > image.recovery() => {
-                return Err(RecoverError::Recovered { by });
-            }
             Ok(view) if view.is_reachable => {
                 let controller = view.controller;
                 return Err(RecoverError::ControllerLives { by, controller });
@@ -265,13 +300,40 @@ mod tests {
     use crate::cluster::MetadataIndex;
 
     fn check(answer: Result<ControllerView, PeerError>) -> String {
-        let checked = check_others(&Image::default(), &[(BrokerId::new(3), answer)]);
+        let checked =
+            check_others(&Image::default(), BrokerId::new(2), &[(BrokerId::new(3), answer)]);
         checked.map_or_else(|error| error.to_string(), |()| "go on".to_owned())
     }
 
     fn view(is_reachable: bool, last: u64, recovery: u32) -> ControllerView {
         let (controller, last) = (BrokerId::new(1), MetadataIndex::new(last));
         ControllerView { controller, is_reachable, last, recovery }
+    }
+
+    #[test]
+    fn stopped_voter_counts_towards_the_majority() {
+        let check = |groups: &[&[i32]], running: &[i32]| {
+            let voter = |id: &i32| VoterId { broker: BrokerId::new(*id), number: 7 };
+            let groups = groups.iter().map(|it| it.iter().map(voter).collect()).collect();
+            let running: Vec<_> = running.iter().copied().map(BrokerId::new).collect();
+            match check_majority(
+                &Voters { groups, ..Voters::default() },
+                BrokerId::new(3),
+                &running,
+            ) {
+                Ok(()) => "go on",
+                Err(RecoverError::MajorityWithThis { .. }) => "start it",
+                Err(_) => "majority runs",
+            }
+        };
+        assert_eq!(check(&[&[1, 2, 3]], &[1, 2]), "majority runs");
+        assert_eq!(check(&[&[1, 2, 3]], &[2]), "start it");
+        assert_eq!(check(&[&[1, 2, 3]], &[4]), "go on");
+        assert_eq!(check(&[&[1, 2, 4]], &[2]), "go on");
+        assert_eq!(check(&[&[1, 2, 3, 4, 5]], &[2]), "go on");
+        assert_eq!(check(&[&[1, 2, 3, 4, 5]], &[2, 4]), "start it");
+        assert_eq!(check(&[&[1], &[1, 2, 3]], &[2]), "go on");
+        assert_eq!(check(&[], &[2]), "go on");
     }
 
     #[test]
