@@ -1,6 +1,7 @@
 //! Three broker processes, each behind a proxy. Only one test at a time can have them.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -9,7 +10,7 @@ use thalweg_client::{Admin, BrokerId, Client, DescribedTopic, DescribedVoter, Le
 use tokio::time::{interval, timeout};
 
 use crate::network::{Direction, Network, Peer, Process};
-use crate::support::{Broker, DEADLINE, Ran, Turn, run, say, thalweg};
+use crate::support::{Broker, ClosedPort, DEADLINE, Ran, Turn, run, say, thalweg};
 
 pub const BROKERS: usize = 3;
 
@@ -73,8 +74,31 @@ impl Cluster {
 
     /// Starts the broker with this index, for the first time or again.
     pub fn start_one(&mut self, place: usize) {
-        let (data, log) = &self.files[place];
-        let listener = format!("listeners=127.0.0.1:0?advertised={}", self.network.address(place));
+        let broker = Broker::spawn(&mut self.serve(place, "127.0.0.1:0"), &self.files[place].1);
+        let process = Process { id: broker.pid(), address: broker.address.parse().unwrap() };
+        self.network.set(place, Some(process));
+        self.brokers[place] = Some(broker);
+    }
+
+    /// Starts these brokers again at the same time. Their proxies are open from the beginning, because no voter becomes ready
+    /// before a majority has reached each other.
+    pub fn start_together(&mut self, places: &[usize]) {
+        let ports: Vec<ClosedPort> = places.iter().map(|_| ClosedPort::reserve()).collect();
+        for (&place, port) in places.iter().zip(&ports) {
+            let broker =
+                Broker::launch(&mut self.serve(place, &port.address), &self.files[place].1);
+            let process = Process { id: broker.pid(), address: port.address.parse().unwrap() };
+            self.network.set(place, Some(process));
+            self.brokers[place] = Some(broker);
+        }
+        for place in places {
+            self.broker(*place).wait_until_ready();
+        }
+    }
+
+    /// The command for a broker that listens on `address`, behind its proxy.
+    fn serve(&self, place: usize, address: &str) -> Command {
+        let listener = format!("listeners={address}?advertised={}", self.network.address(place));
         let mut command = thalweg();
         // A planted defect must make tests fail.
         command.envs(std::env::var("DEFECT").map(|defect| ("THALWEG_DEFECT", defect)));
@@ -84,10 +108,8 @@ impl Cluster {
         if place != CONTROLLER {
             command.args(["--join", &self.network.address(CONTROLLER).to_string()]);
         }
-        let broker = Broker::spawn(command.arg("--data-dir").arg(data), log);
-        let process = Process { id: broker.pid(), address: broker.address.parse().unwrap() };
-        self.network.set(place, Some(process));
-        self.brokers[place] = Some(broker);
+        command.arg("--data-dir").arg(self.data(place));
+        command
     }
 
     /// Sends SIGKILL, and waits for the end of the process.

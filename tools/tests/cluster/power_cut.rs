@@ -1,7 +1,7 @@
 //! First one broker loses power, then all three at the same time. `tests/crash/power_cut` describes how a power failure is
 //! simulated.
 
-use crate::brokers::{BROKERS, Cluster, in_sync};
+use crate::brokers::{BROKERS, Cluster, in_sync, voters};
 use crate::load::{COMPACTED, Load, TOPICS, create_topics};
 use crate::stored::check;
 use crate::support::image::Image;
@@ -34,21 +34,20 @@ impl Cluster {
             images[*place].power_on().unwrap();
         }
         self.release_acknowledgements();
-        for place in places {
-            self.start_one(*place);
-        }
+        self.start_together(places);
     }
 }
 
 /// Cuts the power of each of these groups of brokers, one after the other, under load on these topics.
-async fn run(cuts: &[&[usize]], topics: &[&'static str], settings: &[&str]) {
+async fn run(cuts: &[&[usize]], topics: &[&'static str]) {
     let Some(mut images) = images() else { return };
     let files = images.iter().map(|it| (it.mount_point().join("data"), it.beside("broker")));
-    let mut cluster = Cluster::start_on(files.collect(), settings);
+    let mut cluster = Cluster::start_on(files.collect(), &[]);
     let client = cluster.client();
     create_topics(&client, topics).await;
     let load = Load::start(&client, topics).await;
     for places in cuts {
+        voters(&client.admin()).await;
         for topic in topics {
             in_sync(&client.admin(), topic).await;
         }
@@ -63,13 +62,11 @@ async fn run(cuts: &[&[usize]], topics: &[&'static str], settings: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn power_cut_of_one_broker_loses_nothing() {
-    run(&[&[1], &[2]], &TOPICS, &[]).await;
+    run(&[&[1], &[2]], &TOPICS).await;
 }
 
 /// Leaves out the `replicated` topic, whose records may be in memory only.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn power_cut_of_all_brokers_loses_nothing_synced() {
-    // The proxy needs the port of each broker before the next one starts, and voters would wait for each other.
-    let settings = ["voters=1@127.0.0.1:9092"];
-    run(&[&[0, 1, 2], &[0, 1, 2]], &["synced", COMPACTED], &settings).await;
+    run(&[&[0, 1, 2], &[0, 1, 2]], &["synced", COMPACTED]).await;
 }

@@ -191,30 +191,39 @@ impl Broker {
 
     /// Starts a broker with this command, and waits until it is ready.
     pub fn spawn(command: &mut Command, data: &Path) -> Self {
+        let mut broker = Self::launch(command, data);
+        broker.wait_until_ready();
+        broker
+    }
+
+    /// Starts a broker with this command. Its addresses are empty until [`Self::wait_until_ready`] returns.
+    pub fn launch(command: &mut Command, data: &Path) -> Self {
         let log = std::fs::File::options()
             .create(true)
             .append(true)
             .open(data.with_extension("broker.log"))
             .unwrap();
-        let mut child =
+        let child =
             command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(log).spawn().unwrap();
-        let stdout = child.stdout.take().unwrap();
+        let (address, addresses, http) = Default::default();
+        Self { child, data: data.to_owned(), defect: None, address, addresses, http, ports: None }
+    }
+
+    /// Waits until a launched broker prints its addresses.
+    pub fn wait_until_ready(&mut self) {
+        let stdout = self.child.stdout.take().unwrap();
         let (sender, line) = mpsc::channel();
         std::thread::spawn(move || {
             let mut line = String::new();
             BufReader::new(stdout).read_line(&mut line).map(|_| sender.send(line))
         });
         let line = line.recv_timeout(DEADLINE).unwrap_or_default();
-        let data = data.to_owned();
         let Ok(ready) = serde_json::from_str::<Value>(&line) else {
-            drop(child.kill());
-            let log = std::fs::read_to_string(data.with_extension("broker.log")).unwrap();
-            panic!("the broker said {line:?} instead of its addresses; its log: {log}");
+            panic!("the broker said {line:?} instead of its addresses; its log: {}", self.log());
         };
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let addresses: Vec<_> = ready["listen"].as_array().unwrap().iter().map(text).collect();
-        let (address, http) = (addresses[0].clone(), text(&ready["http"]));
-        Self { child, data, defect: None, address, addresses, http, ports: None }
+        self.addresses = ready["listen"].as_array().unwrap().iter().map(text).collect();
+        (self.address, self.http) = (self.addresses[0].clone(), text(&ready["http"]));
     }
 
     /// Waits until the broker's log contains this text. The log is written in the background, so the text may appear late.
