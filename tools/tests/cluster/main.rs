@@ -11,6 +11,7 @@
 //!   reports them as lost.
 //! - `described`: Commands show the same lag through every broker, and name a controller that does not answer and lost
 //!   replicas.
+//! - `majority`: With two of three voters killed, records stay readable, and `/readyz` and the commands name the problem.
 //! - `power_cut`: The same as `leaders` when one broker loses power, or all do.
 //! - `removal`: A broker that was removed while it was isolated stops when it reaches the others.
 //! - `forming`: New brokers with the same `join` list form a cluster, but not while one of them is missing.
@@ -41,6 +42,7 @@ mod feed;
 mod forming;
 mod leaders;
 mod load;
+mod majority;
 mod network;
 #[path = "../../src/demo/cluster/origin.rs"]
 mod origin;
