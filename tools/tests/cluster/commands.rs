@@ -1,4 +1,5 @@
-//! A single `thalweg produce` and a single `thalweg consume --group` continue while leaders are killed.
+//! A single `thalweg produce` and a single `thalweg consume --group` continue while leaders are killed, the first of
+//! which is the controller.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -6,8 +7,9 @@ use std::process::{Child, Stdio};
 
 use fastrand::Rng;
 use rustix::process::{Pid, Signal, kill_process};
+use thalweg_client::Admin;
 
-use crate::brokers::{Cluster, in_sync, until};
+use crate::brokers::{Cluster, in_sync, place, until, voters};
 use crate::faults::{Fault, leader};
 use crate::feed::{Feed, Lines, RATE};
 use crate::support::{number, say, thalweg, wait};
@@ -46,10 +48,20 @@ impl Drop for Running {
     }
 }
 
+/// The controller, which must lead partitions to have a batch in flight.
+async fn leading_controller(admin: &Admin) -> usize {
+    let controller = admin.describe_cluster().await.unwrap().controller;
+    let partitions = in_sync(admin, "events").await.partitions;
+    assert!(partitions.iter().any(|it| it.leader == controller), "{controller}: {partitions:?}");
+    place(controller)
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn commands_survive_killed_leaders() {
     let mut cluster = Cluster::start(&[]);
     let admin = cluster.client().admin();
+    // A sole controller gets no leaderships.
+    voters(&admin).await;
     cluster.run(&["topic", "create", "events", "--partitions", "6"]).good();
     in_sync(&admin, "events").await;
 
@@ -65,7 +77,10 @@ async fn commands_survive_killed_leaders() {
     for kill in 1..=KILLS {
         let due = end * kill / (KILLS + 1);
         until("lines are fed", || (feed.count() >= due).then_some(())).await;
-        let leader = leader(&admin, &["events"], &mut random).await;
+        let leader = match kill {
+            1 => leading_controller(&admin).await,
+            _ => leader(&admin, &["events"], &mut random).await,
+        };
         cluster.strike_in_flight(Fault::Killed, leader).await;
         let fed = feed.count();
         until("lines arrive again", || lines.reach(fed)).await;

@@ -1,12 +1,14 @@
-//! New brokers with the same `join` list form a cluster once all of them run, and never before.
+//! New brokers with the same `join` list form a cluster once all of them run, and never before. The cluster then
+//! survives its controller.
 
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Stdio};
 
 use tempfile::TempDir;
+use thalweg_client::Client;
 
-use crate::brokers::until;
+use crate::brokers::{in_sync, until, voters};
 use crate::support::{ClosedPort, run, thalweg, wait};
 
 /// Three addresses for new brokers.
@@ -67,9 +69,9 @@ impl Drop for Starting {
 async fn new_brokers_wait_for_the_last_of_their_list() {
     let group = Group::new();
     let list = group.list(&[0, 1, 2]);
-    let first = [0, 1].map(|place| group.start(place, &list, &[]));
+    let mut brokers = Vec::from([0, 1].map(|place| group.start(place, &list, &[])));
     let reason = format!("waiting for a cluster: no answer from {}", group.ports[2].address);
-    for broker in &first {
+    for broker in &brokers {
         broker.says(&reason, 2).await;
     }
     let at = |place: usize, args: &[&str]| {
@@ -79,7 +81,7 @@ async fn new_brokers_wait_for_the_last_of_their_list() {
         assert_ne!(at(place, &["topic", "create", "early", "--timeout", "1s"]).code, 0);
     }
 
-    let _last = group.start(2, &list, &[]);
+    brokers.push(group.start(2, &list, &[]));
     let status = |place| {
         at(place, &["cluster", "status", "--output", "json", "--timeout", "1m"]).good().json()
     };
@@ -91,7 +93,30 @@ async fn new_brokers_wait_for_the_last_of_their_list() {
     assert!(cluster.is_string() && [1, 2].iter().all(|place| status(*place)["cluster"] == cluster));
     let topics = at(0, &["topic", "list", "--output", "json"]).good().json();
     assert!(!topics.to_string().contains("early"), "{topics}");
-    at(1, &["topic", "create", "events", "--timeout", "1m"]).good();
+    survives_its_controller(&group, brokers).await;
+}
+
+/// Waits for three voters, kills the controller, and writes and reads through the others.
+async fn survives_its_controller(group: &Group, mut brokers: Vec<Starting>) {
+    let list = group.list(&[0, 1, 2]);
+    let command = |args: &[&str], input: &[u8]| {
+        run(thalweg().env("THALWEG_BROKER", &list).args(args).args(["--timeout", "1m"]), input)
+            .good()
+    };
+    let admin = Client::builder().bootstrap(&list).build().unwrap().admin();
+    voters(&admin).await;
+    command(&["topic", "create", "events", "--partitions", "1"], b"");
+    in_sync(&admin, "events").await;
+    command(&["produce", "events"], b"before\n");
+
+    let cluster = admin.describe_cluster().await.unwrap();
+    let controller = cluster.brokers.iter().find(|it| it.id == cluster.controller).unwrap();
+    let address = format!("{}:{}", controller.host, controller.port);
+    // Dropping a broker kills it.
+    drop(brokers.remove(group.ports.iter().position(|it| it.address == address).unwrap()));
+    command(&["produce", "events"], b"after\n");
+    let read = command(&["consume", "events", "--from", "beginning", "--count", "2"], b"");
+    assert_eq!(read.stdout, "before\nafter\n");
 }
 
 #[tokio::test]
