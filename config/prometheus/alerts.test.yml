@@ -854,6 +854,44 @@ tests:
               summary: 'Broker one has had no controller for a minute.'
               description: 'Elections, groups and changes of topics wait, and so do writes with acks=all where an in-sync replica is down. Start the voters that are down, or mend the network between them.'
 
+  - name: ThalwegVoterDown is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_voters{job="thalweg",instance="one"}'
+        values: '3x120'
+      - series: 'thalweg_live_voters{job="thalweg",instance="one"}'
+        values: '3x83 2x6 3x29'
+      - series: 'thalweg_voters{job="thalweg",instance="two"}'
+        values: '3x120'
+      - series: 'thalweg_live_voters{job="thalweg",instance="two"}'
+        values: '3x83 2x6 3x29'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegVoterDown
+        exp_alerts: []
+
+  - name: ThalwegVoterDown rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_voters{job="thalweg",instance="one"}'
+        values: '3x120'
+      - series: 'thalweg_live_voters{job="thalweg",instance="one"}'
+        values: '3x74 2x45'
+      - series: 'thalweg_voters{job="thalweg",instance="two"}'
+        values: '3x120'
+      - series: 'thalweg_live_voters{job="thalweg",instance="two"}'
+        values: '3x74 2x45'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegVoterDown
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              job: thalweg
+            exp_annotations:
+              summary: '1 of the voters down for ten minutes, and not replaced.'
+              description: 'With a majority of the voters down, elections and changes of topics stop.'
+
   - name: ThalwegPartitionsLeaderless is silent
     interval: 1m
     input_series:

@@ -188,6 +188,16 @@ groups:
           summary: 'Broker {{ $labels.instance }} has had no controller for a minute.'
           description: 'Elections, groups and changes of topics wait, and so do writes with acks=all where an in-sync replica is down. Start the voters that are down, or mend the network between them.'
 
+      # The controller replaces a voter after five minutes, if another broker can take its place.
+      - alert: ThalwegVoterDown
+        expr: 'max by (job) (thalweg_voters - thalweg_live_voters) > 0'
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: '{{ $value }} of the voters down for ten minutes, and not replaced.'
+          description: 'With a majority of the voters down, elections and changes of topics stop.'
+
       - alert: ThalwegPartitionsLeaderless
         expr: 'max by (job) (thalweg_leaderless_partitions) > 0'
         for: 1m
