@@ -22,11 +22,16 @@ async fn write(producer: &Producer, partitions: &[i32]) {
     join_all(partitions.iter().map(write)).await;
 }
 
-/// The faults, and whether they hit the controller, which also leads partitions.
-const FAILURES: [(Fault, bool); 4] =
-    [(Fault::Killed, false), (Fault::Paused, false), (Fault::CutOff, false), (Fault::Killed, true)];
+/// The name of each row, its fault, and whether that hits the controller, which also leads partitions.
+const FAILURES: [(&str, Fault, bool); 4] = [
+    ("killed", Fault::Killed, false),
+    ("paused", Fault::Paused, false),
+    ("cut off", Fault::CutOff, false),
+    ("controller killed", Fault::Killed, true),
+];
 
 /// Makes leaders fail in each way, `N` times or once, and prints the times from the fault to the first acknowledged write.
+/// `ROW` chooses the rows whose names contain it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_stop_briefly() {
     let mut cluster = Cluster::start(&[]);
@@ -36,7 +41,8 @@ async fn writes_stop_briefly() {
     let producer = client.producer().build().await.unwrap();
     let all: Vec<i32> = (0..PARTITIONS).collect();
     say("leader                  times        p50    longest");
-    for (fault, is_controller) in FAILURES {
+    let chosen = std::env::var("ROW").unwrap_or_default();
+    for (row, fault, is_controller) in FAILURES.into_iter().filter(|it| it.0.contains(&chosen)) {
         let mut times: Vec<Duration> = Vec::new();
         for _ in 0..number("N").unwrap_or(1) {
             let topic = in_sync(&client.admin(), TOPIC).await;
@@ -57,10 +63,6 @@ async fn writes_stop_briefly() {
         times.sort();
         let (p50, longest) = (times[times.len() / 2], times[times.len() - 1]);
         let (p50, longest) = (p50.as_millis(), longest.as_millis());
-        say(&format!(
-            "{:<22} {:>6} {p50:>7} ms {longest:>7} ms",
-            format!("{fault:?}{}", if is_controller { ", controller" } else { "" }),
-            times.len()
-        ));
+        say(&format!("{row:<22} {:>6} {p50:>7} ms {longest:>7} ms", times.len()));
     }
 }
