@@ -57,8 +57,10 @@ async fn hold_election(node: &Node, voters: &Voters, calls: &dyn BrokerLink) {
     if planted(Defect::ElectWithoutSupport) || is_supported(node, voters, calls).await {
         tracing::info!("no controller answers: asking the voters to elect this broker");
         drop(node.raft.trigger().elect().await);
+        node.elections().attempted(node.now(), fastrand::f64());
+    } else {
+        node.elections().unsupported(node.now(), fastrand::f64());
     }
-    node.elections().attempted(node.now(), fastrand::f64());
 }
 
 /// Asks the other voters before the election. A voter that was cut off would otherwise raise the term again and again, and

@@ -31,6 +31,13 @@ const TURN: Duration = Duration::from_millis(75);
 /// The pause after an election without a result: long enough for the votes, and random.
 const RETRY_MIN: Duration = Duration::from_millis(300);
 
+/// The pause after the first requests for support have failed. The leader's last message may have reached the other voters a
+/// little later, and asking again uses up no term.
+const ASK_AGAIN: Duration = Duration::from_millis(30);
+
+/// The silence after which this is no longer the likely reason.
+const ASK_AGAIN_WITHIN: Duration = Duration::from_secs(2);
+
 #[derive(Debug)]
 pub(super) struct Elections {
     /// The time of the leader's last message.
@@ -48,7 +55,7 @@ impl Elections {
         Self { last_message: now, has_ended: false, random, not_before: Monotonic::ZERO }
     }
 
-    /// Notes a message of the leader.
+    /// Notes a message of the leader, or a vote for a candidate that is about to lead.
     pub(super) const fn leader_seen(&mut self, now: Monotonic) {
         (self.last_message, self.has_ended, self.not_before) = (now, false, Monotonic::ZERO);
     }
@@ -87,7 +94,16 @@ impl Elections {
         self.not_before
     }
 
-    /// Notes that this voter has held an election, or has asked in vain for support.
+    /// Notes that no majority has supported an election of this voter.
+    pub(super) fn unsupported(&mut self, now: Monotonic, random: f64) {
+        if now.since(self.last_message) < ASK_AGAIN_WITHIN {
+            self.not_before = now.plus(ASK_AGAIN);
+        } else {
+            self.attempted(now, random);
+        }
+    }
+
+    /// Notes that this voter has held an election.
     pub(super) fn attempted(&mut self, now: Monotonic, random: f64) {
         self.random = random;
         self.not_before = now.plus(RETRY_MIN + DELAY_MAX.mul_f64(random));
@@ -135,6 +151,16 @@ mod tests {
         assert!(!supports(1_299, last(3, 10)) && supports(1_300, last(3, 10)));
         assert!(supports(1_300, last(3, 11)) && supports(1_300, last(4, 9)));
         assert!(!supports(9_000, last(3, 9)) && !supports(9_000, last(2, 11)));
+    }
+
+    #[test]
+    fn support_is_asked_for_again_soon_at_first() {
+        let mut elections = Elections::new(at(0), 0.0);
+        elections.leader_ended(at(10), 0);
+        elections.unsupported(at(300), 1.0);
+        assert_eq!(elections.due(), at(330));
+        elections.unsupported(at(2_000), 1.0);
+        assert_eq!(elections.due(), at(2_800));
     }
 
     #[test]

@@ -41,7 +41,7 @@ impl Inbox {
         Self { raft, snapshot, on_leader: Box::new(|| {}) }
     }
 
-    /// Calls `on_leader` for each message of the leader.
+    /// Calls `on_leader` for each message of the leader, and for each vote that is granted.
     #[must_use]
     pub fn reporting_leader(self, on_leader: impl Fn() + Send + Sync + 'static) -> Self {
         Self { on_leader: Box::new(on_leader), ..self }
@@ -64,6 +64,10 @@ impl Inbox {
             }
             VoterRequest::RequestVote { request } => {
                 let response = self.raft.vote(request.try_into()?).await?;
+                if response.vote_granted {
+                    // An election of this voter would depose the winner before its first message arrives.
+                    (self.on_leader)();
+                }
                 Ok(encode(&VoteReply::from(response)))
             }
             VoterRequest::SendSnapshot { piece } => {
