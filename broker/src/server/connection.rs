@@ -4,13 +4,13 @@
 //! One task does all of it, and reads nothing while too many requests or bytes are in flight. When the connection ends,
 //! requests that have begun are still carried out, but get no response.
 
+mod request_path;
+
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::FutureExt;
-use thalweg_protocol::ErrorCode;
 use thalweg_protocol::frame::FrameReader;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
@@ -24,18 +24,15 @@ use super::inactivity::{Awaited, Inactivity};
 use super::limits::{COPIED_BYTES_MAX, Limits};
 use super::listener::ListenerContext;
 use super::memory::FrameMemory;
-use super::pending::{BlockingRequest, OpenRequest, PendingRequests};
-use super::request_timer::RequestTimer;
+use super::pending::{BlockingRequest, PendingRequests};
 use super::requests::RequestCounts;
-use super::response_memory::{encode_within, take_memory};
-use super::response_order::{Place, ResponseOrder};
+use super::response_order::ResponseOrder;
 use super::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
-use crate::api::groups::ClassicRequest;
-use crate::api::{Context, Failure, Request, Response, Service, Started};
+use crate::api::Service;
 use crate::base::{Clock, Monotonic};
 use crate::coordinator::ClientInfo;
-use crate::frontend::{ConnectionCodec, Work};
-use crate::metrics::{ConnectionMetrics, Phase};
+use crate::frontend::ConnectionCodec;
+use crate::metrics::ConnectionMetrics;
 
 /// After requests of this many bytes in a row, other connections get their turn.
 const TURN_BYTES: usize = 256 * 1024;
@@ -232,120 +229,9 @@ impl Connection {
             && copied_bytes < COPIED_BYTES_MAX
     }
 
-    fn begin(&mut self, frame: Bytes) -> Result<(), Closed> {
-        let bytes = frame.len();
-        let incoming = self.codec.decode(frame, self.limits.request_elements_max);
-        let incoming = incoming.map_err(|error| self.violated(error))?;
-        if let Some(usage) = &mut self.usage {
-            usage.received(&incoming);
-        }
-        let kind = incoming.kind.map(|kind| self.requests.of(kind));
-        let in_flight = self.metrics.request();
-        let timer =
-            RequestTimer::new(kind.map(Arc::clone), in_flight, self.arrived, self.clock.now());
-        let is_exclusive = incoming.is_exclusive;
-        match incoming.work {
-            Work::Begin(request, encoder) => {
-                let context = Context {
-                    timeout: self.limits.request_timeout(incoming.timeout),
-                    listener: Arc::clone(&self.listener),
-                    client: Arc::clone(&self.client),
-                    early_end: self.early_end.clone(),
-                };
-                let awaits_rebalance = matches!(
-                    request,
-                    Request::Classic(ClassicRequest::Join(_) | ClassicRequest::Sync(_))
-                );
-                let started = self.service.begin(request, context);
-                let request = OpenRequest { encoder, timer, bytes, is_exclusive, awaits_rebalance };
-                self.proceed(request, started)
-            }
-            Work::Refuse(failure, encoder) => {
-                tracing::debug!(client = %self.peer, %failure, "request refused");
-                if failure.code == ErrorCode::MalformedRequest {
-                    self.metrics.malformed(self.codec.frontend().label());
-                }
-                let place = self.order.begin();
-                let request =
-                    OpenRequest { encoder, timer, bytes, is_exclusive, awaits_rebalance: false };
-                self.respond(place, request, Err(failure))
-            }
-            Work::Respond(response) => {
-                let memory = take_memory(&self.limits.memory.responses, &response)
-                    .map_err(|failure| Closed::NoMemory(failure.message))?;
-                let place = self.order.begin();
-                self.send(place, UnsentResponse { response, timer, memory });
-                Ok(())
-            }
-        }
-    }
-
     /// The client has violated its protocol.
     const fn violated(&self, reason: String) -> Closed {
         Closed::Protocol(self.codec.frontend(), reason)
-    }
-
-    fn unblock(&mut self, started: Started) -> Result<(), Closed> {
-        let Some(BlockingRequest { request, .. }) = self.blocking.take() else { return Ok(()) };
-        self.memory.release();
-        self.inactivity.reset();
-        self.proceed(request, started)
-    }
-
-    fn proceed(&mut self, mut request: OpenRequest, started: Started) -> Result<(), Closed> {
-        match started {
-            Started::Ready(result) => {
-                let place = self.order.begin();
-                self.respond(place, request, result)?;
-            }
-            Started::Pending(response) => {
-                request.timer.enter(Phase::Waiting, self.clock.now());
-                if request.is_exclusive {
-                    let started = Box::pin(async { Started::Ready(response.await) });
-                    self.blocking = Some(BlockingRequest { request, started });
-                } else {
-                    self.pending.push(self.order.begin(), request, response);
-                }
-            }
-            Started::Blocking(started) => {
-                self.blocking = Some(BlockingRequest { request, started });
-            }
-            Started::NoResponse(result) => {
-                let code = result.as_ref().err().map(|failure| failure.code);
-                request.timer.responded(code.as_slice());
-                request.timer.end(self.clock.now());
-                result.map_err(|failure| Closed::Unanswerable(failure.message))?;
-            }
-        }
-        Ok(())
-    }
-
-    fn respond(
-        &mut self,
-        place: Place,
-        request: OpenRequest,
-        result: Result<Response, Failure>,
-    ) -> Result<(), Closed> {
-        let OpenRequest { encoder, mut timer, .. } = request;
-        timer.enter(Phase::Sending, self.clock.now());
-        let (response, memory) = encode_within(&self.limits.memory.responses, encoder, result)?;
-        self.send(place, UnsentResponse { response, timer, memory });
-        Ok(())
-    }
-
-    /// Queues a response, once the protocol allows that.
-    fn send(&mut self, place: Place, mut response: UnsentResponse) {
-        response.timer.responded(&response.response.error_codes);
-        self.order.complete(place, response);
-        while let Some(next) = self.order.next() {
-            self.unsent.push(next);
-        }
-        if let Some(early_end) = &mut self.early_end
-            && self.order.held().next().is_some()
-        {
-            // Later requests get another token: they do not delay this response.
-            std::mem::take(early_end).cancel();
-        }
     }
 
     /// Whether requests have no response yet.
