@@ -134,7 +134,7 @@ impl Connection {
                 alarm.as_mut().reset(deadline);
             }
             tokio::select! {
-                // Earlier branches free what later ones take: places and memory for requests.
+                // Earlier branches free what later ones take: slots and memory for requests.
                 biased;
                 // First, so that one write can take many responses.
                 Some(finished) = self.pending.next(), if !self.pending.is_empty() => {
@@ -142,7 +142,7 @@ impl Connection {
                         // Otherwise the wait would count as time in which the client has not read the response.
                         self.inactivity.reset();
                     }
-                    self.respond(finished.place, finished.request, finished.result)?;
+                    self.respond(finished.sequence, finished.request, finished.result)?;
                 }
                 // Before reading, so that a client that only sends cannot delay its own responses.
                 written = self.unsent.write_some(&self.stream, &*self.clock),

@@ -8,7 +8,7 @@ use futures_util::stream::FuturesUnordered;
 
 use super::byte_budget::{ByteBudget, ByteShare};
 use super::request_timer::RequestTimer;
-use super::response_order::Place;
+use super::response_order::RequestSequence;
 use crate::api::{Failure, Response, Started};
 use crate::frontend::ResponseEncoder;
 
@@ -29,7 +29,7 @@ pub(super) struct OpenRequest {
 
 /// A pending request that has its response now.
 pub(super) struct Finished {
-    pub(super) place: Place,
+    pub(super) sequence: RequestSequence,
     pub(super) request: OpenRequest,
     pub(super) result: Result<Response, Failure>,
     /// Given back once the response is queued.
@@ -54,7 +54,7 @@ impl PendingRequests {
 
     pub(super) fn push(
         &mut self,
-        place: Place,
+        sequence: RequestSequence,
         request: OpenRequest,
         response: BoxFuture<'static, Result<Response, Failure>>,
     ) {
@@ -63,7 +63,7 @@ impl PendingRequests {
         let memory = self.memory.overdraw(request.bytes.max(REQUEST_BYTES_MIN));
         self.requests.push(Box::pin(async move {
             let result = response.await;
-            Finished { place, request, result, _memory: memory }
+            Finished { sequence, request, result, _memory: memory }
         }));
     }
 

@@ -4,16 +4,16 @@
 
 use std::collections::VecDeque;
 
-/// The place of a request among those that get a response.
+/// The sequence number of a request among those that get a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place(u64);
+pub(super) struct RequestSequence(u64);
 
 /// Responses that are not queued for sending yet.
 #[derive(Debug)]
 pub(super) struct ResponseOrder<T> {
     /// Whether a response waits for those to earlier requests.
     is_kept: bool,
-    /// The place of the first entry in `responses`.
+    /// The sequence number of the first entry in `responses`.
     first: u64,
     /// From the oldest request without a response on, one entry for each; `None` while it is pending. Without order, only
     /// responses.
@@ -25,23 +25,23 @@ impl<T> ResponseOrder<T> {
         Self { is_kept, first: 0, responses: VecDeque::new() }
     }
 
-    /// Gives a request its place: behind all earlier ones. A request without a response gets none.
-    pub(super) fn begin(&mut self) -> Place {
-        let place = Place(self.first + self.responses.len() as u64);
+    /// Assigns the next sequence number. A request without a response gets none.
+    pub(super) fn begin(&mut self) -> RequestSequence {
+        let sequence = RequestSequence(self.first + self.responses.len() as u64);
         if self.is_kept {
             self.responses.push_back(None);
         }
-        place
+        sequence
     }
 
-    /// Takes the response to the request at `place`.
-    pub(super) fn complete(&mut self, place: Place, response: T) {
+    /// Takes the response to the request with this sequence number.
+    pub(super) fn complete(&mut self, sequence: RequestSequence, response: T) {
         if !self.is_kept {
             return self.responses.push_back(Some(response));
         }
-        let index = usize::try_from(place.0 - self.first).ok();
+        let index = usize::try_from(sequence.0 - self.first).ok();
         let entry = index.and_then(|index| self.responses.get_mut(index));
-        let entry = entry.expect("a place is taken until its response is sent");
+        let entry = entry.expect("a request has an entry until its response is sent");
         assert!(entry.replace(response).is_none(), "a request has one response");
     }
 

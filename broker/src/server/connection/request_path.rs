@@ -17,7 +17,7 @@ use crate::server::closed::Closed;
 use crate::server::pending::{BlockingRequest, OpenRequest};
 use crate::server::request_timer::RequestTimer;
 use crate::server::response_memory::{encode_within, take_memory};
-use crate::server::response_order::Place;
+use crate::server::response_order::RequestSequence;
 use crate::server::send_queue::UnsentResponse;
 
 impl Connection {
@@ -54,16 +54,16 @@ impl Connection {
                 if failure.code == ErrorCode::MalformedRequest {
                     self.metrics.malformed(self.codec.frontend().label());
                 }
-                let place = self.order.begin();
+                let sequence = self.order.begin();
                 let request =
                     OpenRequest { encoder, timer, bytes, is_exclusive, awaits_rebalance: false };
-                self.respond(place, request, Err(failure))
+                self.respond(sequence, request, Err(failure))
             }
             Work::Respond(response) => {
                 let memory = take_memory(&self.limits.memory.responses, &response)
                     .map_err(|failure| Closed::NoMemory(failure.message))?;
-                let place = self.order.begin();
-                self.send(place, UnsentResponse { response, timer, memory });
+                let sequence = self.order.begin();
+                self.send(sequence, UnsentResponse { response, timer, memory });
                 Ok(())
             }
         }
@@ -79,8 +79,8 @@ impl Connection {
     fn proceed(&mut self, mut request: OpenRequest, started: Started) -> Result<(), Closed> {
         match started {
             Started::Ready(result) => {
-                let place = self.order.begin();
-                self.respond(place, request, result)?;
+                let sequence = self.order.begin();
+                self.respond(sequence, request, result)?;
             }
             Started::Pending(response) => {
                 request.timer.enter(Phase::Waiting, self.clock.now());
@@ -106,21 +106,21 @@ impl Connection {
 
     pub(super) fn respond(
         &mut self,
-        place: Place,
+        sequence: RequestSequence,
         request: OpenRequest,
         result: Result<Response, Failure>,
     ) -> Result<(), Closed> {
         let OpenRequest { encoder, mut timer, .. } = request;
         timer.enter(Phase::Sending, self.clock.now());
         let (response, memory) = encode_within(&self.limits.memory.responses, encoder, result)?;
-        self.send(place, UnsentResponse { response, timer, memory });
+        self.send(sequence, UnsentResponse { response, timer, memory });
         Ok(())
     }
 
     /// Queues a response, once the protocol allows that.
-    fn send(&mut self, place: Place, mut response: UnsentResponse) {
+    fn send(&mut self, sequence: RequestSequence, mut response: UnsentResponse) {
         response.timer.responded(&response.response.error_codes);
-        self.order.complete(place, response);
+        self.order.complete(sequence, response);
         while let Some(next) = self.order.next() {
             self.unsent.push(next);
         }
