@@ -32,7 +32,7 @@ pub const LENGTH_BYTES: usize = 4;
 pub const HANDSHAKE_BYTES_MAX: usize = 4 * 1024;
 
 /// The buffer size before the end of the handshake: a single allocation that never grows.
-const FIRST_ROOM_BYTES: usize = HANDSHAKE_BYTES_MAX + PREFACE.len() + LENGTH_BYTES;
+const FIRST_READ_BYTES: usize = HANDSHAKE_BYTES_MAX + PREFACE.len() + LENGTH_BYTES;
 
 /// The buffer size for one read while no large frame is announced, in bytes.
 const READ_BYTES: usize = 64 * 1024;
@@ -61,7 +61,7 @@ const WHOLE_BYTES_MAX: usize = 32 * 1024 * 1024;
 const WHOLE_STEP_BYTES: usize = 512 * 1024;
 
 /// Grow the buffer by `wanted_bytes` if less than `enough_bytes` are free.
-struct Room {
+struct BufferGrowth {
     enough_bytes: usize,
     wanted_bytes: usize,
 }
@@ -106,10 +106,10 @@ impl FrameReader {
     ///
     /// Take all complete frames with [`Self::next_frame`] first, because they occupy the buffer.
     pub fn buffer(&mut self) -> &mut BytesMut {
-        self.make_whole_room();
-        let room = self.room();
-        if self.buffer.capacity() - self.buffer.len() < room.enough_bytes {
-            self.buffer.reserve(room.wanted_bytes);
+        self.reserve_whole_frame();
+        let growth = self.growth();
+        if self.buffer.capacity() - self.buffer.len() < growth.enough_bytes {
+            self.buffer.reserve(growth.wanted_bytes);
             self.is_large = self.buffer.capacity() > GROWTH_BYTES_MAX;
             if let Some(spares) = &mut self.spares {
                 spares.shrink();
@@ -119,7 +119,7 @@ impl FrameReader {
     }
 
     /// Allocates the rest of a large frame, if the peer is trusted.
-    fn make_whole_room(&mut self) {
+    fn reserve_whole_frame(&mut self) {
         let missing_bytes = self.announced().map_or(0, |length| self.missing_bytes(length));
         let whole_bytes = self.buffer.len() + missing_bytes;
         let fits = self.buffer.capacity() >= whole_bytes;
@@ -130,25 +130,25 @@ impl FrameReader {
             return;
         }
         let made = || BytesMut::with_capacity(whole_bytes.next_multiple_of(WHOLE_STEP_BYTES));
-        let mut room = spares.take(whole_bytes).unwrap_or_else(made);
-        room.extend_from_slice(&self.buffer);
-        let used = std::mem::replace(&mut self.buffer, room);
+        let mut whole = spares.take(whole_bytes).unwrap_or_else(made);
+        whole.extend_from_slice(&self.buffer);
+        let used = std::mem::replace(&mut self.buffer, whole);
         if std::mem::replace(&mut self.is_large, true) {
             spares.keep(used);
         }
     }
 
     /// The capacity that the next read needs.
-    fn room(&self) -> Room {
-        let read_bytes = self.bytes_max.clamp(FIRST_ROOM_BYTES, READ_BYTES);
+    fn growth(&self) -> BufferGrowth {
+        let read_bytes = self.bytes_max.clamp(FIRST_READ_BYTES, READ_BYTES);
         match self.announced().map(|length| self.missing_bytes(length)) {
-            Some(missing_bytes @ 1..) => Room {
+            Some(missing_bytes @ 1..) => BufferGrowth {
                 enough_bytes: missing_bytes.min(read_bytes),
                 wanted_bytes: missing_bytes.min(GROWTH_BYTES_MAX),
             },
             // The last quarter of a buffer is used before the next one is allocated, because the
             // start of an incomplete frame has to be copied.
-            _ => Room { enough_bytes: read_bytes / 4, wanted_bytes: read_bytes },
+            _ => BufferGrowth { enough_bytes: read_bytes / 4, wanted_bytes: read_bytes },
         }
     }
 
