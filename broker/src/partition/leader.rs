@@ -8,7 +8,7 @@ use std::time::Duration;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
 
-use self::isr_changes::Hold;
+use self::isr_changes::WatermarkHold;
 use self::progress::FollowerProgress;
 pub use self::progress::FollowerStatus;
 use super::effect::Effect;
@@ -43,7 +43,7 @@ pub struct Leader {
     ends: Ends,
     followers: Vec<FollowerProgress>,
     isr: Isr,
-    hold: Option<Hold>,
+    watermark_hold: Option<WatermarkHold>,
     high_watermark: Offset,
     tombstones_kept_from: Offset,
     /// Records below this offset were deleted on request, or before this epoch. A replica that still has them may not join
@@ -74,7 +74,7 @@ impl Leader {
             ends,
             followers: Vec::new(),
             isr: Isr::new(leadership),
-            hold: None,
+            watermark_hold: None,
             high_watermark: high_watermark.min(ends.log_end),
             tombstones_kept_from: Offset::ZERO,
             deleted_to: log_start,
@@ -300,9 +300,9 @@ impl Leader {
         self.advance(effects);
     }
 
-    /// The end of the current hold; the leader needs a tick then.
+    /// The end of the current hold of the high watermark; the leader needs a tick then.
     pub fn hold_ends(&self) -> Option<Monotonic> {
-        self.hold.map(|hold| hold.until)
+        self.watermark_hold.map(|hold| hold.until)
     }
 
     fn set_replicas(&mut self, replicas: &[BrokerId], now: Monotonic) {
@@ -333,7 +333,7 @@ impl Leader {
 
     /// The lowest counted end in the maximal ISR. Includes a follower that is about to join.
     fn lowest_counted_end(&self) -> Offset {
-        let held = self.hold.map(|hold| hold.broker);
+        let held = self.watermark_hold.map(|hold| hold.broker);
         let counts = |broker: &_| *broker != self.me.broker && !planted(Defect::AckBeforeFollowers);
         let others = self.isr.maximal().chain(held).filter(counts);
         let own = self.ends.counted(self.durability);

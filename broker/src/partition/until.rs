@@ -41,21 +41,21 @@ impl Partition {
         if holds() {
             return;
         }
-        let place = Place::join(&self.waiters);
+        let waiter = WaiterGuard::join(&self.waiters);
         // Check again after each registration: a change may have come just before it.
         while !holds() {
-            place.woken.notified().await;
+            waiter.woken.notified().await;
         }
     }
 }
 
 /// A registration as a reader to wake; ends when it is dropped.
-struct Place<'a> {
+struct WaiterGuard<'a> {
     waiters: &'a Waiters,
     woken: Arc<Notify>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> WaiterGuard<'a> {
     fn join(waiters: &'a Waiters) -> Self {
         let woken = Arc::new(Notify::new());
         waiters.join(&woken);
@@ -63,7 +63,7 @@ impl<'a> Place<'a> {
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.waiters.leave(&self.woken);
     }

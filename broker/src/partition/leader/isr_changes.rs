@@ -45,9 +45,9 @@ const HOLD_PAUSE: Duration = Duration::from_secs(10);
 /// How often a proposal is repeated.
 const REPEAT: Duration = Duration::from_secs(1);
 
-/// A hold: the high watermark waits for a follower that is about to join.
+/// A bounded time in which the high watermark waits for a follower that is about to join the ISR.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Hold {
+pub(super) struct WatermarkHold {
     pub(super) broker: BrokerId,
     /// When it ends.
     pub(super) until: Monotonic,
@@ -57,7 +57,7 @@ impl Leader {
     /// Proposes the changes that are due. Must run before the high watermark advances, because new members need all committed
     /// records.
     pub(super) fn change_isr(&mut self, now: Monotonic, effects: &mut Vec<Effect>) {
-        self.end_hold(now);
+        self.end_watermark_hold(now);
         self.note_ends_to_sync(now);
         if let Some(proposed) = self.isr.proposed_mut() {
             if now.since(proposed.sent) >= REPEAT {
@@ -73,7 +73,7 @@ impl Leader {
         let added: Vec<_> = added.map(|it| it.broker).collect();
         let removed = self.removals(added.len(), now);
         if removed.is_empty() && added.is_empty() && !self.has_awaited_sync() {
-            return self.hold_for_joining(now);
+            return self.begin_watermark_hold(now);
         }
         let stays = |broker: &BrokerId| !removed.iter().any(|(removed, _)| removed == broker);
         let kept = self.isr.committed().iter().copied().filter(stays);
@@ -85,7 +85,7 @@ impl Leader {
         };
         effects.push(Effect::ProposeIsr(proposal.clone()));
         self.isr.propose(proposal, now);
-        self.hold = None;
+        self.watermark_hold = None;
     }
 
     /// Applies an image with a newer entry of the same leader epoch.
@@ -169,7 +169,7 @@ impl Leader {
     }
 
     /// Begins a hold for a follower that has nearly caught up.
-    fn hold_for_joining(&mut self, now: Monotonic) {
+    fn begin_watermark_hold(&mut self, now: Monotonic) {
         let may_hold = |it: &&FollowerProgress| {
             let is_near = match self.durability {
                 Durability::Replicated => it.has_synced() && it.lag(now) < HOLD_MAX,
@@ -179,19 +179,22 @@ impl Leader {
             };
             it.to_sync.is_some() && is_near && now >= it.hold_from
         };
-        if self.hold.is_none()
+        if self.watermark_hold.is_none()
             && let Some(follower) = self.followers.iter().find(may_hold)
         {
-            self.hold = Some(Hold { broker: follower.broker, until: now.plus(HOLD_MAX) });
+            self.watermark_hold =
+                Some(WatermarkHold { broker: follower.broker, until: now.plus(HOLD_MAX) });
         }
     }
 
     /// Ends the hold after its time limit.
-    fn end_hold(&mut self, now: Monotonic) {
-        let Some(Hold { broker, until }) = self.hold.filter(|hold| now >= hold.until) else {
+    fn end_watermark_hold(&mut self, now: Monotonic) {
+        let Some(WatermarkHold { broker, until }) =
+            self.watermark_hold.filter(|hold| now >= hold.until)
+        else {
             return;
         };
-        self.hold = None;
+        self.watermark_hold = None;
         if let Some(follower) = self.followers.iter_mut().find(|it| it.broker == broker) {
             follower.hold_from = until.plus(HOLD_PAUSE);
             follower.to_sync = None;
