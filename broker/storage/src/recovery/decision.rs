@@ -20,9 +20,9 @@ pub(crate) enum Stop {
     Crash,
 }
 
-/// The current position of the walk.
+/// The side of the recovery point on which the walk is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Region {
     /// Below the recovery point: the data was synced.
     Below,
     /// At or above the recovery point.
@@ -63,7 +63,7 @@ pub(crate) enum Next {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     pub(crate) stop: Stop,
-    pub(crate) place: Place,
+    pub(crate) region: Region,
     pub(crate) seen: Seen,
     pub(crate) after: After,
     pub(crate) next: Next,
@@ -93,7 +93,7 @@ pub(crate) enum Decision {
 /// The conditions, where `None` matches anything, and the decision.
 struct Row {
     stop: Option<Stop>,
-    place: Option<Place>,
+    region: Option<Region>,
     seen: Seen,
     after: Option<After>,
     next: Option<Next>,
@@ -101,10 +101,10 @@ struct Row {
 }
 
 macro_rules! rows {
-    ($($stop:tt $place:tt $seen:tt $after:tt $next:tt => $decision:ident;)+) => {
+    ($($stop:tt $region:tt $seen:tt $after:tt $next:tt => $decision:ident;)+) => {
         &[$(Row {
             stop: rows!(@ Stop $stop),
-            place: rows!(@ Place $place),
+            region: rows!(@ Region $region),
             seen: Seen::$seen,
             after: rows!(@ After $after),
             next: rows!(@ Next $next),
@@ -117,7 +117,7 @@ macro_rules! rows {
 
 /// Each case matches exactly one row.
 const ROWS: &[Row] = rows! {
-    // stop  place seen  after   next
+    // stop region seen  after   next
     _        _     Batch _       _       => Keep;
     _        _     End   _       Follows => NextSegment;
     _        Above End   _       Missing => Finish;
@@ -146,7 +146,7 @@ const ROWS: &[Row] = rows! {
 impl Row {
     fn covers(&self, case: Case) -> bool {
         self.stop.is_none_or(|stop| stop == case.stop)
-            && self.place.is_none_or(|place| place == case.place)
+            && self.region.is_none_or(|region| region == case.region)
             && self.seen == case.seen
             && self.after.is_none_or(|after| after == case.after)
             && self.next.is_none_or(|next| next == case.next)
@@ -175,11 +175,11 @@ mod tests {
     fn all_cases() -> Vec<Case> {
         let mut cases = Vec::new();
         for stop in [Stop::Clean, Stop::Crash] {
-            for place in [Place::Below, Place::Above] {
+            for region in [Region::Below, Region::Above] {
                 for seen in [Seen::Batch, Seen::End, Seen::Bad] {
                     for after in [After::Nothing, After::Good] {
                         for next in [Next::Missing, Next::Follows, Next::Later] {
-                            cases.push(Case { stop, place, seen, after, next });
+                            cases.push(Case { stop, region, seen, after, next });
                         }
                     }
                 }
@@ -208,7 +208,7 @@ mod tests {
 
     #[test]
     fn synced_data_is_never_truncated() {
-        for case in all_cases().into_iter().filter(|case| case.place == Place::Below) {
+        for case in all_cases().into_iter().filter(|case| case.region == Region::Below) {
             let decision = decide(case);
             let truncations =
                 matches!(decision, Decision::TruncateTail | Decision::TruncateTailAndMark);
@@ -229,7 +229,7 @@ mod tests {
     fn crash_truncates_at_first_bad_unsynced_batch() {
         for case in all_cases() {
             let bad = case.seen == Seen::Bad && case.next != Next::Follows;
-            if bad && case.place == Place::Above && case.stop == Stop::Crash {
+            if bad && case.region == Region::Above && case.stop == Stop::Crash {
                 let truncations = [Decision::TruncateTail, Decision::TruncateTailAndMark];
                 assert!(truncations.contains(&decide(case)), "{case:?}");
             }

@@ -15,7 +15,7 @@ use crate::fs::File;
 impl Recovery<'_> {
     pub(super) fn carry_out(
         &mut self,
-        place: usize,
+        file_index: usize,
         mut at: Progress<'_>,
         stopped: Stopped,
     ) -> io::Result<SegmentOutcome> {
@@ -44,7 +44,7 @@ impl Recovery<'_> {
             }
             Decision::TruncateTail | Decision::TruncateTailAndMark => {
                 self.report.may_have_lost_suffix |= decision == Decision::TruncateTailAndMark;
-                self.truncate_tail(place, at.file, position..at.bytes, expected)?;
+                self.truncate_tail(file_index, at.file, position..at.bytes, expected)?;
                 if expected < self.log_start {
                     // The offsets of deleted records must not be assigned again.
                     self.log_end = self.log_start;
@@ -76,10 +76,10 @@ impl Recovery<'_> {
         Ok(ended)
     }
 
-    /// Truncates `range` from the segment at `place` after copying it, and sets all later segments aside.
+    /// Truncates `range` from the segment at `file_index` after copying it, and sets all later segments aside.
     fn truncate_tail(
         &mut self,
-        place: usize,
+        file_index: usize,
         file: &dyn File,
         range: Range<u64>,
         expected: Offset,
@@ -95,7 +95,7 @@ impl Recovery<'_> {
             file.sync()?;
             self.report.truncated_bytes += truncated_bytes;
         }
-        for later in self.files.iter().skip(place + 1) {
+        for later in self.files.iter().skip(file_index + 1) {
             set_aside(self.partition_dir, later.base_offset)?;
             aside.push(later.base_offset);
             self.report.truncated_bytes += later.bytes;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use thalweg_protocol::Offset;
 
 use super::checkpointed_state::CheckpointedState;
-use super::decision::{After, Case, Decision, Next, Place, Seen, Stop, decide};
+use super::decision::{After, Case, Decision, Next, Region, Seen, Stop, decide};
 use super::entry_point::start_walk;
 use crate::defects::{Defect, planted};
 use crate::fs::File;
@@ -125,19 +125,19 @@ impl<'a> Recovery<'a> {
     }
 
     pub(crate) fn run(&mut self) -> io::Result<()> {
-        for place in 0..self.files.len() {
-            if let SegmentOutcome::LogEnd = self.recover_segment(place)? {
+        for file_index in 0..self.files.len() {
+            if let SegmentOutcome::LogEnd = self.recover_segment(file_index)? {
                 break;
             }
         }
         Ok(())
     }
 
-    fn recover_segment(&mut self, place: usize) -> io::Result<SegmentOutcome> {
-        let Some(DataFile { base_offset, bytes }) = self.files.get(place).copied() else {
+    fn recover_segment(&mut self, file_index: usize) -> io::Result<SegmentOutcome> {
+        let Some(DataFile { base_offset, bytes }) = self.files.get(file_index).copied() else {
             return Ok(SegmentOutcome::LogEnd);
         };
-        let next = self.files.get(place + 1).map(|file| file.base_offset);
+        let next = self.files.get(file_index + 1).map(|file| file.base_offset);
         let segment = Segment::existing(self.partition_dir, base_offset, bytes, self.map_bytes)?;
         let file = segment.file()?;
         let known = next.map_or(self.synced, |next| next.min(self.synced));
@@ -154,18 +154,18 @@ impl<'a> Recovery<'a> {
             above_from: None,
             buffer: Vec::new(),
         };
-        let decision = self.walk_segment(place, &mut progress)?;
-        self.carry_out(place, progress, decision)
+        let decision = self.walk_segment(file_index, &mut progress)?;
+        self.carry_out(file_index, progress, decision)
     }
 
     /// Walks to the first position where the segment does not continue, and decides what to do there.
-    fn walk_segment(&mut self, place: usize, at: &mut Progress<'_>) -> io::Result<Stopped> {
+    fn walk_segment(&mut self, file_index: usize, at: &mut Progress<'_>) -> io::Result<Stopped> {
         loop {
             let Some(damage) = self.next_damage(at)? else { continue };
             let WalkObstacle { bad, damage: Damage { from: expected, position } } = damage;
             let good = if bad { good_after(at, position, expected)? } else { None };
             let goes_on = good.map(|good| good.header.base_offset);
-            let case = self.case(place, at, expected, bad, goes_on)?;
+            let case = self.case(file_index, at, expected, bad, goes_on)?;
             let decision = decide(case);
             if decision == Decision::QuarantineToGood
                 && let Some(good) = good
@@ -240,7 +240,7 @@ impl<'a> Recovery<'a> {
 
     fn case(
         &self,
-        place: usize,
+        file_index: usize,
         at: &Progress<'_>,
         expected: Offset,
         bad: bool,
@@ -252,10 +252,11 @@ impl<'a> Recovery<'a> {
         let below =
             expected.max(self.log_start) < self.synced || (expected < self.log_start && !hides);
         let tail = !below && self.stop == Stop::Crash;
-        let good = good_here.is_some() || (tail && self.good_in_later_segments(place, expected)?);
+        let good =
+            good_here.is_some() || (tail && self.good_in_later_segments(file_index, expected)?);
         Ok(Case {
             stop: self.stop,
-            place: if below { Place::Below } else { Place::Above },
+            region: if below { Region::Below } else { Region::Above },
             seen: if bad { Seen::Bad } else { Seen::End },
             after: if good { After::Good } else { After::Nothing },
             next: match at.next {
@@ -266,8 +267,8 @@ impl<'a> Recovery<'a> {
         })
     }
 
-    fn good_in_later_segments(&self, place: usize, expected: Offset) -> io::Result<bool> {
-        for file in self.files.iter().skip(place + 1) {
+    fn good_in_later_segments(&self, file_index: usize, expected: Offset) -> io::Result<bool> {
+        for file in self.files.iter().skip(file_index + 1) {
             let name = FileName::new(file.base_offset, FileKind::Log);
             let open = self.partition_dir.fs.open(&name.path(&self.partition_dir.path))?;
             let any = Offset::new(i64::MAX);
