@@ -55,10 +55,10 @@ impl TopArgs {
         let runtime = runtime()?;
         let shown = runtime.block_on(async {
             let started = Started::now();
-            let (sender, heard) = mpsc::channel(1);
+            let (sender, results) = mpsc::channel(1);
             let times = (self.interval, deadline + Duration::from_secs(1));
             let polling = tokio::spawn(poll::rounds(admin, started, times, sender));
-            let shown = terminal::show(started, heard).await;
+            let shown = terminal::show(started, results).await;
             polling.abort();
             shown
         });

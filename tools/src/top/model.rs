@@ -10,12 +10,12 @@ use thalweg_client::{DescribedBroker, DescribedGroup};
 use super::figures::Figures;
 use super::history::History;
 use super::pages::{self, Page};
-use super::sample::{Heard, Sample};
+use super::sample::{RoundResult, Sample};
 use super::unknown;
 
 /// A page of the view.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Route {
     Topics,
     Groups,
     Slowest,
@@ -39,7 +39,7 @@ pub(super) enum Key {
 #[derive(Debug)]
 pub(super) struct Model {
     pub(super) figures: Figures,
-    pub(super) place: Place,
+    pub(super) route: Route,
     /// The filter: rows without this text are hidden.
     pub(super) filter: String,
     pub(super) is_typing: bool,
@@ -49,7 +49,7 @@ pub(super) struct Model {
     chosen: Option<String>,
     pub(super) has_quit: bool,
     /// When the newest figures arrived.
-    pub(super) heard_at: Option<Duration>,
+    pub(super) sampled_at: Option<Duration>,
     pub(super) silence: Option<String>,
     /// Explanations why some groups are missing.
     pub(super) groups_unknown: Vec<String>,
@@ -63,13 +63,13 @@ impl Model {
     pub(super) fn new() -> Self {
         Self {
             figures: Figures::default(),
-            place: Place::Topics,
+            route: Route::Topics,
             filter: String::new(),
             is_typing: false,
             sort: (2, false),
             chosen: None,
             has_quit: false,
-            heard_at: None,
+            sampled_at: None,
             silence: None,
             groups_unknown: Vec::new(),
             shows_internal: false,
@@ -80,10 +80,10 @@ impl Model {
     }
 
     /// Applies the result of a round.
-    pub(super) fn hear(&mut self, heard: Heard) {
-        match heard {
-            Heard::Sample(sample) => self.take(*sample),
-            Heard::Silence { reason } => {
+    pub(super) fn apply(&mut self, result: RoundResult) {
+        match result {
+            RoundResult::Sample(sample) => self.take(*sample),
+            RoundResult::Silence { reason } => {
                 self.silence = Some(reason);
                 self.history.clear();
             }
@@ -102,20 +102,20 @@ impl Model {
             self.groups = std::mem::take(groups);
         }
         self.figures = Figures::of(&sample, &self.groups, &self.brokers, &self.history);
-        (self.heard_at, self.silence) = (Some(sample.at), None);
+        (self.sampled_at, self.silence) = (Some(sample.at), None);
     }
 
     /// The tables of the current page, filtered and sorted. For an open group, the table of its members comes first.
     pub(super) fn page(&self) -> Page {
-        let mut page = match &self.place {
-            Place::Topics => pages::topics(&self.figures, self.shows_internal),
-            Place::Groups => pages::groups(&self.figures),
-            Place::Slowest => pages::followed(self.figures.groups.iter()),
-            Place::Brokers => pages::brokers(&self.figures),
-            Place::Group(name) => {
+        let mut page = match &self.route {
+            Route::Topics => pages::topics(&self.figures, self.shows_internal),
+            Route::Groups => pages::groups(&self.figures),
+            Route::Slowest => pages::followed(self.figures.groups.iter()),
+            Route::Brokers => pages::brokers(&self.figures),
+            Route::Group(name) => {
                 pages::followed(self.figures.groups.iter().filter(|it| it.group == *name))
             }
-            Place::Topic(name) => {
+            Route::Topic(name) => {
                 let topic = self.figures.topics.iter().find(|it| it.topic == *name);
                 topic.map_or_else(|| pages::followed(std::iter::empty()), pages::partitions)
             }
@@ -132,7 +132,7 @@ impl Model {
 
     /// The members of the open group.
     pub(super) fn members(&self) -> Option<Page> {
-        let Place::Group(name) = &self.place else { return None };
+        let Route::Group(name) = &self.route else { return None };
         self.figures.groups.iter().find(|it| it.group == *name).map(pages::members)
     }
 
@@ -143,10 +143,10 @@ impl Model {
         }
         match key {
             Key::Char('q') => self.has_quit = true,
-            Key::Char('1') => self.go(Place::Topics, 2),
-            Key::Char('2') => self.go(Place::Groups, 3),
-            Key::Char('3') => self.go(Place::Slowest, 4),
-            Key::Char('4') => self.go(Place::Brokers, 3),
+            Key::Char('1') => self.go(Route::Topics, 2),
+            Key::Char('2') => self.go(Route::Groups, 3),
+            Key::Char('3') => self.go(Route::Slowest, 4),
+            Key::Char('4') => self.go(Route::Brokers, 3),
             Key::Tab => self.press(Key::Char(self.next_page())),
             Key::Char('s') => {
                 self.sort.0 = (self.sort.0 + 1) % self.page().columns.len().max(1);
@@ -185,17 +185,17 @@ impl Model {
         self.chosen = None;
     }
 
-    fn go(&mut self, place: Place, column: usize) {
-        (self.place, self.sort, self.chosen) = (place, (column, false), None);
+    fn go(&mut self, route: Route, column: usize) {
+        (self.route, self.sort, self.chosen) = (route, (column, false), None);
         self.filter.clear();
     }
 
     const fn next_page(&self) -> char {
-        match self.place {
-            Place::Topics | Place::Topic(_) => '2',
-            Place::Groups | Place::Group(_) => '3',
-            Place::Slowest => '4',
-            Place::Brokers => '1',
+        match self.route {
+            Route::Topics | Route::Topic(_) => '2',
+            Route::Groups | Route::Group(_) => '3',
+            Route::Slowest => '4',
+            Route::Brokers => '1',
         }
     }
 
@@ -203,21 +203,21 @@ impl Model {
         let page = self.page();
         let selected = self.selected(&page);
         let Some((name, cells)) = page.rows.into_iter().nth(selected) else { return };
-        match self.place {
-            Place::Topics => self.go(Place::Topic(name), 6),
-            Place::Groups => self.go(Place::Group(name), 4),
-            Place::Slowest => {
+        match self.route {
+            Route::Topics => self.go(Route::Topic(name), 6),
+            Route::Groups => self.go(Route::Group(name), 4),
+            Route::Slowest => {
                 let group = cells.into_iter().next().map(|cell| cell.text).unwrap_or_default();
-                self.go(Place::Group(group), 4);
+                self.go(Route::Group(group), 4);
             }
-            Place::Brokers | Place::Topic(_) | Place::Group(_) => {}
+            Route::Brokers | Route::Topic(_) | Route::Group(_) => {}
         }
     }
 
     fn leave(&mut self) {
-        match self.place {
-            Place::Topic(_) => self.go(Place::Topics, 2),
-            Place::Group(_) => self.go(Place::Groups, 3),
+        match self.route {
+            Route::Topic(_) => self.go(Route::Topics, 2),
+            Route::Group(_) => self.go(Route::Groups, 3),
             _ => self.filter.clear(),
         }
     }

@@ -2,7 +2,7 @@
 
 use super::model::{Key, Model};
 use super::pages::Page;
-use super::sample::{Heard, Sample};
+use super::sample::{RoundResult, Sample};
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::table::Table;
@@ -11,7 +11,7 @@ use crate::table::Table;
 pub(super) fn print(samples: [Sample; 2], console: &mut Console) -> Result<(), Failure> {
     let mut model = Model::new();
     for sample in samples {
-        model.hear(Heard::Sample(Box::new(sample)));
+        model.apply(RoundResult::Sample(Box::new(sample)));
     }
     for said in &model.groups_unknown {
         console.note(said);

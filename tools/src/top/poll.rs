@@ -6,7 +6,7 @@ use thalweg_client::{Admin, AdminError, DescribedGroup};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
-use super::sample::{Heard, Sample};
+use super::sample::{RoundResult, Sample};
 use super::unknown::{self, Unknown};
 use crate::clock::Started;
 use crate::failure::Failure;
@@ -16,15 +16,15 @@ pub(super) async fn rounds(
     admin: Admin,
     started: Started,
     (interval, deadline): (Duration, Duration),
-    heard: mpsc::Sender<Heard>,
+    results: mpsc::Sender<RoundResult>,
 ) {
     loop {
         let round = match timeout(deadline, sample(&admin, started)).await {
-            Ok(Ok(sample)) => Heard::Sample(Box::new(sample)),
-            Ok(Err(error)) => Heard::Silence { reason: error.to_string() },
-            Err(_) => Heard::Silence { reason: format!("no answer within {deadline:?}") },
+            Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
+            Ok(Err(error)) => RoundResult::Silence { reason: error.to_string() },
+            Err(_) => RoundResult::Silence { reason: format!("no answer within {deadline:?}") },
         };
-        if heard.send(round).await.is_err() {
+        if results.send(round).await.is_err() {
             return;
         }
         sleep(interval).await;

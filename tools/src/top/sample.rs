@@ -21,7 +21,7 @@ pub(super) struct Sample {
 
 /// The result of one round.
 #[derive(Clone, Debug)]
-pub(super) enum Heard {
+pub(super) enum RoundResult {
     Sample(Box<Sample>),
     /// No broker answered.
     Silence {

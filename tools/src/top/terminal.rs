@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio::time::interval;
 
 use super::model::{Key, Model};
-use super::sample::Heard;
+use super::sample::RoundResult;
 use super::view;
 use crate::clock::Started;
 use crate::failure::Failure;
@@ -34,7 +34,7 @@ impl Drop for Restore {
 /// Shows the model until the user quits or a signal arrives.
 pub(super) async fn show(
     started: Started,
-    mut heard: mpsc::Receiver<Heard>,
+    mut results: mpsc::Receiver<RoundResult>,
 ) -> Result<(), Failure> {
     let mut signals = EndSignals::watch()?;
     let restore = Restore;
@@ -47,8 +47,8 @@ pub(super) async fn show(
         break_when_told(&model);
         tokio::select! {
             _ = signals.next() => break,
-            round = heard.recv() => match round {
-                Some(round) => model.hear(round),
+            round = results.recv() => match round {
+                Some(round) => model.apply(round),
                 None => return Err(Failure::failed("the polling task failed")),
             },
             event = keys.recv() => match event {
@@ -66,7 +66,7 @@ pub(super) async fn show(
 /// Panics if a test requests it: only with a real terminal can a test check that a panic restores it.
 #[cfg(feature = "defects")]
 fn break_when_told(model: &Model) {
-    if model.heard_at.is_some() {
+    if model.sampled_at.is_some() {
         std::env::var("THALWEG_TOP_BREAKS").expect_err("a test asks for it");
     }
 }

@@ -12,8 +12,8 @@ use thalweg_client::{
 use thalweg_protocol::BrokerEpoch;
 use thalweg_protocol::native::ApiError;
 
-use super::model::{Key, Model, Place};
-use super::sample::{Heard, Sample};
+use super::model::{Key, Model, Route};
+use super::sample::{RoundResult, Sample};
 use super::{unknown, view};
 
 fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
@@ -79,7 +79,7 @@ fn connections_are_shown_by_protocol() {
         kafka_connections: 3,
     });
     let mut model = Model::new();
-    model.hear(Heard::Sample(Box::new(sample)));
+    model.apply(RoundResult::Sample(Box::new(sample)));
     model.press(Key::Char('4'));
     let shown = screen(&model, 1, 80, 12).join("\n");
     for part in ["10.0.0.21:59092", "NATIVE/KAFKA", "12/3"] {
@@ -95,7 +95,7 @@ fn model(topics: &[(&str, i64, i64)]) -> Model {
         let ends = topics.iter().zip(&ids).map(|(&(name, before, now), &id)| {
             topic(id, name, if is_second { now } else { before })
         });
-        model.hear(Heard::Sample(Box::new(sample(at, ends.collect()))));
+        model.apply(RoundResult::Sample(Box::new(sample(at, ends.collect()))));
     }
     model
 }
@@ -131,7 +131,7 @@ fn the_filter_takes_letters_that_are_commands_elsewhere() {
         model.press(key);
     }
     assert!(!model.has_quit);
-    assert_eq!(model.place, Place::Topic("quakes".to_owned()));
+    assert_eq!(model.route, Route::Topic("quakes".to_owned()));
     model.press(Key::Escape);
     assert_eq!(names(&model).len(), 2);
 }
@@ -169,13 +169,13 @@ fn what_was_chosen_stays_chosen_when_the_order_changes() {
     assert_eq!((names(&model)[0].as_str(), model.selected(&model.page())), ("first", 0));
     model.press(Key::Down);
     model.press(Key::Enter);
-    assert_eq!(model.place, Place::Topic("second".to_owned()));
+    assert_eq!(model.route, Route::Topic("second".to_owned()));
 }
 
 #[test]
 fn figures_stay_when_nobody_answers_and_their_age_is_told() {
     let mut model = model(&[("busy", 0, 20)]);
-    model.hear(Heard::Silence { reason: "refused".to_owned() });
+    model.apply(RoundResult::Silence { reason: "refused".to_owned() });
     let lines = screen(&model, 15, 80, 24);
     assert_eq!(lines[1], "NO ANSWER, figures are 12.0 s old: refused");
     assert!(lines[4].starts_with("busy"));
@@ -211,7 +211,7 @@ fn said(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<String> {
     let mut sample = sample(4, Vec::new());
     sample.cluster.partitions_leaderless = 2;
     sample.groups_unknown = unknown::by_cause(shards, groups);
-    model.hear(Heard::Sample(Box::new(sample)));
+    model.apply(RoundResult::Sample(Box::new(sample)));
     let lines = screen(&model, 4, 80, 24);
     assert!(lines[23].starts_with("q quit"), "{lines:?}");
     let told = lines.iter().skip(1).take_while(|line| !line.starts_with("[1 topics]"));

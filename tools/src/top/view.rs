@@ -8,7 +8,7 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Line;
 use ratatui::widgets::{Cell, Paragraph, Row, Table, TableState};
 
-use super::model::{Model, Place};
+use super::model::{Model, Route};
 use super::pages::{Column, Page};
 use super::rate::Rate;
 use crate::values;
@@ -40,7 +40,7 @@ pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
     .areas(frame.area());
     frame.render_widget(headline(model), head);
     frame.render_widget(Paragraph::new(condition), state);
-    frame.render_widget(place(model), tabs);
+    frame.render_widget(route_line(model), tabs);
     if let Some(members) = members {
         table(model, &members, None, top, frame);
     }
@@ -77,7 +77,7 @@ fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
     let it = &model.figures;
     let (leaderless, under) = (it.partitions_leaderless, it.partitions_under_replicated);
     let mut wrong = Vec::new();
-    match (&model.silence, model.heard_at) {
+    match (&model.silence, model.sampled_at) {
         (Some(reason), Some(at)) => {
             let age = values::age(now.saturating_sub(at));
             wrong.push(format!("NO ANSWER, figures are {age} old: {reason}"));
@@ -101,14 +101,14 @@ fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
     wrong.iter().map(|text| Line::styled(cut(text, usize::from(width)), red)).collect()
 }
 
-fn place(model: &Model) -> Line<'static> {
-    let name = match &model.place {
-        Place::Topics => "[1 topics]  2 groups   3 slowest   4 brokers ".to_owned(),
-        Place::Groups => " 1 topics  [2 groups]  3 slowest   4 brokers ".to_owned(),
-        Place::Slowest => " 1 topics   2 groups  [3 slowest]  4 brokers ".to_owned(),
-        Place::Brokers => " 1 topics   2 groups   3 slowest  [4 brokers]".to_owned(),
-        Place::Topic(name) => format!("topic {name}"),
-        Place::Group(name) => format!("group {name}"),
+fn route_line(model: &Model) -> Line<'static> {
+    let name = match &model.route {
+        Route::Topics => "[1 topics]  2 groups   3 slowest   4 brokers ".to_owned(),
+        Route::Groups => " 1 topics  [2 groups]  3 slowest   4 brokers ".to_owned(),
+        Route::Slowest => " 1 topics   2 groups  [3 slowest]  4 brokers ".to_owned(),
+        Route::Brokers => " 1 topics   2 groups   3 slowest  [4 brokers]".to_owned(),
+        Route::Topic(name) => format!("topic {name}"),
+        Route::Group(name) => format!("group {name}"),
     };
     let filter =
         if model.filter.is_empty() { String::new() } else { format!("   filter {}", model.filter) };
