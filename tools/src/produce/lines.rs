@@ -37,7 +37,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
 /// The position of a line in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct LinePosition {
     /// The index of the file on the command line.
     file: usize,
     /// The line number, from 1.
@@ -48,7 +48,7 @@ pub(super) struct Place {
 #[derive(Debug)]
 pub(super) struct Piece {
     bytes: Vec<u8>,
-    first: Place,
+    first: LinePosition,
     /// The number of input bytes that the chunk was read from.
     pub(super) read_bytes: u64,
     /// Whether lines are only split, not cleaned.
@@ -57,17 +57,17 @@ pub(super) struct Piece {
 
 impl Piece {
     /// The lines without their line ends, each with its position.
-    pub(super) fn lines(&self) -> impl Iterator<Item = (Place, &[u8])> {
+    pub(super) fn lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
         let whole = self.bytes.strip_suffix(b"\n").unwrap_or(&self.bytes);
         let lines = whole.split(|byte| *byte == b'\n');
         let is_exact = self.is_exact;
         let lines = lines.map(move |line| if is_exact { line } else { cleaned(line) });
-        let Place { file, line } = self.first;
-        (line..).map(move |line| Place { file, line }).zip(lines)
+        let LinePosition { file, line } = self.first;
+        (line..).map(move |line| LinePosition { file, line }).zip(lines)
     }
 
     /// The lines that are not valid UTF-8 text.
-    pub(super) fn odd_lines(&self) -> impl Iterator<Item = (Place, &[u8])> {
+    pub(super) fn odd_lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
         // Nearly always there are none.
         let has_any = !self.is_exact && is_odd(&self.bytes);
         let lines = has_any.then(|| self.lines()).into_iter().flatten();
@@ -178,10 +178,10 @@ impl Input {
     }
 
     /// Formats a position for messages.
-    pub(super) fn describe(&self, place: Place) -> String {
-        match self.names.get(place.file) {
-            Some(name) if name != STANDARD_INPUT => format!("{name}: line {}", place.line),
-            _ => format!("line {}", place.line),
+    pub(super) fn describe(&self, position: LinePosition) -> String {
+        match self.names.get(position.file) {
+            Some(name) if name != STANDARD_INPUT => format!("{name}: line {}", position.line),
+            _ => format!("line {}", position.line),
         }
     }
 }
@@ -246,7 +246,7 @@ impl Reader {
                 let ends = bytes.iter_mut().filter(|byte| **byte == b'\r');
                 ends.for_each(|end| *end = b'\n');
             }
-            let first = Place { file, line };
+            let first = LinePosition { file, line };
             line += bytes.iter().map(|byte| u64::from(*byte == b'\n')).sum::<u64>();
             let (read_bytes, is_exact) = (bytes.len() as u64, self.is_exact);
             // If the receiver is gone, the producer has failed and reports the reason.
@@ -315,9 +315,9 @@ mod tests {
         drop(reader);
         let mut lines = Vec::new();
         while let Ok(piece) = receiver.try_recv() {
-            for (place, line) in piece.unwrap().lines() {
+            for (position, line) in piece.unwrap().lines() {
                 lines.push(String::from_utf8(line.to_vec()).unwrap());
-                assert_eq!(place, Place { file: 0, line: lines.len() as u64 });
+                assert_eq!(position, LinePosition { file: 0, line: lines.len() as u64 });
             }
         }
         lines

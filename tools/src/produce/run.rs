@@ -6,7 +6,7 @@ use std::pin::pin;
 use serde::Serialize;
 use thalweg_client::{Delivered, Producer, Receipt, SendError};
 
-use super::lines::{EXACT_HINT, Input, Piece, Place};
+use super::lines::{EXACT_HINT, Input, LinePosition, Piece};
 use super::progress::{Progress, retries};
 use super::refusal::{culprit, is_of};
 use super::shape::Shape;
@@ -46,7 +46,7 @@ struct Summary<'a> {
 
 /// A record that was sent, and its line.
 struct Sent {
-    place: Place,
+    position: LinePosition,
     receipt: Receipt,
 }
 
@@ -114,13 +114,13 @@ impl<'a> Run<'a> {
                 tokio::select! {
                     piece = input.next() => Next::Piece(piece),
                     // Report a failed delivery even while no input arrives.
-                    (place, result) = oldest(waiting), if !waiting.is_empty() => Next::Settled(place, result),
+                    (position, result) = oldest(waiting), if !waiting.is_empty() => Next::Settled(position, result),
                 }
             };
             match progress.during(next).await {
                 Next::Piece(Some(piece)) => self.send(&piece?).await?,
                 Next::Piece(None) => return Ok(()),
-                Next::Settled(place, result) => self.settle(place, result)?,
+                Next::Settled(position, result) => self.settle(position, result)?,
             }
         }
     }
@@ -128,23 +128,24 @@ impl<'a> Run<'a> {
     async fn send(&mut self, piece: &Piece) -> Result<(), Failure> {
         // An odd line of JSON is an error.
         let odd_lines = (!self.shape.is_json()).then(|| piece.odd_lines());
-        for (place, line) in odd_lines.into_iter().flatten() {
+        for (position, line) in odd_lines.into_iter().flatten() {
             // The first odd line decides, because some lines of binary data look like text.
             if self.counts.odd == 0 {
                 let problem = text::problem(line);
                 if !text::is_binary(line) {
                     let problem = format!("the line is {problem}{EXACT_HINT}");
-                    return Err(self.failed(place, &problem));
+                    return Err(self.failed(position, &problem));
                 }
-                let place = self.input.describe(place);
+                let position = self.input.describe(position);
                 self.progress.note(&format!(
-                    "warning: {place} is {problem}; such lines are published as they are"
+                    "warning: {position} is {problem}; such lines are published as they are"
                 ));
             }
             self.counts.odd += 1;
         }
-        for (place, line) in piece.lines() {
-            let draft = self.shape.draft(line).map_err(|problem| self.failed(place, &problem))?;
+        for (position, line) in piece.lines() {
+            let draft =
+                self.shape.draft(line).map_err(|problem| self.failed(position, &problem))?;
             let Some(draft) = draft else { continue };
             let record = self.shape.record(&draft);
             let receipt = match self.producer.try_send(&record) {
@@ -152,17 +153,17 @@ impl<'a> Run<'a> {
                 Ok(None) => self.progress.during(self.producer.send(record)).await,
                 Err(error) => Err(error),
             };
-            let receipt = receipt.map_err(|error| self.failed(place, &undelivered(&error)))?;
-            self.waiting.push_back(Sent { place, receipt });
+            let receipt = receipt.map_err(|error| self.failed(position, &undelivered(&error)))?;
+            self.waiting.push_back(Sent { position, receipt });
             self.counts.sent += 1;
             self.counts.bytes += u64::try_from(line.len()).unwrap_or(u64::MAX);
         }
         while let Some(oldest) = self.waiting.front()
             && let Some(result) = oldest.receipt.try_get()
         {
-            let place = oldest.place;
+            let position = oldest.position;
             self.waiting.pop_front();
-            self.settle(place, result)?;
+            self.settle(position, result)?;
         }
         self.progress.advance(piece.read_bytes);
         Ok(())
@@ -174,8 +175,8 @@ impl<'a> Run<'a> {
         drop(self.progress.during(self.producer.flush()).await);
         let mut first = Ok(());
         while !self.waiting.is_empty() {
-            let (place, result) = oldest(&mut self.waiting).await;
-            first = first.and(self.settle(place, result));
+            let (position, result) = oldest(&mut self.waiting).await;
+            first = first.and(self.settle(position, result));
         }
         first
     }
@@ -183,7 +184,7 @@ impl<'a> Run<'a> {
     /// Counts a delivered record, or returns the error with the line that caused it.
     fn settle(
         &mut self,
-        place: Place,
+        position: LinePosition,
         result: Result<Delivered, SendError>,
     ) -> Result<(), Failure> {
         match result {
@@ -199,14 +200,14 @@ impl<'a> Run<'a> {
                 let of_it = index.and_then(|index| {
                     self.waiting.iter().find(|sent| is_of(&sent.receipt, index, &error))
                 });
-                let place = of_it.map_or(place, |sent| sent.place);
-                Err(self.failed(place, &undelivered(&error)))
+                let position = of_it.map_or(position, |sent| sent.position);
+                Err(self.failed(position, &undelivered(&error)))
             }
         }
     }
 
-    fn failed(&self, place: Place, problem: &dyn std::fmt::Display) -> Failure {
-        Failure::failed(format!("{}: {problem}", self.input.describe(place)))
+    fn failed(&self, position: LinePosition, problem: &dyn std::fmt::Display) -> Failure {
+        Failure::failed(format!("{}: {problem}", self.input.describe(position)))
     }
 
     /// Prints the summary.
@@ -267,15 +268,15 @@ impl<'a> Run<'a> {
 /// The next event.
 enum Next {
     Piece(Option<Result<Piece, Failure>>),
-    Settled(Place, Result<Delivered, SendError>),
+    Settled(LinePosition, Result<Delivered, SendError>),
 }
 
 /// Waits for the oldest receipt and removes it. Cancel-safe: a dropped call changes nothing.
-async fn oldest(waiting: &mut VecDeque<Sent>) -> (Place, Result<Delivered, SendError>) {
-    let Some(Sent { place, receipt }) = waiting.front_mut() else {
+async fn oldest(waiting: &mut VecDeque<Sent>) -> (LinePosition, Result<Delivered, SendError>) {
+    let Some(Sent { position, receipt }) = waiting.front_mut() else {
         return std::future::pending().await;
     };
-    let settled = (*place, receipt.await);
+    let settled = (*position, receipt.await);
     waiting.pop_front();
     settled
 }
