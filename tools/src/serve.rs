@@ -17,7 +17,7 @@ use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{BrokerConfig, LogFormat, Sources};
 use thalweg_client::BrokerId;
 
-use self::beside::Place;
+use self::beside::InstanceDefaults;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::logging;
@@ -79,8 +79,8 @@ pub(crate) struct ServeArgs {
 impl ServeArgs {
     /// Runs a broker until it is stopped.
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let mut places = beside::places(self.join.as_deref());
-        let config = self.config(places.next());
+        let mut candidates = beside::candidates(self.join.as_deref());
+        let config = self.config(candidates.next());
         // If the log is JSON, errors in the settings are logged as JSON, too.
         let log = if let Ok(config) = &config {
             config.log.clone()
@@ -92,7 +92,7 @@ impl ServeArgs {
         let format = log.format;
         let logs = logging::for_broker(&log)
             .map_err(|error| Failure::usage(format!("log.level {:?}: {error}", log.level)));
-        let result = logs.and(config).and_then(|config| self.run_as(config, places, console));
+        let result = logs.and(config).and_then(|config| self.run_as(config, candidates, console));
         match format {
             LogFormat::Human => result,
             LogFormat::Json => result.map_err(Failure::logged),
@@ -102,14 +102,14 @@ impl ServeArgs {
     fn run_as(
         &self,
         config: BrokerConfig,
-        places: impl Iterator<Item = Place>,
+        candidates: impl Iterator<Item = InstanceDefaults>,
         console: &mut Console,
     ) -> Result<(), Failure> {
         raise_open_files_max();
         let (stop, reasons) = mpsc::channel();
         let has_started = Arc::new(AtomicBool::new(false));
         watch_signals(stop.clone(), Arc::clone(&has_started))?;
-        let (config, broker) = self.start(config, places)?;
+        let (config, broker) = self.start(config, candidates)?;
         has_started.store(true, Ordering::Release);
         let format = config.log.format;
         let listen = broker.addresses().to_vec();
@@ -149,24 +149,24 @@ impl ServeArgs {
     fn start(
         &self,
         mut config: BrokerConfig,
-        mut places: impl Iterator<Item = Place>,
+        mut candidates: impl Iterator<Item = InstanceDefaults>,
     ) -> Result<(BrokerConfig, Broker), Failure> {
         loop {
             let error = match Broker::start(config.clone()) {
                 Ok(broker) => return Ok((config, broker)),
                 Err(error) => error,
             };
-            config = match places.next() {
-                Some(place) if error.is_taken() => self.config(Some(place))?,
+            config = match candidates.next() {
+                Some(defaults) if error.is_taken() => self.config(Some(defaults))?,
                 _ => return Err(Failure::failed(error.to_string())),
             };
         }
     }
 
-    /// Combines all settings; `place` provides some of the defaults.
-    fn config(&self, place: Option<Place>) -> Result<BrokerConfig, Failure> {
+    /// Combines all settings; `defaults` replaces some of the built-in ones.
+    fn config(&self, defaults: Option<InstanceDefaults>) -> Result<BrokerConfig, Failure> {
         let mut sources = self.sources(self.config.as_deref())?;
-        for (key, value) in place.into_iter().flatten() {
+        for (key, value) in defaults.into_iter().flatten() {
             sources = sources.default_for("--join", key, value);
         }
         BrokerConfig::load(&sources).map_err(|errors| Failure::usage(errors.to_string()))
