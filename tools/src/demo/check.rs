@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use thalweg_client::{Delivered, Offset};
 
-use super::publish::Place;
+use super::publish::EventId;
 use super::read::Seen;
 
 /// Maximum number of errors of one kind that are printed.
 const TOLD_MAX: usize = 3;
 
 /// The errors that were found; empty if there are none.
-pub(super) fn complaints(acknowledged: &[(Place, Delivered)], seen: &[Seen]) -> Vec<String> {
+pub(super) fn complaints(acknowledged: &[(EventId, Delivered)], seen: &[Seen]) -> Vec<String> {
     let mut found = Vec::new();
     found.extend(told(each_once(acknowledged, seen)));
     found.extend(told(unchanged(seen)));
@@ -29,38 +29,40 @@ fn told(all: Vec<String>) -> Vec<String> {
     told
 }
 
-fn named(place: Place) -> String {
-    format!("event {} of round {}", place.index, place.round)
+fn named(event_id: EventId) -> String {
+    format!("event {} of round {}", event_id.index, event_id.round)
 }
 
 /// Checks that no event is lost, duplicated or unknown.
-fn each_once(acknowledged: &[(Place, Delivered)], seen: &[Seen]) -> Vec<String> {
-    let mut counts: BTreeMap<Place, usize> = BTreeMap::new();
-    for place in seen.iter().filter_map(|one| one.place) {
-        *counts.entry(place).or_default() += 1;
+fn each_once(acknowledged: &[(EventId, Delivered)], seen: &[Seen]) -> Vec<String> {
+    let mut counts: BTreeMap<EventId, usize> = BTreeMap::new();
+    for event_id in seen.iter().filter_map(|one| one.event_id) {
+        *counts.entry(event_id).or_default() += 1;
     }
     let mut found = Vec::new();
-    for (place, _) in acknowledged {
-        match counts.remove(place) {
+    for (event_id, _) in acknowledged {
+        match counts.remove(event_id) {
             Some(1) => {}
-            Some(times) => found.push(format!("{} is there {times} times", named(*place))),
-            None => found.push(format!("{} was acknowledged and is LOST", named(*place))),
+            Some(times) => found.push(format!("{} is there {times} times", named(*event_id))),
+            None => found.push(format!("{} was acknowledged and is LOST", named(*event_id))),
         }
     }
-    found.extend(counts.keys().map(|place| format!("{} was never acknowledged", named(*place))));
+    found.extend(
+        counts.keys().map(|event_id| format!("{} was never acknowledged", named(*event_id))),
+    );
     found
 }
 
 /// Counts the acknowledged events that are missing, and those that were read more than once.
 pub(super) fn lost_and_doubled(
-    acknowledged: &[(Place, Delivered)],
+    acknowledged: &[(EventId, Delivered)],
     seen: &[Seen],
 ) -> (usize, usize) {
-    let mut counts: HashMap<Place, usize> = HashMap::new();
-    for place in seen.iter().filter_map(|one| one.place) {
-        *counts.entry(place).or_default() += 1;
+    let mut counts: HashMap<EventId, usize> = HashMap::new();
+    for event_id in seen.iter().filter_map(|one| one.event_id) {
+        *counts.entry(event_id).or_default() += 1;
     }
-    let lost = acknowledged.iter().filter(|(place, _)| !counts.contains_key(place)).count();
+    let lost = acknowledged.iter().filter(|(event_id, _)| !counts.contains_key(event_id)).count();
     (lost, counts.values().filter(|times| **times > 1).count())
 }
 
@@ -75,32 +77,32 @@ fn unchanged(seen: &[Seen]) -> Vec<String> {
 
 /// Checks that the events of each key arrive in the order in which they were published.
 fn in_order(seen: &[Seen]) -> Vec<String> {
-    let mut last: HashMap<&str, Place> = HashMap::new();
+    let mut last: HashMap<&str, EventId> = HashMap::new();
     let mut found = Vec::new();
     for one in seen {
-        let Some(place) = one.place else { continue };
-        if let Some(before) = last.insert(&one.key, place)
-            && before >= place
+        let Some(event_id) = one.event_id else { continue };
+        if let Some(before) = last.insert(&one.key, event_id)
+            && before >= event_id
         {
-            found.push(format!("{} of {} comes after {}", named(place), one.key, named(before)));
+            found.push(format!("{} of {} comes after {}", named(event_id), one.key, named(before)));
         }
     }
     found
 }
 
-fn where_said(acknowledged: &[(Place, Delivered)], seen: &[Seen]) -> Vec<String> {
-    let said: HashMap<Place, &Delivered> =
-        acknowledged.iter().map(|(place, it)| (*place, it)).collect();
+fn where_said(acknowledged: &[(EventId, Delivered)], seen: &[Seen]) -> Vec<String> {
+    let said: HashMap<EventId, &Delivered> =
+        acknowledged.iter().map(|(event_id, it)| (*event_id, it)).collect();
     let mut found = Vec::new();
     for one in seen {
-        let Some(place) = one.place else { continue };
-        let Some(said) = said.get(&place) else { continue };
+        let Some(event_id) = one.event_id else { continue };
+        let Some(said) = said.get(&event_id) else { continue };
         // For a retried batch the broker may know that it is a duplicate, but no longer its offset.
         let same_offset = said.offset == Offset::NONE || said.offset == one.offset;
         if said.partition != one.partition || !same_offset {
             found.push(format!(
                 "{} is at partition {} offset {}, acknowledged was partition {} offset {}",
-                named(place),
+                named(event_id),
                 one.partition,
                 one.offset,
                 said.partition,
@@ -117,23 +119,23 @@ mod tests {
 
     use super::*;
 
-    fn stored(count: usize) -> (Vec<(Place, Delivered)>, Vec<Seen>) {
+    fn stored(count: usize) -> (Vec<(EventId, Delivered)>, Vec<Seen>) {
         let partition = PartitionIndex::new(0);
         (0..count)
             .map(|index| {
-                let place = Place { round: 1, index };
+                let event_id = EventId { round: 1, index };
                 let offset = Offset::new(i64::try_from(index).unwrap());
                 let delivered = Delivered { partition, offset, timestamp: TimestampMs::NONE };
                 let key = "us".to_owned();
                 let seen = Seen {
-                    place: Some(place),
+                    event_id: Some(event_id),
                     key,
                     partition,
                     offset,
                     intact: true,
                     latency_us: 1,
                 };
-                ((place, delivered), seen)
+                ((event_id, delivered), seen)
             })
             .unzip()
     }
@@ -158,7 +160,10 @@ mod tests {
         check(|seen| seen.swap(1, 2), "event 1 of round 1 of us comes after event 2");
         check(|seen| seen[4].intact = false, "offset 4 holds something else");
         check(|seen| seen[0].offset = Offset::new(9), "acknowledged was partition 0 offset 0");
-        check(|seen| seen[0].place = Some(Place { round: 2, index: 0 }), "was never acknowledged");
+        check(
+            |seen| seen[0].event_id = Some(EventId { round: 2, index: 0 }),
+            "was never acknowledged",
+        );
     }
 
     #[test]

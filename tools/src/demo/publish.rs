@@ -21,7 +21,7 @@ const EVENTS_PER_TICK: usize = 2;
 
 /// Identifies an event by its round and index; a record's headers contain it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Place {
+pub(super) struct EventId {
     /// The round, from 1.
     pub(super) round: usize,
     /// The event's index in its round, from 0.
@@ -59,7 +59,7 @@ pub(super) struct Round {
 
 impl Round {
     /// Sends every event and waits for all acknowledgements; returns where each event is stored.
-    pub(super) async fn publish(self) -> Result<Vec<(Place, Delivered)>, Failure> {
+    pub(super) async fn publish(self) -> Result<Vec<(EventId, Delivered)>, Failure> {
         let mut ticks = interval(PACE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut acknowledged = Vec::with_capacity(self.events.len());
@@ -73,12 +73,12 @@ impl Round {
                         all_sent = true;
                         break;
                     };
-                    let place = Place { round: self.number, index };
-                    let receipt = self.send(place, event).await?;
-                    receipts.push(async move { (place, receipt.await) });
+                    let event_id = EventId { round: self.number, index };
+                    let receipt = self.send(event_id, event).await?;
+                    receipts.push(async move { (event_id, receipt.await) });
                 },
-                Some((place, result)) = receipts.next() => {
-                    acknowledged.push((place, result?));
+                Some((event_id, result)) = receipts.next() => {
+                    acknowledged.push((event_id, result?));
                     self.tally.acknowledged.fetch_add(1, Ordering::Release);
                 }
             }
@@ -86,8 +86,8 @@ impl Round {
         Ok(acknowledged)
     }
 
-    async fn send(&self, place: Place, event: &Event) -> Result<Receipt, Failure> {
-        let receipt = send(&self.producer, place, event, self.started).await?;
+    async fn send(&self, event_id: EventId, event: &Event) -> Result<Receipt, Failure> {
+        let receipt = send(&self.producer, event_id, event, self.started).await?;
         self.tally.sent.fetch_add(1, Ordering::Release);
         Ok(receipt)
     }
@@ -96,11 +96,12 @@ impl Round {
 /// Hands an event to the producer, with headers that identify it and say when it was sent.
 pub(super) async fn send(
     producer: &Producer,
-    place: Place,
+    event_id: EventId,
     event: &Event,
     started: Started,
 ) -> Result<Receipt, Failure> {
-    let headers = [place.round.to_string(), place.index.to_string(), micros(started).to_string()];
+    let headers =
+        [event_id.round.to_string(), event_id.index.to_string(), micros(started).to_string()];
     let [round, index, sent] = &headers;
     let record = Record::to(TOPIC)
         .key(&event.network)

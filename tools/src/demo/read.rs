@@ -12,7 +12,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::events::Event;
-use super::publish::{Place, TOPIC, micros};
+use super::publish::{EventId, TOPIC, micros};
 use crate::clock::Started;
 use crate::failure::Failure;
 
@@ -23,7 +23,7 @@ const READ_MAX: Duration = Duration::from_secs(20);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Seen {
     /// The identity from its headers, if they have one.
-    pub(super) place: Option<Place>,
+    pub(super) event_id: Option<EventId>,
     pub(super) key: String,
     pub(super) partition: PartitionIndex,
     pub(super) offset: Offset,
@@ -39,11 +39,12 @@ impl Seen {
             std::str::from_utf8(record.headers.last(name)??).ok()?.parse().ok()
         };
         let index = |name| number(name).and_then(|number| usize::try_from(number).ok());
-        let place = index("round").zip(index("index")).map(|(round, index)| Place { round, index });
-        let event = place.and_then(|place| events.get(place.index));
+        let event_id =
+            index("round").zip(index("index")).map(|(round, index)| EventId { round, index });
+        let event = event_id.and_then(|event_id| events.get(event_id.index));
         let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
         Self {
-            place,
+            event_id,
             intact: event.is_some_and(|event| {
                 record.value.as_deref() == Some(event.line.as_bytes()) && event.network == key
             }),
@@ -124,12 +125,12 @@ impl Live {
     /// Waits until each of these events was read at least once; returns the number of all events that were read.
     pub(super) async fn wait_for_each(
         &mut self,
-        acknowledged: &[(Place, Delivered)],
+        acknowledged: &[(EventId, Delivered)],
     ) -> Result<usize, Failure> {
         let mut read = self.wait_for(acknowledged.len()).await?;
         loop {
-            let places: HashSet<Place> = read.iter().filter_map(|one| one.place).collect();
-            if acknowledged.iter().all(|(place, _)| places.contains(place)) {
+            let event_ids: HashSet<EventId> = read.iter().filter_map(|one| one.event_id).collect();
+            if acknowledged.iter().all(|(event_id, _)| event_ids.contains(event_id)) {
                 return Ok(read.len());
             }
             read = self.wait_for(read.len() + 1).await?;

@@ -27,7 +27,7 @@ struct Network<'a> {
 pub(super) fn networks(seen: &[Seen], events: &[Event]) -> Table {
     let mut networks: BTreeMap<&str, Network<'_>> = BTreeMap::new();
     for one in seen {
-        let event = one.place.and_then(|place| events.get(place.index));
+        let event = one.event_id.and_then(|id| events.get(id.index));
         let network = networks.entry(&one.key).or_insert(Network {
             partition: one.partition,
             events: 0,

@@ -15,7 +15,7 @@ use super::cluster;
 use super::events::{self, Event};
 use super::group::{Members, Summed};
 use super::narrate::{conclude, detail, good, step, title, verdict};
-use super::publish::{Place, Round, TOPIC, Tally};
+use super::publish::{EventId, Round, TOPIC, Tally};
 use super::read::{self, Live};
 use super::show::{self, Latencies, Summary};
 use crate::broker::Broker;
@@ -153,7 +153,7 @@ struct ReadBack {
     complaints: Vec<String>,
 }
 
-type Acknowledged = Vec<(Place, Delivered)>;
+type Acknowledged = Vec<(EventId, Delivered)>;
 
 impl Stage<'_> {
     fn round(&self, number: usize, tally: &Arc<Tally>) -> Round {

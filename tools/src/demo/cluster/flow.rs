@@ -12,7 +12,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use crate::clock::Started;
 use crate::demo::events::Event;
-use crate::demo::publish::{Place, send};
+use crate::demo::publish::{EventId, send};
 use crate::failure::Failure;
 
 /// The interval between two events: a thousand per second.
@@ -33,7 +33,7 @@ struct Seen {
 struct Acknowledged {
     /// The time of the acknowledgement since the start of the demo.
     at: Duration,
-    event: Place,
+    event: EventId,
     stored: Delivered,
 }
 
@@ -86,7 +86,7 @@ impl Flow {
     }
 
     /// Stops publishing. Returns the acknowledged events, and an error message if other events were sent as well.
-    pub(super) async fn finish(mut self) -> (Vec<(Place, Delivered)>, Option<String>) {
+    pub(super) async fn finish(mut self) -> (Vec<(EventId, Delivered)>, Option<String>) {
         self.stop.send_replace(true);
         let ended = timeout(LAST_MAX, &mut self.task).await;
         self.task.abort();
@@ -116,8 +116,8 @@ async fn publish(
 ) -> Result<(), Failure> {
     let mut ticks = interval(PACE);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut places =
-        (1..).flat_map(|round| (0..events.len()).map(move |index| Place { round, index }));
+    let mut event_ids =
+        (1..).flat_map(|round| (0..events.len()).map(move |index| EventId { round, index }));
     let mut receipts = FuturesUnordered::new();
     loop {
         let is_stopped = *stopped.borrow();
@@ -126,11 +126,11 @@ async fn publish(
         }
         tokio::select! {
             _ = ticks.tick(), if !is_stopped => {
-                let next = places.next().and_then(|place| Some((place, events.get(place.index)?)));
-                let Some((place, event)) = next else { continue };
-                let receipt = send(&producer, place, event, started).await?;
+                let next = event_ids.next().and_then(|event_id| Some((event_id, events.get(event_id.index)?)));
+                let Some((event_id, event)) = next else { continue };
+                let receipt = send(&producer, event_id, event, started).await?;
                 lock(&seen).sent += 1;
-                receipts.push(async move { (place, receipt.await) });
+                receipts.push(async move { (event_id, receipt.await) });
             }
             Some((event, result)) = receipts.next() => {
                 let acknowledged = Acknowledged { at: started.elapsed(), event, stored: result? };
