@@ -81,25 +81,25 @@ fn workers_share_all_records_after_a_kill() {
     publish(&broker, 300..900);
     let done = |workers: &[Member], count: usize| {
         let read: BTreeSet<String> =
-            workers.iter().flat_map(|worker| worker.said().out.clone()).collect();
+            workers.iter().flat_map(|worker| worker.output().out.clone()).collect();
         // Each call starts a process, which gives the workers time.
         describe(&broker, "pool");
         (read.len() >= count).then_some(())
     };
     until("all records are processed", || done(&workers, 900));
 
-    assert_eq!(workers[0].interrupt().code(), Some(0), "{:?}", workers[0].said().err);
+    assert_eq!(workers[0].interrupt().code(), Some(0), "{:?}", workers[0].output().err);
     until("two share", || shares(2));
     publish(&broker, 900..1500);
     // Kill a worker while it is busy. The others must repeat what it had not committed.
-    let before = workers[1].said().out.len();
+    let before = workers[1].output().out.len();
     workers[1].wait_for("work", |said| said.out.len() > before + 20);
     workers[1].kill();
     until("all new records are processed", || done(&workers, 1500));
-    assert_eq!(workers[2].interrupt().code(), Some(0), "{:?}", workers[2].said().err);
+    assert_eq!(workers[2].interrupt().code(), Some(0), "{:?}", workers[2].output().err);
 
     let printed: Vec<String> =
-        workers.iter().flat_map(|worker| worker.said().out.clone()).collect();
+        workers.iter().flat_map(|worker| worker.output().out.clone()).collect();
     let once: BTreeSet<String> = printed.iter().cloned().collect();
     assert_eq!(once, all(&broker));
     // Workers commit after each record, so at most one record of each of its partitions is processed twice.
@@ -139,7 +139,7 @@ fn table_has_each_record_once_after_a_kill() {
 
     let mut pair = [Member::spawn(&mut start(&file)), Member::spawn(&mut start(&file))];
     for one in &mut pair {
-        assert!(one.end().success(), "{:?}", one.said().err);
+        assert!(one.end().success(), "{:?}", one.output().err);
     }
     let rows = stored(&file);
     let table: BTreeSet<String> = rows.iter().cloned().collect();

@@ -10,23 +10,23 @@ use super::{Broker, DEADLINE, wait};
 
 /// The output of a process.
 #[derive(Debug, Default)]
-pub struct Said {
+pub struct CapturedOutput {
     pub out: Vec<String>,
     pub err: Vec<String>,
 }
 
 #[derive(Debug, Default)]
-struct Ears {
-    said: Mutex<Said>,
-    heard: Condvar,
+struct Capture {
+    output: Mutex<CapturedOutput>,
+    changed: Condvar,
 }
 
 /// A group member that runs as its own process, which is killed on drop.
 #[derive(Debug)]
 pub struct Member {
     child: Child,
-    ears: Arc<Ears>,
-    listeners: Vec<std::thread::JoinHandle<()>>,
+    capture: Arc<Capture>,
+    readers: Vec<std::thread::JoinHandle<()>>,
 }
 
 impl Member {
@@ -45,23 +45,26 @@ impl Member {
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        let ears = Arc::new(Ears::default());
-        let out = listen(child.stdout.take().unwrap(), &ears, |said| &mut said.out);
-        let err = listen(child.stderr.take().unwrap(), &ears, |said| &mut said.err);
-        Self { child, ears, listeners: vec![out, err] }
+        let capture = Arc::new(Capture::default());
+        let out = capture_lines(child.stdout.take().unwrap(), &capture, |output| &mut output.out);
+        let err = capture_lines(child.stderr.take().unwrap(), &capture, |output| &mut output.err);
+        Self { child, capture, readers: vec![out, err] }
     }
 
-    pub fn said(&self) -> MutexGuard<'_, Said> {
-        self.ears.said.lock().unwrap()
+    pub fn output(&self) -> MutexGuard<'_, CapturedOutput> {
+        self.capture.output.lock().unwrap()
     }
 
     /// Waits until the output meets this condition.
-    pub fn wait_for(&self, what: &str, is_so: impl Fn(&Said) -> bool) {
-        let waited =
-            self.ears.heard.wait_timeout_while(self.said(), DEADLINE, |said| !is_so(said)).unwrap();
+    pub fn wait_for(&self, what: &str, is_so: impl Fn(&CapturedOutput) -> bool) {
+        let waited = self
+            .capture
+            .changed
+            .wait_timeout_while(self.output(), DEADLINE, |output| !is_so(output))
+            .unwrap();
         assert!(
             !waited.1.timed_out(),
-            "no {what}; it said {:?} and {} lines",
+            "no {what}; it printed {:?} and {} lines",
             waited.0.err,
             waited.0.out.len()
         );
@@ -69,9 +72,9 @@ impl Member {
 
     /// The member id that the process printed when it joined.
     pub fn id(&self) -> String {
-        self.wait_for("id", |said| id_of(said).is_some());
-        let said = self.said();
-        id_of(&said).unwrap()
+        self.wait_for("id", |output| id_of(output).is_some());
+        let output = self.output();
+        id_of(&output).unwrap()
     }
 
     pub fn signal(&self, signal: Signal) {
@@ -93,8 +96,8 @@ impl Member {
     /// Waits until the process has ended and all its output is read.
     pub fn end(&mut self) -> ExitStatus {
         let status = wait(&mut self.child);
-        for listener in self.listeners.drain(..) {
-            listener.join().unwrap();
+        for reader in self.readers.drain(..) {
+            reader.join().unwrap();
         }
         status
     }
@@ -108,24 +111,24 @@ impl Drop for Member {
     }
 }
 
-fn id_of(said: &Said) -> Option<String> {
-    said.err.iter().find_map(|line| Some(line.split_once(": joined as member ")?.1.to_owned()))
+fn id_of(output: &CapturedOutput) -> Option<String> {
+    output.err.iter().find_map(|line| Some(line.split_once(": joined as member ")?.1.to_owned()))
 }
 
 /// Reads complete lines. A partial last line of a killed process is ignored.
-fn listen(
+fn capture_lines(
     stream: impl Read + Send + 'static,
-    ears: &Arc<Ears>,
-    pick: fn(&mut Said) -> &mut Vec<String>,
+    capture: &Arc<Capture>,
+    pick: fn(&mut CapturedOutput) -> &mut Vec<String>,
 ) -> std::thread::JoinHandle<()> {
-    let ears = Arc::clone(ears);
+    let capture = Arc::clone(capture);
     std::thread::spawn(move || {
         let mut reader = BufReader::new(stream);
         let mut line = String::new();
         while reader.read_line(&mut line).is_ok_and(|bytes| bytes > 0) {
             if let Some(whole) = line.strip_suffix('\n') {
-                pick(&mut ears.said.lock().unwrap()).push(whole.to_owned());
-                ears.heard.notify_all();
+                pick(&mut capture.output.lock().unwrap()).push(whole.to_owned());
+                capture.changed.notify_all();
             }
             line.clear();
         }

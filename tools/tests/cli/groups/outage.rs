@@ -23,7 +23,7 @@ fn consumers_report_stopped_broker() {
     for reader in &readers {
         reader.wait_for("the outage", |said| said.err.iter().any(is_told));
         // The outage is reported once, as a sentence, and not again as a log line of the client library.
-        assert!(!reader.said().err.iter().any(|line| line.contains("thalweg_client")));
+        assert!(!reader.output().err.iter().any(|line| line.contains("thalweg_client")));
     }
 }
 

@@ -32,14 +32,14 @@ fn pattern_includes_later_topics() {
     broker.run_with(&["produce", "orders.eu"], b"three\n").good();
     all.wait_for("all", |said| said.out.len() == 3);
     new.wait_for("what is new", |said| said.out.len() == 2);
-    let mut read = new.said().out.clone();
+    let mut read = new.output().out.clone();
     read.sort_unstable();
     assert_eq!(read, ["orders.eu three", "orders.us two"]);
     let named = |line: &String| {
         let record: serde_json::Value = serde_json::from_str(line).unwrap();
         format!("{} {}", record["topic"].as_str().unwrap(), record["value"].as_str().unwrap())
     };
-    let mut read: Vec<String> = all.said().out.iter().map(named).collect();
+    let mut read: Vec<String> = all.output().out.iter().map(named).collect();
     read.sort_unstable();
     assert_eq!(read, ["orders.eu one", "orders.eu three", "orders.us two"]);
 }

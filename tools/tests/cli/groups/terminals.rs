@@ -27,7 +27,7 @@ fn until_owned(broker: &Broker, group: &str, shares: &[(&str, usize)]) -> Value 
 
 /// Partition, offset and timestamp of each line.
 fn lines(member: &Member) -> Vec<[i64; 3]> {
-    let said = member.said();
+    let said = member.output();
     let numbers = |line: &String| -> [i64; 3] {
         let words: Vec<i64> = line.split(' ').map(|word| word.parse().unwrap()).collect();
         words.try_into().unwrap()
@@ -47,14 +47,14 @@ fn members_share_partitions_and_lag_is_correct() {
     until_owned(&broker, "g", &[(&ids[0], 1), (&ids[1], 1), (&ids[2], 1)]);
     publish(&broker);
     until("all is read again", || {
-        let read: usize = [&first, &second, &third].map(|it| it.said().out.len()).iter().sum();
+        let read: usize = [&first, &second, &third].map(|it| it.output().out.len()).iter().sum();
         // Each poll starts a process, which gives the members time.
         describe(&broker, "g");
         (read >= 2 * EVENTS).then_some(())
     });
 
     // After SIGINT, the partition gets a new owner at once, although the session would last for minutes.
-    assert_eq!(third.interrupt().code(), Some(0), "{:?}", third.said().err);
+    assert_eq!(third.interrupt().code(), Some(0), "{:?}", third.output().err);
     let described = describe(&broker, "g");
     assert!(!described.to_string().contains(&ids[2]), "it has left: {described}");
     let ((), waited) = until("its partition has a new owner", || {
@@ -76,7 +76,7 @@ fn drop_clean(members: [Member; 2]) {
     let hangup = if ignores_hangup() { Signal::TERM } else { Signal::HUP };
     for (mut member, signal) in members.into_iter().zip([Signal::TERM, hangup]) {
         member.signal(signal);
-        assert_eq!(member.end().code(), Some(0), "{:?}", member.said().err);
+        assert_eq!(member.end().code(), Some(0), "{:?}", member.output().err);
     }
 }
 

@@ -17,7 +17,7 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 
 use crate::support::ask::{describe, owners, until};
-use crate::support::member::{Member, Said};
+use crate::support::member::{CapturedOutput, Member};
 use crate::support::{Broker, Turn, number};
 use publishing::Publishing;
 use tally::{Output, Read, judge};
@@ -49,18 +49,18 @@ struct Counts {
 }
 
 /// Whether the member reported that it could not commit its last records: it was removed from the group or got no response.
-fn failed_to_commit(said: &Said) -> bool {
+fn failed_to_commit(output: &CapturedOutput) -> bool {
     let is_so = |line: &String| {
         let was_refused = line.contains("; what was not committed is read again");
         line.starts_with("warning: ")
             && (was_refused || line.contains("the last commit was not acknowledged"))
     };
-    said.err.iter().any(is_so)
+    output.err.iter().any(is_so)
 }
 
 /// Whether the member has reported its removal from the group.
-fn was_removed(said: &Said) -> bool {
-    said.err.iter().any(|line| line.starts_with("warning: group proof: lost"))
+fn was_removed(output: &CapturedOutput) -> bool {
+    output.err.iter().any(|line| line.starts_with("warning: group proof: lost"))
 }
 
 /// The running members, and the output of the ended ones.
@@ -90,10 +90,10 @@ impl<'a> Group<'a> {
 
     /// Stores the output of a member that has ended.
     fn store_output(&mut self, name: String, member: &Member, was_disturbed: bool) {
-        let said = member.said();
-        let read = said.out.iter().map(|line| Read::parse(line)).collect();
+        let output = member.output();
+        let read = output.out.iter().map(|line| Read::parse(line)).collect();
         // If the machine stalls for longer than the session timeout, that has the same effect as a pause.
-        let was_put_out = !was_disturbed && failed_to_commit(&said);
+        let was_put_out = !was_disturbed && failed_to_commit(&output);
         self.counts.stalls += u64::from(was_put_out);
         let was_disturbed = was_disturbed || was_put_out;
         self.outputs.push(Output { name, was_disturbed, read });
@@ -101,7 +101,7 @@ impl<'a> Group<'a> {
 
     fn lines(&self) -> usize {
         let stored: usize = self.outputs.iter().map(|output| output.read.len()).sum();
-        stored + self.members.iter().map(|(_, it)| it.said().out.len()).sum::<usize>()
+        stored + self.members.iter().map(|(_, it)| it.output().out.len()).sum::<usize>()
     }
 
     /// Kills, pauses or interrupts a random member, and starts a new one.
@@ -127,7 +127,7 @@ impl<'a> Group<'a> {
                 self.counts.pauses += 1;
             }
             Disturbance::Leave => {
-                assert_eq!(member.interrupt().code(), Some(0), "{:?}", member.said().err);
+                assert_eq!(member.interrupt().code(), Some(0), "{:?}", member.output().err);
                 self.counts.leaves += 1;
             }
         }
@@ -171,7 +171,7 @@ impl<'a> Group<'a> {
     /// Interrupts all members, as a user would.
     fn leave(&mut self) {
         for (name, mut member) in std::mem::take(&mut self.members) {
-            assert_eq!(member.interrupt().code(), Some(0), "{:?}", member.said().err);
+            assert_eq!(member.interrupt().code(), Some(0), "{:?}", member.output().err);
             self.store_output(name, &member, false);
         }
     }
