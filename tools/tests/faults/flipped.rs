@@ -26,7 +26,7 @@ const BATCH_HEAD: u64 = 61;
 
 /// The part of a file in which a bit is flipped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Place {
+enum FlipTarget {
     ClosedBody,
     ClosedHead,
     ActiveBody,
@@ -35,7 +35,7 @@ enum Place {
     TimeIndex,
 }
 
-impl Place {
+impl FlipTarget {
     const ALL: [Self; 6] = [
         Self::ClosedBody,
         Self::ClosedHead,
@@ -71,24 +71,26 @@ fn folders(data: &Path) -> BTreeMap<i32, PathBuf> {
 }
 
 /// Flips one bit and returns a description of its position.
-fn flip(folder: &Path, place: Place, rng: &mut Rng) -> String {
-    let end = match place {
-        Place::OffsetIndex => "index",
-        Place::TimeIndex => "timeindex",
+fn flip(folder: &Path, target: FlipTarget, rng: &mut Rng) -> String {
+    let end = match target {
+        FlipTarget::OffsetIndex => "index",
+        FlipTarget::TimeIndex => "timeindex",
         _ => "log",
     };
     let files = files(folder, end);
     assert!(files.len() > 2, "vacuous: {} has {} segments", folder.display(), files.len());
-    let at = match place {
-        Place::ActiveBody | Place::ActiveHead => files.len() - 1,
+    let at = match target {
+        FlipTarget::ActiveBody | FlipTarget::ActiveHead => files.len() - 1,
         _ => rng.usize(0..files.len() - 1),
     };
     let path = &files[at];
     let bytes = std::fs::read(path).unwrap();
     assert!(!bytes.is_empty(), "vacuous: {} is empty", path.display());
-    let position = match place {
-        Place::ClosedHead | Place::ActiveHead => batch_at(&bytes, rng) + rng.u64(0..BATCH_HEAD),
-        Place::ClosedBody | Place::ActiveBody => {
+    let position = match target {
+        FlipTarget::ClosedHead | FlipTarget::ActiveHead => {
+            batch_at(&bytes, rng) + rng.u64(0..BATCH_HEAD)
+        }
+        FlipTarget::ClosedBody | FlipTarget::ActiveBody => {
             let start = batch_at(&bytes, rng);
             let length = u64::try_from(bytes.len()).unwrap() - start - BATCH_HEAD;
             start + BATCH_HEAD + rng.u64(0..length)
@@ -178,8 +180,8 @@ fn flipped_bits_are_found_and_never_returned() {
     let mut rng = Rng::with_seed(number("SEED").unwrap_or(1));
     let mut flips = BTreeMap::new();
     for (partition, folder) in folders(&data) {
-        let place = Place::ALL[usize::try_from(partition).unwrap() % Place::ALL.len()];
-        flips.insert(partition, (place, flip(&folder, place, &mut rng)));
+        let target = FlipTarget::ALL[usize::try_from(partition).unwrap() % FlipTarget::ALL.len()];
+        flips.insert(partition, (target, flip(&folder, target, &mut rng)));
     }
     assert_eq!(flips.len(), usize::try_from(partitions).unwrap(), "vacuous");
     let verified = run(thalweg().args(["log", "verify"]).arg(&data), b"");
@@ -187,10 +189,10 @@ fn flipped_bits_are_found_and_never_returned() {
 
     let broker = Broker::start_set(&data, SETTINGS, &[]);
     let runtime = runtime();
-    let mut tally = BTreeMap::<Place, [usize; 3]>::new();
+    let mut tally = BTreeMap::<FlipTarget, [usize; 3]>::new();
     runtime.block_on(async {
         let client = client(&broker);
-        for (partition, (place, told)) in &flips {
+        for (partition, (target, told)) in &flips {
             let ours = partition_of(&ledger, *partition);
             let (_, error) = read(&client, *partition, OnCorrupt::Fail).await;
             let (found, second) = read(&client, *partition, OnCorrupt::Skip).await;
@@ -200,15 +202,15 @@ fn flipped_bits_are_found_and_never_returned() {
             }
             let is_whole = found == ours;
             assert!(is_whole || error.is_some(), "{told}: records are missing without an error");
-            if !place.is_in_log() {
+            if !target.is_in_log() {
                 assert!(is_whole, "{told}: an index changed the result");
             }
             // Records before the damage must be readable, and the log must accept new ones.
             let file = told.rsplit('/').next().unwrap();
-            if *place != Place::ClosedHead && place.is_in_log() {
+            if *target != FlipTarget::ClosedHead && target.is_in_log() {
                 assert!(!found.is_empty() && verified.stdout.contains(file), "{told} is missing");
             }
-            let row = tally.entry(*place).or_default();
+            let row = tally.entry(*target).or_default();
             row[0] += 1;
             row[1] += usize::from(error.is_some());
             row[2] += ours.len() - found.len();
@@ -219,7 +221,7 @@ fn flipped_bits_are_found_and_never_returned() {
             publish(&producer, TOPIC, *partition, b"after", &mut after).await.unwrap();
         }
     });
-    let in_log = flips.iter().filter(|(_, (place, _))| place.is_in_log());
+    let in_log = flips.iter().filter(|(_, (target, _))| target.is_in_log());
     for (_, (_, told)) in in_log {
         let (folder, _) = told.rsplit_once('/').unwrap();
         let folder = folder.rsplit('/').next().unwrap();
@@ -230,9 +232,9 @@ fn flipped_bits_are_found_and_never_returned() {
             verified.stdout
         );
     }
-    for (place, [flipped, told, lost]) in tally {
+    for (target, [flipped, told, lost]) in tally {
         say(&format!(
-            "FAULTS flipped bits: {place:?}: {flipped} flipped, {told} told to the reader, {lost} records not readable, none wrong"
+            "FAULTS flipped bits: {target:?}: {flipped} flipped, {told} told to the reader, {lost} records not readable, none wrong"
         ));
     }
 }
@@ -246,7 +248,7 @@ fn scrub_finds_flipped_bits() {
     let mut told = Vec::new();
     for (partition, folder) in folders(&data) {
         if partition < 3 {
-            told.push(flip(&folder, Place::ClosedBody, &mut rng));
+            told.push(flip(&folder, FlipTarget::ClosedBody, &mut rng));
         }
     }
     let metrics = broker.metrics_until("the scrub finds all", |now| {

@@ -16,7 +16,7 @@ use rustix::fs::{Advice, fadvise};
 use thalweg_client::{Client, StartAt};
 
 use crate::good::{self, TARGET};
-use crate::measure::{PART, Place, ROUNDS, Side, fill, place};
+use crate::measure::{Fixture, PART, ROUNDS, Side, fill, fixture};
 use crate::support::{Broker, say};
 
 /// More than the consumer reads in one round.
@@ -27,16 +27,16 @@ const SETTINGS: &[&str] = &["log.level=error"];
 #[test]
 #[ignore = "benchmark"]
 fn measure_backfill() {
-    let mut place = place(SETTINGS);
-    fill(&place, BACKFILL_BYTES);
+    let mut fixture = fixture(SETTINGS);
+    fill(&fixture, BACKFILL_BYTES);
     let [mut alone, mut hot, mut cold] = [Side::default(), Side::default(), Side::default()];
     let (mut hot_cost, mut cold_cost) = (Cost::default(), Cost::default());
     for _ in 0..ROUNDS {
-        put_out(&mut place);
-        alone.latency(&place);
-        let read = beside_a_reader(&place, &mut cold, u64::MAX);
+        put_out(&mut fixture);
+        alone.latency(&fixture);
+        let read = beside_a_reader(&fixture, &mut cold, u64::MAX);
         // The records that were just read are in the page cache.
-        hot_cost += beside_a_reader(&place, &mut hot, read.read_bytes / 2);
+        hot_cost += beside_a_reader(&fixture, &mut hot, read.read_bytes / 2);
         cold_cost += read;
     }
     assert!(
@@ -83,17 +83,17 @@ impl fmt::Display for Cost {
 }
 
 /// Measures a producer while a consumer reads from the beginning. The consumer starts again after `again_after` bytes.
-fn beside_a_reader(place: &Place, side: &mut Side, again_after: u64) -> Cost {
-    let (pid, me) = (place.broker.pid(), std::process::id());
+fn beside_a_reader(fixture: &Fixture, side: &mut Side, again_after: u64) -> Cost {
+    let (pid, me) = (fixture.broker.pid(), std::process::id());
     let (disk, broker, test) = (disk_bytes(pid), cpu_ms(pid), cpu_ms(me));
     let done = AtomicBool::new(false);
     let read_bytes = std::thread::scope(|scope| {
-        let (done, broker) = (&done, &place.broker);
+        let (done, broker) = (&done, &fixture.broker);
         let reader = scope.spawn(move || {
             let client = good::client(broker);
             good::runtime().block_on(read_until(&client, done, again_after))
         });
-        side.latency(place);
+        side.latency(fixture);
         done.store(true, Ordering::Relaxed);
         reader.join().unwrap()
     });
@@ -124,9 +124,9 @@ async fn read_until(client: &Client, done: &AtomicBool, again_after: u64) -> u64
 }
 
 /// Drops all log files from the page cache, and restarts the broker.
-fn put_out(place: &mut Place) {
-    assert_eq!(place.broker.stop(), 0, "{}", place.broker.log());
-    let data = place.temp.path().join("data");
+fn put_out(fixture: &mut Fixture) {
+    assert_eq!(fixture.broker.stop(), 0, "{}", fixture.broker.log());
+    let data = fixture.temp.path().join("data");
     let logs = logs(&data);
     for path in &logs {
         let file = File::open(path).unwrap();
@@ -139,8 +139,8 @@ fn put_out(place: &mut Place) {
             say("MEASURE: there is no fincore to ask; the bytes read from the disk must show it");
         }
     }
-    place.broker = Broker::start_set(&data, SETTINGS, &[]);
-    place.client = good::client(&place.broker);
+    fixture.broker = Broker::start_set(&data, SETTINGS, &[]);
+    fixture.client = good::client(&fixture.broker);
 }
 
 fn logs(folder: &Path) -> Vec<PathBuf> {

@@ -30,14 +30,14 @@ const HOSTILE_FRAMES_PER_SECOND: u32 = 2_000;
 
 const STALLED_READERS: usize = 1_000;
 
-pub struct Place {
+pub struct Fixture {
     pub temp: tempfile::TempDir,
     pub broker: Broker,
     pub runtime: Runtime,
     pub client: Client,
 }
 
-pub fn place(settings: &[&str]) -> Place {
+pub fn fixture(settings: &[&str]) -> Fixture {
     let temp = tempfile::tempdir().unwrap();
     let broker = Broker::start_set(&temp.path().join("data"), settings, &[]);
     let (runtime, client) = (good::runtime(), good::client(&broker));
@@ -45,7 +45,7 @@ pub fn place(settings: &[&str]) -> Place {
         good::create(&client, TOPIC, &[("retention.bytes", "2000000000")]).await;
         good::create(&client, TARGET, &[("segment.bytes", "67108864")]).await;
     });
-    Place { temp, broker, runtime, client }
+    Fixture { temp, broker, runtime, client }
 }
 
 /// The results of all rounds, with or without the hostile clients.
@@ -56,13 +56,13 @@ pub struct Side {
 }
 
 impl Side {
-    pub fn latency(&mut self, place: &Place) {
-        let at_rate: Figures = place.runtime.block_on(at_rate(&place.client, RATE, PART));
+    pub fn latency(&mut self, fixture: &Fixture) {
+        let at_rate: Figures = fixture.runtime.block_on(at_rate(&fixture.client, RATE, PART));
         self.p99_us.push(at_rate.p99_us());
     }
 
-    fn speed(&mut self, place: &Place) {
-        let fast = place.runtime.block_on(at_full_speed(&place.client, PART));
+    fn speed(&mut self, fixture: &Fixture) {
+        let fast = fixture.runtime.block_on(at_full_speed(&fixture.client, PART));
         self.full_speed.push(fast.per_second());
     }
 
@@ -83,18 +83,18 @@ impl Side {
 }
 
 /// One part of the measurement.
-type Half = fn(&mut Side, &Place);
+type Half = fn(&mut Side, &Fixture);
 
 /// Measures with and without the other clients in turn. All latencies come first, because the disk is busy for seconds
 /// after the measurements at full speed. `beside` starts the other clients and then calls the function that it receives.
-fn in_turn(place: &Place, mut beside: impl FnMut(usize, &mut dyn FnMut())) -> (Side, Side) {
+fn in_turn(fixture: &Fixture, mut beside: impl FnMut(usize, &mut dyn FnMut())) -> (Side, Side) {
     let (mut without, mut with) = (Side::default(), Side::default());
     let halves: [(&str, Half); 2] = [("latency", Side::latency), ("speed", Side::speed)];
     let wanted = std::env::var("MEASURE").unwrap_or_default();
     for (_, measure) in halves.iter().filter(|(name, _)| wanted.is_empty() || wanted == *name) {
         for round in 0..ROUNDS {
-            measure(&mut without, place);
-            beside(round, &mut || measure(&mut with, place));
+            measure(&mut without, fixture);
+            beside(round, &mut || measure(&mut with, fixture));
         }
     }
     (without, with)
@@ -103,15 +103,16 @@ fn in_turn(place: &Place, mut beside: impl FnMut(usize, &mut dyn FnMut())) -> (S
 #[test]
 #[ignore = "benchmark"]
 fn measure_hostile_frames() {
-    let place = place(SETTINGS);
-    let target = place.runtime.block_on(place.client.admin().describe_topic(TARGET)).unwrap().id;
+    let fixture = fixture(SETTINGS);
+    let target =
+        fixture.runtime.block_on(fixture.client.admin().describe_topic(TARGET)).unwrap().id;
     let generator = Generator::new(target);
     let (only, rate) = (kind(), rate());
     let mut frames = 0;
-    let (without, with) = in_turn(&place, |round, measure| {
+    let (without, with) = in_turn(&fixture, |round, measure| {
         let schedule = Schedule { only, ..Schedule::paced(rate) };
         std::thread::scope(|scope| {
-            let (schedule, generator, address) = (&schedule, &generator, &place.broker.address);
+            let (schedule, generator, address) = (&schedule, &generator, &fixture.broker.address);
             let seed = u64::try_from(round).unwrap() + 1;
             let attacker = scope.spawn(move || attack(address, generator, schedule, seed));
             measure();
@@ -145,22 +146,23 @@ fn measure_stalled_readers() {
         "limits.connections_per_address_max=2000",
         "log.level=error",
     ];
-    let place = place(&settings);
-    fill(&place, 8 << 20);
-    let target = place.runtime.block_on(place.client.admin().describe_topic(TARGET)).unwrap().id;
+    let fixture = fixture(&settings);
+    fill(&fixture, 8 << 20);
+    let target =
+        fixture.runtime.block_on(fixture.client.admin().describe_topic(TARGET)).unwrap().id;
     let asked = fetch(target, 1 << 20).repeat(100);
-    let (before_kib, mut largest_kib) = (place.broker.anonymous_kib().unwrap(), 0);
-    let (without, with) = in_turn(&place, |_, measure| {
+    let (before_kib, mut largest_kib) = (fixture.broker.anonymous_kib().unwrap(), 0);
+    let (without, with) = in_turn(&fixture, |_, measure| {
         let stalled = |_| {
-            let mut raw = Raw::open(&place.broker.address).unwrap();
+            let mut raw = Raw::open(&fixture.broker.address).unwrap();
             stuff(&mut raw, &asked, asked.len()).unwrap();
             raw
         };
         let readers: Vec<Raw> = (0..STALLED_READERS).map(stalled).collect();
         measure();
-        largest_kib = largest_kib.max(place.broker.anonymous_kib().unwrap());
+        largest_kib = largest_kib.max(fixture.broker.anonymous_kib().unwrap());
         drop(readers);
-        place.broker.metrics_until("the readers are disconnected", |now| {
+        fixture.broker.metrics_until("the readers are disconnected", |now| {
             now.sum("thalweg_connections", "") < 20.0
         });
     });
@@ -171,9 +173,9 @@ fn measure_stalled_readers() {
 }
 
 /// Publishes this many bytes to the target topic.
-pub fn fill(place: &Place, bytes: usize) {
-    place.runtime.block_on(async {
-        let producer = place.client.producer().acks(Acks::Leader).build().await.unwrap();
+pub fn fill(fixture: &Fixture, bytes: usize) {
+    fixture.runtime.block_on(async {
+        let producer = fixture.client.producer().acks(Acks::Leader).build().await.unwrap();
         let value = vec![9; 100_000];
         let mut last = None;
         for _ in 0..bytes / value.len() {

@@ -9,7 +9,7 @@ use fastrand::Rng;
 use thalweg_client::{Client, Record, StartAt};
 use tokio::time::timeout;
 
-use super::history::{History, Id, Place, check_order, placed};
+use super::history::{History, Id, RecordPosition, check_order, identify};
 use super::load::{Load, REPLICATED, SYNCED, create_topics};
 use super::server::{Planted, Server};
 use crate::support::DEADLINE;
@@ -143,15 +143,15 @@ async fn reach(history: &History, acknowledged: u64, server: &Server) {
     assert!(reached.is_ok(), "{acknowledged} acknowledgements took too long:\n{}", server.log());
 }
 
-async fn read_all(client: &Client, topic: &'static str) -> BTreeMap<Place, Id> {
+async fn read_all(client: &Client, topic: &'static str) -> BTreeMap<RecordPosition, Id> {
     let builder = client.consumer().topic(topic, StartAt::Earliest).stop_at_end();
     let mut consumer = builder.build().await.unwrap();
     let mut read = BTreeMap::new();
     while let Some(record) =
         timeout(DEADLINE, consumer.next()).await.expect("no record within the deadline")
     {
-        let (place, id) = placed(topic, &record.unwrap());
-        read.insert(place, id);
+        let (position, id) = identify(topic, &record.unwrap());
+        read.insert(position, id);
     }
     read
 }

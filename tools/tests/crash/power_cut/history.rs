@@ -42,7 +42,7 @@ impl Id {
 
 /// The position of a record.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Place {
+pub struct RecordPosition {
     pub topic: &'static str,
     pub partition: PartitionIndex,
     pub offset: Offset,
@@ -56,8 +56,8 @@ struct Lists {
     /// Records sent to the topic `counting`.
     sent: u64,
     acknowledged_bytes: usize,
-    acknowledged: BTreeMap<Place, Id>,
-    seen: BTreeMap<Place, Id>,
+    acknowledged: BTreeMap<RecordPosition, Id>,
+    seen: BTreeMap<RecordPosition, Id>,
 }
 
 /// The history of one cycle.
@@ -90,14 +90,17 @@ impl History {
     }
 
     pub fn acknowledged(&self, topic: &'static str, id: Id, bytes: usize, at: Delivered) {
-        let place = Place { topic, partition: at.partition, offset: at.offset };
+        let position = RecordPosition { topic, partition: at.partition, offset: at.offset };
         let mut lists = self.lists();
         if lists.is_over {
             return;
         }
         lists.acknowledged_bytes += bytes;
-        let other = lists.acknowledged.insert(place.clone(), id);
-        assert_eq!(other, None, "{place:?} was acknowledged for two records, one of them {id:?}");
+        let other = lists.acknowledged.insert(position.clone(), id);
+        assert_eq!(
+            other, None,
+            "{position:?} was acknowledged for two records, one of them {id:?}"
+        );
         drop(lists);
         if topic == self.counting {
             self.acknowledged.send_modify(|count| *count += 1);
@@ -105,13 +108,13 @@ impl History {
     }
 
     pub fn seen(&self, topic: &'static str, record: &ConsumedRecord) {
-        let (place, id) = placed(topic, record);
+        let (position, id) = identify(topic, record);
         let mut lists = self.lists();
         if lists.is_over {
             return;
         }
-        let other = lists.seen.insert(place.clone(), id);
-        assert_eq!(other, None, "{place:?} was read twice");
+        let other = lists.seen.insert(position.clone(), id);
+        assert_eq!(other, None, "{position:?} was read twice");
     }
 
     /// Waits until the topic `counting` has acknowledged this number of records.
@@ -132,7 +135,7 @@ impl History {
     }
 
     pub fn acknowledged_of(&self, topic: &str) -> usize {
-        self.lists().acknowledged.keys().filter(|place| place.topic == topic).count()
+        self.lists().acknowledged.keys().filter(|position| position.topic == topic).count()
     }
 
     pub fn seen_count(&self) -> usize {
@@ -140,50 +143,58 @@ impl History {
     }
 
     /// Acknowledged records of a topic that are missing or changed.
-    pub fn lost(&self, topic: &str, read: &BTreeMap<Place, Id>) -> Vec<(Place, Id)> {
+    pub fn lost(
+        &self,
+        topic: &str,
+        read: &BTreeMap<RecordPosition, Id>,
+    ) -> Vec<(RecordPosition, Id)> {
         missing(&self.lists().acknowledged, topic, read)
     }
 
     /// Records that a consumer had read and that are now missing or changed.
-    pub fn unseen(&self, topic: &str, read: &BTreeMap<Place, Id>) -> Vec<(Place, Id)> {
+    pub fn unseen(
+        &self,
+        topic: &str,
+        read: &BTreeMap<RecordPosition, Id>,
+    ) -> Vec<(RecordPosition, Id)> {
         missing(&self.lists().seen, topic, read)
     }
 }
 
 fn missing(
-    expected: &BTreeMap<Place, Id>,
+    expected: &BTreeMap<RecordPosition, Id>,
     topic: &str,
-    read: &BTreeMap<Place, Id>,
-) -> Vec<(Place, Id)> {
-    let ours = expected.iter().filter(|(place, _)| place.topic == topic);
-    let gone = ours.filter(|(place, id)| read.get(place) != Some(id));
-    gone.map(|(place, id)| (place.clone(), *id)).collect()
+    read: &BTreeMap<RecordPosition, Id>,
+) -> Vec<(RecordPosition, Id)> {
+    let ours = expected.iter().filter(|(position, _)| position.topic == topic);
+    let gone = ours.filter(|(position, id)| read.get(position) != Some(id));
+    gone.map(|(position, id)| (position.clone(), *id)).collect()
 }
 
 /// The position and id of a record that was read. Panics if its content differs from what was sent.
-pub fn placed(topic: &'static str, record: &ConsumedRecord) -> (Place, Id) {
-    let place = Place { topic, partition: record.partition, offset: record.offset };
+pub fn identify(topic: &'static str, record: &ConsumedRecord) -> (RecordPosition, Id) {
+    let position = RecordPosition { topic, partition: record.partition, offset: record.offset };
     let id = Id::read_from(record);
-    (place.clone(), id.unwrap_or_else(|| panic!("{place:?} holds a record that nobody sent")))
+    (position.clone(), id.unwrap_or_else(|| panic!("{position:?} holds a record that nobody sent")))
 }
 
 /// Checks that each record is stored once, that offsets have no gaps, and that the records of each key are in order, with
 /// none missing in between.
-pub fn check_order(read: &BTreeMap<Place, Id>) {
+pub fn check_order(read: &BTreeMap<RecordPosition, Id>) {
     let mut ids = HashSet::new();
     let mut next_of_key: BTreeMap<(&str, String), u64> = BTreeMap::new();
     let mut next_of_partition: BTreeMap<(&str, PartitionIndex), Offset> = BTreeMap::new();
-    for (place, id) in read {
+    for (position, id) in read {
         assert!(
-            ids.insert((place.topic, *id)),
-            "{id:?} is there twice, the second time at {place:?}"
+            ids.insert((position.topic, *id)),
+            "{id:?} is there twice, the second time at {position:?}"
         );
         let expected =
-            next_of_partition.entry((place.topic, place.partition)).or_insert(Offset::ZERO);
-        assert_eq!(place.offset, *expected, "a gap before {place:?}");
-        *expected = place.offset.next();
-        let next = next_of_key.entry((place.topic, id.key())).or_insert(id.number % KEYS);
-        assert_eq!(id.number, *next, "out of order at {place:?}");
+            next_of_partition.entry((position.topic, position.partition)).or_insert(Offset::ZERO);
+        assert_eq!(position.offset, *expected, "a gap before {position:?}");
+        *expected = position.offset.next();
+        let next = next_of_key.entry((position.topic, id.key())).or_insert(id.number % KEYS);
+        assert_eq!(id.number, *next, "out of order at {position:?}");
         *next += KEYS;
     }
 }

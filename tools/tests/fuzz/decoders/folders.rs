@@ -64,17 +64,17 @@ fn contents(root: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 
 fn seeds(root: &str) -> Vec<Vec<u8>> {
     let files = contents(&golden::folder(root));
-    let number = |place| u8::try_from(place).unwrap();
+    let number = |index| u8::try_from(index).unwrap();
     files.iter().enumerate().map(|(at, (_, bytes))| [&[number(at)], &bytes[..]].concat()).collect()
 }
 
 /// A temporary folder that is rewritten for each input, in memory if `/dev/shm` exists.
-struct Place {
+struct ScratchFolder {
     folder: TempDir,
     files: Vec<(PathBuf, Vec<u8>)>,
 }
 
-impl Place {
+impl ScratchFolder {
     fn new(root: &str) -> Self {
         let memory = Path::new("/dev/shm");
         let folder =
@@ -87,10 +87,10 @@ impl Place {
         let path = self.folder.path().join("folder");
         drop(fs::remove_dir_all(&path));
         let damaged = input.first().map(|number| usize::from(*number) % self.files.len());
-        for (place, (name, bytes)) in self.files.iter().enumerate() {
+        for (index, (name, bytes)) in self.files.iter().enumerate() {
             let file = path.join(name);
             fs::create_dir_all(file.parent().unwrap()).unwrap();
-            let bytes = if Some(place) == damaged { &input[1..] } else { bytes };
+            let bytes = if Some(index) == damaged { &input[1..] } else { bytes };
             fs::write(file, bytes).unwrap();
         }
         path
@@ -98,9 +98,9 @@ impl Place {
 }
 
 thread_local! {
-    static LOGS: RefCell<Option<Place>> = const { RefCell::new(None) };
-    static METADATA_FILES: RefCell<Option<Place>> = const { RefCell::new(None) };
-    static VOTER_FILES: RefCell<Option<Place>> = const { RefCell::new(None) };
+    static LOGS: RefCell<Option<ScratchFolder>> = const { RefCell::new(None) };
+    static METADATA_FILES: RefCell<Option<ScratchFolder>> = const { RefCell::new(None) };
+    static VOTER_FILES: RefCell<Option<ScratchFolder>> = const { RefCell::new(None) };
 }
 
 /// Corrects the checksums of checkpoint files and segments, which it recognises by their content.
@@ -132,8 +132,8 @@ fn mend_directory(input: &mut Vec<u8>) {
 }
 
 fn log_directory(input: &[u8]) -> bool {
-    LOGS.with_borrow_mut(|place| {
-        let path = place.get_or_insert_with(|| Place::new(STORAGE)).lay_out(input);
+    LOGS.with_borrow_mut(|scratch| {
+        let path = scratch.get_or_insert_with(|| ScratchFolder::new(STORAGE)).lay_out(input);
         let owner = Owner { node: BrokerId::new(1), cluster: None };
         let options =
             LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(16) };
@@ -218,8 +218,8 @@ fn mend_metadata(input: &mut Vec<u8>) {
 }
 
 fn metadata_folder(input: &[u8]) -> bool {
-    METADATA_FILES.with_borrow_mut(|place| {
-        let folder = place.get_or_insert_with(|| Place::new(METADATA)).lay_out(input);
+    METADATA_FILES.with_borrow_mut(|scratch| {
+        let folder = scratch.get_or_insert_with(|| ScratchFolder::new(METADATA)).lay_out(input);
         let options = FileMetadataLogOptions { folder, snapshot_log_bytes: 1 << 40 };
         let Ok(log) = FileMetadataLog::open(Arc::new(OsFileSystem), options) else { return false };
         log.image().topics().count() < 100
@@ -227,8 +227,8 @@ fn metadata_folder(input: &[u8]) -> bool {
 }
 
 fn voter_log(input: &[u8]) -> bool {
-    VOTER_FILES.with_borrow_mut(|place| {
-        let folder = place.get_or_insert_with(|| Place::new(VOTER)).lay_out(input);
+    VOTER_FILES.with_borrow_mut(|scratch| {
+        let folder = scratch.get_or_insert_with(|| ScratchFolder::new(VOTER)).lay_out(input);
         let files: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
         RaftLog::open(&files, &folder).is_ok_and(|log| log.is_some())
     })
