@@ -10,13 +10,9 @@ use crate::config::GroupsConfig;
 /// Limits and defaults for groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupOptions {
-    /// The default session timeout.
     pub session_timeout_ms: u32,
-    /// The minimum session timeout.
     pub session_timeout_ms_min: u32,
-    /// The maximum session timeout.
     pub session_timeout_ms_max: u32,
-    /// The minimum session timeout of classic members.
     pub classic_session_timeout_ms_min: u32,
     /// The time for which the first rebalance of a classic group waits for more members.
     pub initial_delay: Duration,

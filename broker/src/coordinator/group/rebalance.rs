@@ -122,7 +122,7 @@ impl Groups {
         // A join of a known member may be an old message: only return its current state, and continue with its next
         // heartbeat.
         let fresh = member.current.epoch == MemberEpoch::JOIN;
-        // Kafka's clients report only changes. One that never heard of a partition would not report its release, so repeat
+        // Kafka's clients report only changes. One that never received a partition would not report its release, so repeat
         // the assignment first; but only once, because the client may be unable to use the partition.
         let repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned))
             && !planted(Defect::RevokeLostAssignment);
