@@ -14,7 +14,7 @@ use crate::partition::table::Table;
 pub struct SteppedCompactor(Worker);
 
 impl Compactor {
-    /// Starts no thread. If `options` limit the speed, a run sleeps on the caller's thread.
+    /// Starts no thread. If `options` limit the speed, a run blocks the caller's thread.
     pub fn stepped(
         options: CompactorOptions,
         table: Arc<Table>,
