@@ -28,7 +28,7 @@ const SEND_QUEUE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The longest throttling that a broker can demand in one response.
 const THROTTLE_MAX: Duration = Duration::from_secs(30);
 
-/// The sleep when no request is in flight.
+/// The timer interval when no request is in flight.
 const IDLE: Duration = Duration::from_hours(1);
 
 /// A request that waits for its response, or to be written if it has none.

@@ -153,7 +153,7 @@ pub(crate) struct Fetcher {
 /// that restart meanwhile.
 const FETCHES_MAX: usize = 8;
 
-/// The longest sleep when nothing is due.
+/// The longest wait when nothing is due.
 const IDLE: Duration = Duration::from_mins(1);
 
 /// The minimum size to request, whatever the limit: smaller responses cost more than they are

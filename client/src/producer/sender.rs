@@ -144,7 +144,7 @@ pub(super) struct Sender {
     last_trouble: String,
 }
 
-/// The longest sleep when nothing is due.
+/// The longest wait when nothing is due.
 const IDLE: Duration = Duration::from_mins(1);
 
 impl Sender {

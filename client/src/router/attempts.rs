@@ -97,11 +97,11 @@ impl<'a> Attempts<'a> {
         api: &'static str,
         error: ApiError,
     ) -> Result<CallError, AdminError> {
-        let believed = match error.code {
+        let is_final = match error.code {
             ErrorCode::UnknownTopic | ErrorCode::UnknownPartition => now() >= self.grace_ends,
             code => !code.is_retriable(),
         };
-        if believed {
+        if is_final {
             return Err(self.refusal(error));
         }
         let address = address.to_string();

@@ -79,7 +79,7 @@ struct MemberStatus {
 /// The capacity of the command queue.
 const COMMANDS_MAX: usize = 64;
 
-/// The longest sleep when nothing is due.
+/// The longest wait when nothing is due.
 const IDLE: Duration = Duration::from_mins(1);
 
 impl GroupHandle {
@@ -302,5 +302,5 @@ impl Worker {
     }
 }
 
-/// The shortest sleep, so that a deadline in the past does not cause a busy loop.
+/// The shortest wait, so that a deadline in the past does not cause a busy loop.
 const TICK: Duration = Duration::from_millis(1);
