@@ -140,7 +140,7 @@ impl Member<'_> {
                     self.records += 1;
                 }
                 Step::Event(Some(Ok(Event::Group(event)))) => tokio::select! {
-                    heard = self.hear(&event, console) => heard?,
+                    handled = self.handle_group_event(&event, console) => handled?,
                     () = interrupted.as_mut() => break,
                 },
                 // The consumer keeps retrying. With `--follow`, continue reading after the outage.
@@ -192,7 +192,11 @@ impl Member<'_> {
     }
 
     /// Reports a group event. Commits before it gives up revoked partitions.
-    async fn hear(&mut self, event: &GroupEvent, console: &mut Console) -> Result<(), Failure> {
+    async fn handle_group_event(
+        &mut self,
+        event: &GroupEvent,
+        console: &mut Console,
+    ) -> Result<(), Failure> {
         let group = self.group;
         match event {
             GroupEvent::Assigned { partitions } => {
