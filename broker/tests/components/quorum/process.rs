@@ -112,7 +112,7 @@ pub async fn run(machine: Arc<Machine>) -> turmoil::Result {
         stop: CancellationToken::new(),
         machine,
     };
-    process.run().await
+    Box::pin(process.run()).await
 }
 
 impl Process {

@@ -232,7 +232,9 @@ impl Drop for World {
     /// Leaves no thread behind.
     fn drop(&mut self) {
         if !std::thread::panicking() {
-            BROKERS.into_iter().for_each(|broker| self.cut_power(broker));
+            for broker in BROKERS {
+                self.cut_power(broker);
+            }
         }
     }
 }
