@@ -46,7 +46,7 @@ pub enum RecoverError {
     #[error("broker {broker} is the controller itself: start it")]
     IsController { broker: BrokerId },
     #[error(
-        "broker {by} still hears the controller, broker {controller}: nothing was changed; a second controller would lose \
+        "broker {by} still reaches the controller, broker {controller}: nothing was changed; a second controller would lose \
          records. Start this broker again"
     )]
     ControllerLives {
@@ -97,7 +97,7 @@ pub enum RecoverError {
     },
     /// A broker responds, but not to the question whether it is in contact with the controller.
     #[error(
-        "broker {broker} runs, but cannot be asked whether it hears the controller: {reason}; nothing was changed. Name the \
+        "broker {broker} runs, but cannot be asked whether it reaches the controller: {reason}; nothing was changed. Name the \
          cluster's secret with --cluster-secret-file, or stop that broker"
     )]
     NotAsked { broker: BrokerId, reason: String },
@@ -340,7 +340,7 @@ mod tests {
     fn recovery_is_refused_if_other_broker_has_better_claim() {
         assert_eq!(check(Ok(view(false, 0, 0))), "go on");
         assert!(
-            check(Ok(view(true, 0, 0))).contains("broker 3 still hears the controller, broker 1")
+            check(Ok(view(true, 0, 0))).contains("broker 3 still reaches the controller, broker 1")
         );
         assert!(check(Ok(view(false, 1, 0))).contains("up to entry 1, this one up to 0"));
         assert!(check(Ok(view(true, 9, 1))).contains("recovered already, as broker 3 says"));

@@ -69,7 +69,7 @@ async fn recovery_is_refused_while_the_controller_lives() {
     let mut stopped = StoppedBroker::open(&folder, None).unwrap();
     let before = stopped.describe();
     let refused = stopped.recover_alone().await.unwrap_err().to_string();
-    assert!(refused.contains("still hears the controller, broker 1"), "{refused}");
+    assert!(refused.contains("still reaches the controller, broker 1"), "{refused}");
     assert_eq!(stopped.describe().last_entry, before.last_entry, "nothing was changed");
     drop(stopped);
     cluster.start_broker(2);

@@ -16,7 +16,7 @@ use super::cluster::ANSWER_MAX;
 use crate::pool::Lane;
 
 /// The partitions to look up at one leader.
-type Asked = BTreeMap<TopicId, Vec<ListOffsetsPartition>>;
+type EndQueries = BTreeMap<TopicId, Vec<ListOffsetsPartition>>;
 
 /// One log end of each partition whose leader has responded.
 type Ends = HashMap<(TopicId, PartitionIndex), Offset>;
@@ -60,7 +60,7 @@ impl Admin {
         partitions: &[(TopicName, TopicId, PartitionIndex)],
         query: OffsetQuery,
     ) -> Ends {
-        let mut by_leader: BTreeMap<Arc<str>, Asked> = BTreeMap::new();
+        let mut by_leader: BTreeMap<Arc<str>, EndQueries> = BTreeMap::new();
         for (name, topic, partition) in partitions {
             if let Some(leader) = self.router.leader(name, *partition) {
                 let (partition, leader_epoch) = (*partition, leader.epoch);
@@ -69,7 +69,7 @@ impl Admin {
             }
         }
         let timeout = self.router.options().request_timeout.min(ANSWER_MAX);
-        let ask = |(address, asked): (Arc<str>, Asked)| async move {
+        let ask = |(address, asked): (Arc<str>, EndQueries)| async move {
             let topic = |(topic, partitions)| ListOffsetsTopic { topic, partitions };
             let request = ListOffsetsRequest { topics: asked.into_iter().map(topic).collect() };
             self.router.pool().call(&address, Lane::Control, &request, timeout).await
