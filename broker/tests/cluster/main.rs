@@ -25,4 +25,5 @@ mod quorum;
 mod recovery;
 mod removal;
 mod support;
+mod upgrade;
 mod voters;

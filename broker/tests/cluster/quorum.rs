@@ -5,7 +5,7 @@ use std::fs::remove_dir_all;
 use thalweg_broker::{RecoverError, StoppedBroker};
 use thalweg_client::{BrokerId, Client, LeaderChoice, NewTopic};
 
-use crate::support::{Cluster, in_sync, number, publish, read, within};
+use crate::support::{Cluster, in_sync, number, publish, read, voters_until, within};
 
 /// Three brokers that vote, and a topic with a replica on each.
 async fn quorum() -> (Cluster, Client) {
@@ -16,26 +16,6 @@ async fn quorum() -> (Cluster, Client) {
     within(client.admin().create_topic(topic)).await.unwrap();
     in_sync(&client, 3).await;
     (cluster, client)
-}
-
-/// Waits until this number of voters is online.
-async fn voters_until(client: &Client, count: usize) {
-    let mut last = None;
-    let wait = async {
-        loop {
-            if let Ok(found) = client.admin().voters().await {
-                let live =
-                    found.voters.iter().filter(|it| it.state == "online" && it.role != "learner");
-                if live.count() == count {
-                    return;
-                }
-                last = Some(found);
-            }
-            tokio::task::yield_now().await;
-        }
-    };
-    let waited = tokio::time::timeout(crate::support::PATIENCE, wait).await;
-    assert!(waited.is_ok(), "{count} voters: {last:?}");
 }
 
 async fn controller(client: &Client) -> u16 {

@@ -268,6 +268,26 @@ pub async fn partition_until(
     partition
 }
 
+/// Waits until this number of voters is online.
+pub async fn voters_until(client: &Client, count: usize) {
+    let mut last = None;
+    let wait = async {
+        loop {
+            if let Ok(found) = client.admin().voters().await {
+                let live =
+                    found.voters.iter().filter(|it| it.state == "online" && it.role != "learner");
+                if live.count() == count {
+                    return;
+                }
+                last = Some(found);
+            }
+            tokio::task::yield_now().await;
+        }
+    };
+    let waited = tokio::time::timeout(PATIENCE, wait).await;
+    assert!(waited.is_ok(), "{count} voters: {last:?}");
+}
+
 /// Copies a data folder, like a backup.
 pub fn copy_folder(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();

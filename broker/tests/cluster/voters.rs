@@ -37,13 +37,13 @@ async fn operators_choice_of_voters_reaches_all_brokers() {
 async fn three_voters() -> Cluster {
     let cluster = Cluster::start(3);
     for number in 1..=3 {
-        voters_until(&cluster, number, |voters| voters.len() == 3).await;
+        members_until(&cluster, number, |voters| voters.len() == 3).await;
     }
     cluster
 }
 
 /// Waits until a broker knows of no change of the voters in progress, and they satisfy the condition.
-async fn voters_until(cluster: &Cluster, number: u16, holds: impl Fn(&[VoterId]) -> bool) {
+async fn members_until(cluster: &Cluster, number: u16, holds: impl Fn(&[VoterId]) -> bool) {
     within(async {
         while !matches!(&cluster.voters(number).groups[..], [voters] if holds(voters)) {
             tokio::task::yield_now().await;
@@ -74,7 +74,7 @@ async fn voter_without_its_disk_gets_another_vote() {
     std::fs::rename(&blank.data_dirs[0], &old_disk).unwrap();
     blank.node_id = Some(SECOND);
     cluster.start_with(2, blank);
-    voters_until(&cluster, 1, |voters| !voters.contains(&lost)).await;
+    members_until(&cluster, 1, |voters| !voters.contains(&lost)).await;
 
     let mut returned = cluster.config(4);
     returned.data_dirs = vec![old_disk];
@@ -96,7 +96,7 @@ async fn voter_from_an_older_backup_gives_up_its_vote() {
     assert_eq!(cluster.voters(1).of(SECOND), Some(former), "a restart keeps the vote");
 
     restore_second_broker(&mut cluster);
-    voters_until(&cluster, 1, |voters| !voters.contains(&former)).await;
+    members_until(&cluster, 1, |voters| !voters.contains(&former)).await;
     second_broker_votes(&mut cluster).await;
 }
 
@@ -133,7 +133,7 @@ async fn controller_can_be_voted_out() {
     // It is refused while the new broker is still fenced.
     within(async { while admin.choose_voters(others.clone()).await.is_err() {} }).await;
     let lacks_first = |voters: &[VoterId]| voters.iter().all(|it| it.broker.get() != 1);
-    voters_until(&cluster, 4, lacks_first).await;
+    members_until(&cluster, 4, lacks_first).await;
     within(async {
         while cluster.image(1).controller().get() == 1 {
             tokio::task::yield_now().await;
