@@ -12,7 +12,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test verify fix sim sim-cluster chaos failover isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
+.PHONY: help demo demo-cluster run test verify fix sim sim-cluster sim-quorum chaos failover isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -59,6 +59,9 @@ sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
 sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7
 	$(CARGO) test $(OPTIMISED) --package thalweg-broker --all-features --test sim random_histories -- --nocapture
 
+sim-quorum: ## the real quorum of three brokers in a simulated network: make sim-quorum N=1000 SEED=7
+	$(CARGO) test --package thalweg-broker --all-features --test components voters_agree -- --nocapture
+
 isr-model: ## every schedule of the rules on replication, N million states each: make isr-model N=20, or RULE=Joining
 	RULE=$(RULE) $(CARGO) test --package thalweg-broker --all-features --test components -- --nocapture isr_model::
 
@@ -87,7 +90,7 @@ bench: release ## what this machine can do, and what a broker makes of it
 bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and ten minutes
 	@scripts/bench-peers.sh
 
-bench-starts: ## what a start, a kill, an idle broker and many partitions cost; four minutes
+bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; seven minutes
 	@scripts/bench-starts.sh
 
 bench-hostile: ## what malformed frames, stalled readers and a consumer of old records cost a producer; needs a quiet machine

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Measures what a start, a stop, a kill and many partitions cost with the release build; takes about four minutes.
+# Measures what a start, a stop, a kill and many partitions cost with the release build; takes about seven minutes.
 #
 #   scripts/bench-starts.sh                     everything
-#   scripts/bench-starts.sh idle many restart   only these parts
+#   scripts/bench-starts.sh idle many restart   only these parts; `cluster` has three brokers
 #   PARTITIONS=1000 GB=1 scripts/bench-starts.sh     less of everything
 #
 # Times run from the start of the process until /readyz says yes, asked every few milliseconds. A kill is SIGKILL; the page
@@ -20,7 +20,8 @@ pid=
 [ -n "${NO_BUILD:-}" ] || cargo build --quiet --release --package thalweg
 mkdir -p target/bench-starts
 work=$(mktemp -d "$PWD/target/bench-starts/run-XXXXXX")
-trap 'end_broker KILL; rm -rf "$work"' EXIT
+source scripts/bench-starts/cluster.sh
+trap 'end_broker KILL; end_cluster; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 export THALWEG_BROKER=127.0.0.1:$port
 
@@ -167,7 +168,7 @@ restart() {
     done
 }
 
-for part in "${@:-idle many restart}"; do
+for part in "${@:-idle many restart cluster}"; do
     for each in $part; do "$each"; done
 done
 echo "$(nproc) cores, kernel $(uname -r), load $(cut -d' ' -f1 /proc/loadavg)"
