@@ -23,10 +23,11 @@ use crate::support::{Broker, number, say};
 /// One message of each API, direction and version, as Kafka's own classes encode it.
 const MESSAGES: &str = include_str!("../../../protocol/tests/golden/kafka/messages.txt");
 
-/// The default in `make test`, which `N` multiplies: `N=50` sends 1,000,000. `FUZZ_SECONDS` replaces it.
-const FRAMES: u64 = 20_000;
+/// The default in `make test`, which `N` multiplies: `N=10` sends 1,000,000. `FUZZ_SECONDS` replaces it.
+const FRAMES: u64 = 100_000;
 
-const CLIENTS: u64 = 2;
+/// Enough that the requests that wait, such as fetches and joins, do not determine the time.
+const CLIENTS: u64 = 16;
 
 /// The correlation id of the valid request behind each altered one.
 const SENTINEL: i32 = 0x5e47_14e1;
