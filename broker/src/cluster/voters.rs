@@ -51,6 +51,13 @@ impl Voters {
         all.first().copied().filter(|_| all.len() == 1)
     }
 
+    /// Whether the voters that satisfy the condition are a majority in each group.
+    pub fn is_majority(&self, counts: impl Fn(&VoterId) -> bool) -> bool {
+        let has_majority =
+            |group: &Vec<VoterId>| 2 * group.iter().filter(|it| counts(it)).count() > group.len();
+        self.is_quorum() && self.groups.iter().all(has_majority)
+    }
+
     /// Whether a quorum keeps the metadata, and not one broker alone.
     pub const fn is_quorum(&self) -> bool {
         !self.groups.is_empty()

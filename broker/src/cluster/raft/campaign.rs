@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use thalweg_storage::defects::{Defect, planted};
 
 use super::node::Node;
@@ -54,7 +55,13 @@ fn next_election(node: &Node, voters: &Voters) -> Option<Monotonic> {
 }
 
 async fn hold_election(node: &Node, voters: &Voters, calls: &dyn BrokerLink) {
-    if planted(Defect::ElectWithoutSupport) || is_supported(node, voters, calls).await {
+    let is_supported =
+        planted(Defect::ElectWithoutSupport) || is_supported(node, voters, calls).await;
+    // Meanwhile this node may have voted for another candidate, or the leader may be back.
+    if next_election(node, voters).is_none_or(|due| due > node.now()) {
+        return;
+    }
+    if is_supported {
         tracing::info!("no controller answers: asking the voters to elect this broker");
         drop(node.raft.trigger().elect().await);
         node.elections().attempted(node.now(), fastrand::f64());
@@ -73,10 +80,12 @@ async fn is_supported(node: &Node, voters: &Voters, calls: &dyn BrokerLink) -> b
         let answer = calls.call_broker(voter.broker, call, SUPPORT_TIMEOUT).await;
         matches!(answer, Ok(ClusterReply::Election(true))).then_some(voter)
     };
-    let answers = join_all(others.map(ask)).await;
-    let supporters: BTreeSet<VoterId> = answers.into_iter().flatten().chain([node.voter]).collect();
-    let has_majority = |group: &Vec<VoterId>| {
-        2 * group.iter().filter(|voter| supporters.contains(voter)).count() > group.len()
-    };
-    voters.groups.iter().all(has_majority)
+    let mut answers: FuturesUnordered<_> = others.map(ask).collect();
+    let mut supporters = BTreeSet::from([node.voter]);
+    // The silent leader is among those that are asked, so do not wait for all.
+    while !voters.is_majority(|voter| supporters.contains(voter)) {
+        let Some(answer) = answers.next().await else { return false };
+        supporters.extend(answer);
+    }
+    true
 }
