@@ -14,7 +14,8 @@ use super::peers::{ClusterSecret, SecretError, ask_others};
 use crate::base::{Clock, SystemClock};
 use crate::cluster::{
     ControllerView, FileMetadataLog, FileMetadataLogOptions, Image, MetadataLog, MetadataLogError,
-    Partition, Proposal, Refusal, VoterId, Voters, forget_vote, plan_recovery, take_over_entries,
+    Partition, Proposal, Refusal, VoterId, Voters, forget_vote, has_vote, plan_recovery,
+    take_over_entries,
 };
 use crate::transport::PeerError;
 
@@ -201,8 +202,9 @@ impl StoppedBroker {
             return Err(RecoverError::IsController { broker: self.broker });
         }
         let answers = ask_others(&self.secret, &image, self.broker, ANSWER_MAX).await;
-        check_others(&image, self.broker, &answers)?;
         let folder = self.dir.path().join(METADATA_FOLDER);
+        let stopped_voter = has_vote(self.dir.fs().as_ref(), &folder).then_some(self.broker);
+        check_others(&image, stopped_voter, &answers)?;
         take_over_entries(self.dir.fs(), &folder, &mut self.log)?;
         let image = self.log.image();
         let records = plan_recovery(&image, self.broker)?;
@@ -239,31 +241,26 @@ impl StoppedBroker {
 /// Refuses the recovery if the voters in `running` can elect a controller, alone or once `stopped` is started.
 fn check_majority(
     voters: &Voters,
-    stopped: BrokerId,
+    stopped: Option<BrokerId>,
     running: &[BrokerId],
 ) -> Result<(), RecoverError> {
     let runs = |voter: &VoterId| running.contains(&voter.broker);
-    let can_elect = |votes: &dyn Fn(&VoterId) -> bool| {
-        let has_majority =
-            |group: &Vec<VoterId>| 2 * group.iter().filter(|it| votes(it)).count() > group.len();
-        voters.is_quorum() && voters.groups.iter().all(has_majority)
-    };
     let all = voters.all();
     let answering = all.iter().filter(|it| runs(it)).count();
-    if can_elect(&runs) {
+    if voters.is_majority(runs) {
         Err(RecoverError::MajorityLives { answering, voters: all.len() })
-    } else if can_elect(&|voter| runs(voter) || voter.broker == stopped) {
+    } else if voters.is_majority(|voter| runs(voter) || Some(voter.broker) == stopped) {
         Err(RecoverError::MajorityWithThis { answering, voters: all.len() })
     } else {
         Ok(())
     }
 }
 
-/// Refuses the recovery on `stopped` if the voters can still have a majority, or if another broker was recovered, is in contact
-/// with the controller, has more entries, or cannot be asked.
+/// Refuses the recovery if the voters can still have a majority, or if another broker was recovered, is in contact with the
+/// controller, has more entries, or cannot be asked. `stopped` is this broker if it has a vote.
 fn check_others(
     image: &Image,
-    stopped: BrokerId,
+    stopped: Option<BrokerId>,
     answers: &[(BrokerId, Result<ControllerView, PeerError>)],
 ) -> Result<(), RecoverError> {
     let ours = image.index().get();
@@ -300,8 +297,7 @@ mod tests {
     use crate::cluster::MetadataIndex;
 
     fn check(answer: Result<ControllerView, PeerError>) -> String {
-        let checked =
-            check_others(&Image::default(), BrokerId::new(2), &[(BrokerId::new(3), answer)]);
+        let checked = check_others(&Image::default(), None, &[(BrokerId::new(3), answer)]);
         checked.map_or_else(|error| error.to_string(), |()| "go on".to_owned())
     }
 
@@ -318,7 +314,7 @@ mod tests {
             let running: Vec<_> = running.iter().copied().map(BrokerId::new).collect();
             match check_majority(
                 &Voters { groups, ..Voters::default() },
-                BrokerId::new(3),
+                Some(BrokerId::new(3)),
                 &running,
             ) {
                 Ok(()) => "go on",
