@@ -26,9 +26,9 @@ impl Joining<'_> {
         }
         self.check_former_start(image, broker)?;
         let others = self.ask_others(image, broker)?;
-        // A copy from before the recovery may have more entries: its broker could not take part in the recovery.
-        let current = others.iter().filter(|(_, view)| view.recovery == image.recovery());
-        let Some((by, view)) = current.max_by_key(|(_, view)| view.last) else { return Ok(()) };
+        let Some((by, view)) = others.iter().max_by_key(|(_, view)| view.last) else {
+            return Ok(());
+        };
         let (by, ours, theirs) = (*by, image.index().get(), view.last.get());
         if theirs > ours {
             return Err(IdentityError::OlderMetadata { ours, by, theirs }.into());
@@ -86,7 +86,8 @@ impl Joining<'_> {
             }
             return Err(IdentityError::Recovered { cluster: image.cluster() }.into());
         }
-        Ok(views)
+        // A copy from before the recovery may have more entries: its broker could not take part in the recovery.
+        Ok(views.into_iter().filter(|(_, view)| view.recovery == image.recovery()).collect())
     }
 
     /// Checks that the registered start of this broker has ended. It may run if this data is a copy of its data.
