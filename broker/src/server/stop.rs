@@ -31,8 +31,8 @@ const LEAVE_MAX: Duration = Duration::from_secs(1);
 const LAST_ANSWERS: Duration = Duration::from_millis(500);
 
 impl Broker {
-    /// Drains and stops the broker. Blocks for the stop's delay, the drain deadline and the time to close the logs, at most.
-    /// Returns false if the stop was not clean: the next start then recovers.
+    /// Drains and stops the broker. Blocks for the stop's delay, the handing over of its roles, the drain and the closing of
+    /// the logs. Returns false if the stop was not clean: the next start then recovers.
     pub fn stop(mut self) -> bool {
         self.readiness.not_ready("stop", "the broker is stopping");
         self.await_stop_delay();
@@ -63,17 +63,23 @@ impl Broker {
     /// Lets another voter be the controller and other in-sync replicas lead, while clients can still ask this broker for the new leaders.
     fn hand_over(&self, membership: &Membership) {
         let Some(control) = &self.control else { return };
-        let image = membership.metadata.image();
-        let has_heir = image.live_brokers().any(|it| it.id != membership.broker && !it.stopping);
+        let has_heir = || {
+            let image = membership.metadata.image();
+            image.live_brokers().any(|it| it.id != membership.broker && !it.stopping)
+        };
         // A retired broker has resigned already.
-        if !has_heir || self.stop.is_cancelled() {
+        if !has_heir() || self.stop.is_cancelled() {
             return;
         }
         let elected = async {
             tokio::time::timeout(ELECTION_MAX, hand_over_control(&membership.service)).await
         };
         if control.block_on(elected).is_err() {
-            tracing::warn!(waited = ?ELECTION_MAX, "the voters have not elected another controller");
+            tracing::warn!(waited = ?ELECTION_MAX, "the voters have not elected another controller, so no leaderships can move");
+            return;
+        }
+        if !has_heir() {
+            return;
         }
         let hand_over = hand_over(membership, &self.table);
         let handed = async { tokio::time::timeout(HAND_OVER_MAX, hand_over).await };

@@ -54,11 +54,11 @@ async fn take_control(service: &ControllerService) {
 /// Has the voters elect another controller if this broker is the current one, and waits for the result. Call this before the
 /// broker stops: its own vote may be needed.
 pub async fn hand_over_control(service: &ControllerService) {
-    let image = service.image();
-    let is_heir = |other: &Arc<Broker>| {
+    let is_heir = |image: &Image, other: &Broker| {
         other.id != service.broker() && !other.stopping && image.voters().of(other.id).is_some()
     };
-    if !service.quorum().leads() || !image.live_brokers().any(is_heir) {
+    let has_heir = |image: &Image| image.live_brokers().any(|other| is_heir(image, other));
+    if !service.quorum().leads_majority() || !has_heir(&service.image()) {
         return;
     }
     let mut newest = service.metadata().subscribe();
@@ -71,7 +71,8 @@ pub async fn hand_over_control(service: &ControllerService) {
     };
     tokio::select! {
         () = resign => {}
-        _ = newest.wait_for(|image| !service.controls(image)) => {}
+        // The others may be stopping at the same time.
+        _ = newest.wait_for(|image| !service.controls(image) || !has_heir(image)) => {}
     }
 }
 
