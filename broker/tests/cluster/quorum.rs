@@ -68,12 +68,13 @@ async fn single_broker_grows_into_a_quorum() {
 #[tokio::test]
 async fn stopping_controller_hands_over_its_role() {
     let (mut cluster, client) = quorum().await;
-    assert_eq!(controller(&client).await, 1);
-    assert!(cluster.stop_broker(2));
-    assert!(cluster.stop_broker(1));
-    let image = cluster.image(3);
-    assert_eq!(image.controller(), BrokerId::new(3));
-    assert!(image.partitions().all(|(_, it)| it.leader == BrokerId::new(3)), "{image:?}");
+    let former = controller(&client).await;
+    let (away, heir) = (former % 3 + 1, (former + 1) % 3 + 1);
+    assert!(cluster.stop_broker(away));
+    assert!(cluster.stop_broker(former));
+    let image = cluster.image(heir);
+    assert_eq!(number(image.controller()), heir);
+    assert!(image.partitions().all(|(_, it)| it.leader == image.controller()), "{image:?}");
 }
 
 #[tokio::test]

@@ -105,8 +105,12 @@ async fn voter_from_an_older_backup_gives_up_its_vote() {
 async fn voter_from_a_snapshot_gets_its_entries_again() {
     let mut cluster = three_voters().await;
     let folder = cluster.config(2).data_dirs[0].clone();
-    create_topic(&cluster, "before").await;
-    copy_folder(&folder, &folder.with_extension("backup"));
+    let backup = folder.with_extension("backup");
+    // A copy of a running broker would not be atomic, so the mark of the next start is added to an earlier one.
+    assert!(cluster.stop_broker(2));
+    copy_folder(&folder, &backup);
+    cluster.start_broker(2);
+    std::fs::copy(folder.join("meta.properties"), backup.join("meta.properties")).unwrap();
     second_broker_votes(&mut cluster).await;
     cluster.start_broker(3);
 

@@ -64,7 +64,11 @@ impl Links {
             ClusterReply::Heartbeat(reply) => {
                 self.observer.get().heartbeat_answered(committed, reply.last);
             }
-            ClusterReply::Election(true) => _ = self.observer.get().supported.insert(self.caller),
+            ClusterReply::Election(is_supported) => {
+                let mut observed = self.observer.get();
+                observed.answered.insert(self.caller);
+                observed.supported.extend(is_supported.then_some(self.caller));
+            }
             _ => {}
         }
         Ok(reply)

@@ -22,7 +22,8 @@ pub struct Observed {
     pub blocks: BTreeSet<ProducerId>,
     /// The brokers that have received a block since the test has cleared this.
     pub served: BTreeSet<BrokerId>,
-    /// The candidates that another voter has supported.
+    /// The candidates whose request for support was answered, and those that were supported.
+    pub answered: BTreeSet<BrokerId>,
     pub supported: BTreeSet<BrokerId>,
     /// The broker whose requests for support get lost.
     pub muted: Option<BrokerId>,

@@ -23,6 +23,10 @@ fn check(scenario: Scenario, defect: Defect, symptom: &str) {
         world.converge()?;
         let controller = world.image().controller();
         scenario(&mut world, controller, others(controller))?;
+        // The threads that write the logs may have been too slow for the defect to show yet.
+        if defect.is_some() {
+            world.until("an invariant is broken", |_| false)?;
+        }
         world.converge()
     };
     run(None).unwrap();
@@ -40,8 +44,11 @@ fn voter_that_lacks_entries_gets_no_support() {
         // The other one cannot win yet, so this one is sure to ask.
         world.mute_elections(complete, true);
         world.start(behind);
+        world.observer.get().answered.clear();
         world.observer.get().supported.clear();
-        world.pass(A_WHILE)?;
+        world.until("it has asked for support", |world| {
+            world.observer.get().answered.contains(&behind)
+        })?;
         if world.observer.get().supported.contains(&behind) {
             return Err("a candidate that cannot win was supported".to_owned());
         }
