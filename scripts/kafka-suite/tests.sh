@@ -2,9 +2,14 @@
 
 expected=$PWD/scripts/kafka-suite/expected.txt
 
+# listed: the expected failures with the protocol of groups that this run uses.
+listed() {
+    if [ "${TEST_CONSUMER_GROUP_PROTOCOL:-}" = consumer ]; then cat "$expected"; else grep -v 'with KIP-848 only' "$expected"; fi
+}
+
 # expected_subtests <number>: those subtests of it that are expected to fail.
 expected_subtests() {
-    sed -n "s:^$1/\(.*\) | .*:\1:p" "$expected"
+    sed -n "s:^$1/\(.*\) | .*:\1:p" <(listed)
 }
 
 # run_tests <scenario> <number>...: JOBS at a time. Subtests that are expected to fail run apart, so that they hide no other
@@ -25,7 +30,7 @@ run_tests() {
 
 # is_expected <test>: whether it is expected to fail.
 is_expected() {
-    grep -q "^$1 |" "$expected"
+    grep -q "^$1 |" <(listed)
 }
 
 run_job() {
@@ -64,7 +69,7 @@ report() {
     local result name reason why passed=0 skipped=0 failed=0 faults=0
     echo
     while IFS='|' read -r result name reason; do
-        why=$(sed -n "s:^$name | ::p" "$expected")
+        why=$(sed -n "s:^$name | ::p" <(listed))
         [[ $result/$why != passed/sometimes:* ]] || why=
         case $result/${why:+expected} in
             passed/) passed=$((passed + 1)) ;;
