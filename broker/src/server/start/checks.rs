@@ -8,8 +8,8 @@ use thalweg_protocol::BrokerId;
 use super::error::StartError;
 use super::join::{Joining, registered};
 use crate::cluster::{
-    ClusterCall, ClusterReply, ControllerView, Endpoint, IdentityError, Image, Probe, Probed,
-    forget_vote,
+    ClusterCall, ClusterReply, ControllerView, Endpoint, IdentityError, Image, MetadataIndex,
+    Probe, Probed, forget_vote,
 };
 use crate::server::peers::{ask_one, ask_others};
 
@@ -24,32 +24,22 @@ impl Joining<'_> {
         if image.brokers().len() == 1 {
             return Ok(());
         }
-        self.check_former_start(image, broker)?;
-        let others = self.ask_others(image, broker)?;
-        let Some((by, view)) = others.iter().max_by_key(|(_, view)| view.last) else {
-            return Ok(());
-        };
-        let (by, ours, theirs) = (*by, image.index().get(), view.last.get());
-        if theirs > ours {
-            return Err(IdentityError::OlderMetadata { ours, by, theirs }.into());
+        match self.broker_ahead(image, broker)? {
+            Some((by, last)) => Err(older_metadata(image, by, last)),
+            None => Ok(()),
         }
-        Ok(())
     }
 
     /// Checks that this voter may go on with its vote. Returns false if it has given it up, because its disk is an older copy:
     /// it has confirmed entries that it no longer has, and could help to elect a controller that lacks them.
     pub(super) fn keeps_vote(&self, image: &Image, broker: BrokerId) -> Result<bool, StartError> {
-        self.check_former_start(image, broker)?;
-        let others = self.ask_others(image, broker)?;
         // Older metadata than this broker's may name a mark that it has dropped since.
-        let ahead = others.iter().filter(|(_, view)| view.last > image.index());
-        let Some((by, view)) = ahead.max_by_key(|(_, view)| view.last) else { return Ok(true) };
-        if !self.is_older_copy(image, broker, *by) {
+        let Some((by, last)) = self.broker_ahead(image, broker)? else { return Ok(true) };
+        if !self.is_older_copy(image, broker, by) {
             return Ok(true);
         }
         if image.voters().only().is_some_and(|voter| voter.broker == broker) {
-            let (by, ours, theirs) = (*by, image.index().get(), view.last.get());
-            return Err(IdentityError::OlderMetadata { ours, by, theirs }.into());
+            return Err(older_metadata(image, by, last));
         }
         tracing::warn!(
             "the disk with the metadata was restored from an older copy: this broker gives up its vote, and becomes a new \
@@ -57,6 +47,18 @@ impl Joining<'_> {
         );
         forget_vote(self.fs.as_ref(), &self.metadata_folder())?;
         Ok(false)
+    }
+
+    /// The broker with the most metadata and its last entry, if it has more than this one. Fails if this broker is running
+    /// already, or if the cluster was recovered without it.
+    fn broker_ahead(
+        &self,
+        image: &Image,
+        broker: BrokerId,
+    ) -> Result<Option<(BrokerId, MetadataIndex)>, StartError> {
+        self.check_former_start(image, broker)?;
+        let ends = self.ask_others(image, broker)?.into_iter().map(|(by, view)| (by, view.last));
+        Ok(ends.max_by_key(|(_, last)| *last).filter(|(_, last)| *last > image.index()))
     }
 
     /// Whether broker `by` knows of a later start of this broker than the disk with the metadata does.
@@ -100,4 +102,8 @@ impl Joining<'_> {
         }
         Ok(())
     }
+}
+
+fn older_metadata(image: &Image, by: BrokerId, theirs: MetadataIndex) -> StartError {
+    IdentityError::OlderMetadata { ours: image.index().get(), by, theirs: theirs.get() }.into()
 }
