@@ -83,7 +83,8 @@ impl Node {
         self.leads() && (is_alone || is_answered)
     }
 
-    /// If not, the node still votes and stores entries, but falls silent as a leader, so that the others elect another one.
+    /// Whether this node may lead. One that may not still votes and stores entries, but sends no heartbeats, so that the others
+    /// elect another leader.
     pub(super) fn may_lead(&self) -> bool {
         !self.is_full.load(Ordering::Relaxed) && !self.has_resigned.load(Ordering::Relaxed)
     }
