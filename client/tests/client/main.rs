@@ -15,6 +15,7 @@ mod admin;
 mod ahead;
 mod confused;
 mod consumer;
+mod examples;
 mod failover;
 mod failover_histories;
 mod faults;

@@ -1,5 +1,5 @@
-//! Tests the built binary as its users run it: commands, the screen of `thalweg top`, consumer groups, benchmarks, and the
-//! tours in the README. The doc of each module describes what it tests.
+//! Tests the built binary as its users run it: commands, the screen of `thalweg top`, consumer groups, benchmarks, the
+//! client's examples, and the tours in the README. The doc of each module describes what it tests.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -13,6 +13,7 @@
 
 mod bench;
 mod command_line;
+mod examples;
 mod groups;
 mod screen;
 #[path = "../support/mod.rs"]

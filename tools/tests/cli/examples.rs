@@ -1,17 +1,5 @@
 //! Runs the client's examples as separate processes with a real broker, several at once, and kills some of them while they
-//! work. `client/tests/examples.rs` tests the same examples with a mock broker.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    dead_code,
-    unreachable_pub,
-    reason = "tests fail by panicking"
-)]
-
-#[path = "../support/mod.rs"]
-mod support;
+//! work. `client/tests/client/examples.rs` tests the same examples with a mock broker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

@@ -1,27 +1,18 @@
 //! Proves that the examples work: each runs as a separate process against a fake broker.
 
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "tests fail by panicking"
-)]
-
-mod support;
-
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use support::{Cluster, eventually};
 use thalweg_client::{Record, TimestampMs};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+
+use crate::support::{Cluster, eventually};
 
 /// The time limit of an example.
 const LIMIT: Duration = Duration::from_secs(20);
