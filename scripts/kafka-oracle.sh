@@ -33,7 +33,7 @@ diff -r "$work/golden" "$golden" || { echo "FAILED: $golden is not what Kafka sa
 oracle write "$work/kafka.bin" "${N:-1000}" "${SEED:-1}"
 # Compares the fields, decodes Kafka's messages, and writes as many of ours.
 export KAFKA_ORACLE=$work KAFKA_MESSAGES=${N:-1000} SEED=${SEED:-1} CARGO_TERM_QUIET=true
-"${CARGO:-cargo}" test --package thalweg-protocol --test kafka -- --nocapture
+"${CARGO:-cargo}" test --package thalweg-protocol --test codecs -- --nocapture kafka::
 oracle read "$work/thalweg.bin"
 rm -rf "$work"
 echo "Kafka oracle: passed"

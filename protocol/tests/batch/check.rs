@@ -10,7 +10,7 @@ use thalweg_protocol::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs,
 };
 
-use crate::sample::{self, Plain, varint_of};
+use super::sample::{self, Plain, varint_of};
 
 fn check(batch: &[u8]) -> Result<BatchHeader, BatchError> {
     check_produced(batch, &sample::limits(), &mut Scratch::new())
@@ -47,7 +47,7 @@ fn valid_batch_passes_with_every_codec() {
 /// Kafka's tools and clients cannot read linked blocks, so accepting them would cause errors later.
 #[test]
 fn lz4_with_linked_blocks_is_refused() {
-    let linked = std::fs::read(crate::golden::path("python-lz4-linked.batch")).unwrap();
+    let linked = std::fs::read(crate::batch::golden::path("python-lz4-linked.batch")).unwrap();
     refuse(&linked, &BatchError::LinkedBlocks, ErrorCode::UnsupportedCodec, &["independent"]);
 }
 

@@ -15,7 +15,7 @@ use thalweg_protocol::batch::{
 };
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::sample::{self, Plain};
+use super::sample::{self, Plain};
 
 pub(crate) fn path(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden/batch").join(name)

@@ -13,7 +13,7 @@ use thalweg_protocol::batch::{
 };
 use thalweg_protocol::{Offset, TimestampMs};
 
-use crate::sample::{self, Plain, varint_of};
+use super::sample::{self, Plain, varint_of};
 
 const MIB: usize = 1 << 20;
 
@@ -338,7 +338,7 @@ fn false_lz4_sizes_cost_little_memory() {
 #[test]
 fn lz4_frame_checksums_are_verified() {
     // Written by the C library with all three kinds of checksums.
-    let batch = std::fs::read(crate::golden::path("python-lz4-linked.batch")).unwrap();
+    let batch = std::fs::read(crate::batch::golden::path("python-lz4-linked.batch")).unwrap();
     let data = &batch[HEADER_BYTES..];
     let block_bytes = u32::from_le_bytes(*data[15..].first_chunk().unwrap());
     let block_checksum_at = 19 + usize::try_from(block_bytes).unwrap();

@@ -12,7 +12,7 @@ use thalweg_protocol::batch::{
 };
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::sample::{self, Plain};
+use super::sample::{self, Plain};
 
 fn plain() -> impl Strategy<Value = Plain> {
     let bytes = || option::of(vec(any::<u8>(), 0..200));

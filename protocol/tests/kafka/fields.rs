@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use thalweg_protocol::kafka::{ApiKey, ErrorCode, Field, Shape, Versions};
 
-use crate::messages;
+use super::messages;
 
 /// A name as in the schemas, where `struct` stands for any structure.
 fn type_name(shape: &Shape) -> String {

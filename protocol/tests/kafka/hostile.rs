@@ -6,8 +6,8 @@ use thalweg_counting::measure;
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::kafka::ApiKey;
 
-use crate::messages::{self, Message};
-use crate::round_trip::{Golden, golden};
+use super::messages::{self, Message};
+use super::round_trip::{Golden, golden};
 
 /// The limit of heap memory for decoding, per byte of the frame. The worst element is an empty
 /// text: 1 byte on the wire, 24 in memory, and up to three times that while its list is

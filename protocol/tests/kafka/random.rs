@@ -3,7 +3,7 @@
 use fastrand::Rng;
 use thalweg_protocol::kafka::{ApiKey, Field, Shape};
 
-use crate::messages::Message;
+use super::messages::Message;
 
 /// A frame without its length: the header, then a random body.
 pub(crate) fn frame(random: &mut Rng, message: &Message, version: i16) -> Vec<u8> {

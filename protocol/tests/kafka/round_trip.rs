@@ -11,8 +11,8 @@ use std::path::PathBuf;
 use bytes::{Buf, Bytes};
 use fastrand::Rng;
 
-use crate::messages::{self, Message};
-use crate::random;
+use super::messages::{self, Message};
+use super::random;
 
 /// A message that Kafka's classes encoded.
 pub(crate) struct Golden {

@@ -6,7 +6,7 @@ use thalweg_protocol::{
     BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId,
 };
 
-use crate::samples::topic;
+use super::samples::topic;
 
 /// `batch` is the record batch in the vector.
 pub(crate) fn replica_fetch(batch: Bytes) -> (ReplicaFetchRequest, ReplicaFetchResponse) {

@@ -3,7 +3,7 @@
 use thalweg_protocol::native::*;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex};
 
-use crate::samples::{self, brokers, topic};
+use super::samples::{self, brokers, topic};
 
 /// Version 1 adds the states of brokers and the consequences of lost disks.
 pub(crate) fn describe_cluster_1() -> (DescribeClusterRequest, DescribeClusterResponse) {

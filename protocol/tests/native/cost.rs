@@ -11,7 +11,7 @@ use thalweg_protocol::native::{
     FetchResponse, ProduceRequest, Request, RequestHeader, ResponseHeader, Tags,
 };
 
-use crate::samples;
+use super::samples;
 
 const BATCH_BYTES: usize = 1 << 20;
 

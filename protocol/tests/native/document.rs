@@ -11,8 +11,8 @@ use thalweg_protocol::murmur2::murmur2;
 use thalweg_protocol::native::{Api, Request};
 use thalweg_protocol::{ErrorCode, Retry, TopicName};
 
-use crate::vectors;
-use crate::whole::by_api;
+use super::vectors;
+use super::whole::by_api;
 
 fn document() -> String {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs/native-protocol.md");

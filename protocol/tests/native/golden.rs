@@ -16,12 +16,12 @@ use thalweg_protocol::native::{
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::broker_samples;
-use crate::cluster_samples;
-use crate::group_samples;
-use crate::samples;
-use crate::vectors::{self, Kind};
-use crate::whole::echo;
+use super::broker_samples;
+use super::cluster_samples;
+use super::group_samples;
+use super::samples;
+use super::vectors::{self, Kind};
+use super::whole::echo;
 
 /// Compares a request and its response with their vectors.
 fn check<R>(pair: (R, R::Response))

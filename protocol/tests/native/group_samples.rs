@@ -5,7 +5,7 @@ use thalweg_protocol::{
     BrokerId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs,
 };
 
-use crate::samples::topic;
+use super::samples::topic;
 
 const MEMBER: &str = "5a0c8f0e-7d3b-4c1a-9e21-3f6b8d2c4a10";
 

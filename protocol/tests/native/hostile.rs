@@ -6,8 +6,8 @@ use thalweg_counting::measure;
 use thalweg_protocol::codec::{DecodeError, ELEMENTS_MAX};
 use thalweg_protocol::native::Api;
 
-use crate::vectors::{self, Kind};
-use crate::whole::{decode, echo};
+use super::vectors::{self, Kind};
+use super::whole::{decode, echo};
 
 /// The limit of heap memory for decoding, per byte of the frame. The worst element is an empty
 /// text: 2 bytes on the wire, 24 in memory, and up to three times that while its list is

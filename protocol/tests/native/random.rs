@@ -14,7 +14,7 @@ use thalweg_protocol::{
     Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId,
 };
 
-use crate::whole::by_api;
+use super::whole::by_api;
 
 /// The number of messages of each kind.
 const ROUNDS: u64 = 300;

@@ -8,7 +8,7 @@ use thalweg_protocol::frame::{
 };
 use thalweg_protocol::native::{Api, Request, RequestHeader, ResponseHeader};
 
-use crate::vectors::Kind;
+use super::vectors::Kind;
 
 /// Calls `$work::<thalweg_protocol::native::R>($arguments)` with the request type of `$api`.
 macro_rules! by_api {

@@ -6,14 +6,6 @@
 //! messages and measures the allocations of decoding; `values` tests headers, records, and single
 //! fields. Kafka's half is in `tests/golden/kafka`; with `make kafka-oracle` Java writes and reads
 //! more.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    clippy::print_stdout,
-    reason = "tests fail by panicking"
-)]
 
 mod fields;
 mod hostile;
@@ -21,6 +13,3 @@ mod messages;
 mod random;
 mod round_trip;
 mod values;
-
-#[global_allocator]
-static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;

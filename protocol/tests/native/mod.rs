@@ -5,13 +5,6 @@
 //! encodes and decodes thousands of random messages; `ranges` tests single fields; `hostile`
 //! truncates and changes vectors and measures the allocations of decoding; `cost` measures those of
 //! valid messages; `document` compares `docs/native-protocol.md` with the code.
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "tests fail by panicking"
-)]
 
 mod broker_samples;
 mod cluster_samples;
@@ -25,6 +18,3 @@ mod ranges;
 mod samples;
 mod vectors;
 mod whole;
-
-#[global_allocator]
-static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;

@@ -4,13 +4,6 @@
 //! How: random records (`round_trip`); flipped bits, truncation, bombs and forged numbers
 //! (`hostile`); each rule broken separately (`check`); files of other releases and programs
 //! (`golden`).
-#![allow(
-    clippy::unwrap_used,
-    clippy::expect_used,
-    clippy::panic,
-    clippy::indexing_slicing,
-    reason = "tests fail by panicking"
-)]
 
 mod check;
 mod golden;
