@@ -94,7 +94,7 @@ bench-starts: ## what a start, a kill, an idle broker or cluster and many partit
 	@scripts/bench-starts.sh
 
 bench-hostile: ## what malformed frames, stalled readers and a consumer of old records cost a producer; needs a quiet machine
-	$(CARGO) test --release --package thalweg --all-features --test hostile measure -- --ignored --nocapture --test-threads 1
+	$(CARGO) bench --package thalweg --bench hostile -- $(ONLY)
 
 audit: ## licences and advisories; needs cargo-deny
 	$(CARGO) deny check

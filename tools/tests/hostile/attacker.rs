@@ -13,6 +13,10 @@ use crate::generator::{Generator, SENTINEL, sentinel};
 use crate::kinds::Kind;
 use crate::raw::Raw;
 
+/// Limits for the objects that mutated requests may create, as an operator would set them.
+pub const SETTINGS: &[&str] =
+    &["limits.topics_max=50", "limits.partitions_max=200", "log.level=error"];
+
 /// Frames that are sent before their responses are read.
 const BURST: usize = 32;
 
@@ -35,6 +39,16 @@ pub struct Schedule {
 }
 
 impl Schedule {
+    /// Sends frames of every kind as fast as possible.
+    pub const fn new(frames: u64, until: Option<Instant>) -> Self {
+        let (frames_left, sent) = (AtomicU64::new(frames), AtomicU64::new(0));
+        Self { frames_left, until, rate: None, sent, only: None }
+    }
+
+    pub fn stop(&self) {
+        self.frames_left.store(0, Ordering::Relaxed);
+    }
+
     fn continues(&self) -> bool {
         self.frames_left.load(Ordering::Relaxed) > 0
             && self.until.is_none_or(|until| Instant::now() < until)

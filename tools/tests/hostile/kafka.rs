@@ -13,10 +13,10 @@ use thalweg_protocol::kafka::produce::{ProducePartition, ProduceRequest, Produce
 use thalweg_protocol::kafka::{Request, request_frame};
 
 use crate::GROWTH_KIB_MAX;
+use crate::attacker::SETTINGS;
 use crate::good::{self, Publisher, TARGET, TOPIC};
 use crate::mutate::mutate;
 use crate::raw::Raw;
-use crate::storm::SETTINGS;
 use crate::support::observe::Watch;
 use crate::support::{Broker, number, say};
 

@@ -4,8 +4,7 @@
 //! `storm` sends malformed frames of every kind: 100,000 in `make test`, times `N`, or for `FUZZ_SECONDS`. `SEED` is the
 //! first seed. `kafka` sends altered requests in Kafka's protocol. `foreign` speaks protocols that are not served.
 //! `crowds` opens thousands of silent, slow and idle connections and measures their memory. `readers` never reads
-//! its responses. `measure` and `backfill` measure the effect on a well-behaved client. They are benchmarks for a quiet
-//! machine, and only `make bench-hostile` runs them.
+//! its responses. `benches/hostile` measures the effect on a well-behaved client.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -19,7 +18,6 @@
 )]
 
 mod attacker;
-mod backfill;
 mod crowds;
 mod foreign;
 mod generator;
@@ -29,11 +27,11 @@ mod good;
 mod http;
 mod kafka;
 mod kinds;
-mod measure;
 #[path = "../fuzz/mutate.rs"]
 mod mutate;
 mod raw;
 mod readers;
+mod stalled;
 mod storm;
 #[path = "../support/mod.rs"]
 mod support;

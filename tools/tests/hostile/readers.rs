@@ -1,17 +1,14 @@
 //! Clients that never read their responses. The broker must limit the memory for unread responses.
 
-use std::io;
 use std::time::Duration;
 
 use thalweg_client::Record;
-use thalweg_protocol::native::{
-    DescribeTopicsRequest, FetchPartition, FetchRequest, FetchTopic, MetadataRequest,
-};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_protocol::native::{DescribeTopicsRequest, MetadataRequest};
 
 use crate::GROWTH_KIB_MAX;
 use crate::good::{self, Publisher, TARGET, TOPIC};
 use crate::raw::{Raw, request};
+use crate::stalled::{fetch, stuff};
 use crate::support::observe::Watch;
 use crate::support::{Broker, say};
 
@@ -19,35 +16,6 @@ const READERS: usize = 60;
 
 /// The number of topics. Describing them all gives a large response to a small request.
 const TOPICS: usize = 40;
-
-/// Sends the same request repeatedly without reading. Returns true once the socket is full.
-pub fn stuff(raw: &mut Raw, asked: &[u8], bytes_max: usize) -> io::Result<bool> {
-    let (mut sent, mut at) = (0, 0);
-    while sent < bytes_max {
-        match raw.send_some(&asked[at..]) {
-            Ok(count) => {
-                sent += count;
-                at = (at + count) % asked.len();
-            }
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(true),
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(false)
-}
-
-/// A request that reads up to `bytes_max` from the beginning of a topic.
-pub fn fetch(topic: TopicId, bytes_max: u32) -> Vec<u8> {
-    let partition = FetchPartition {
-        partition: PartitionIndex::new(0),
-        leader_epoch: LeaderEpoch::UNCHECKED,
-        last_epoch: LeaderEpoch::UNCHECKED,
-        offset: Offset::ZERO,
-        bytes_max,
-    };
-    let topics = vec![FetchTopic { topic, partitions: vec![partition] }];
-    request(3, &FetchRequest { wait_ms_max: 0, bytes_min: 1, bytes_max, topics })
-}
 
 #[test]
 fn unread_responses_use_little_memory() {

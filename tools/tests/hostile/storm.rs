@@ -1,10 +1,9 @@
 //! Several hostile clients send malformed frames of every kind, while a well-behaved client is running.
 
-use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use crate::GROWTH_KIB_MAX;
-use crate::attacker::{Schedule, Tally, attack};
+use crate::attacker::{SETTINGS, Schedule, Tally, attack};
 use crate::generator::Generator;
 use crate::good::{self, Publisher, TARGET, TOPIC};
 use crate::kinds::Kind;
@@ -15,10 +14,6 @@ use crate::support::{Broker, number, say};
 const FRAMES: u64 = 100_000;
 
 const ATTACKERS: u64 = 2;
-
-/// Limits for the objects that mutated requests may create, as an operator would set them.
-pub const SETTINGS: &[&str] =
-    &["limits.topics_max=50", "limits.partitions_max=200", "log.level=error"];
 
 #[test]
 fn hostile_frames_do_no_harm() {
@@ -39,8 +34,8 @@ fn hostile_frames_do_no_harm() {
     let watch = Watch::start(&broker);
     let began = Instant::now();
     let schedule = match number("FUZZ_SECONDS") {
-        Some(seconds) => schedule(u64::MAX, Some(began + Duration::from_secs(seconds))),
-        None => schedule(FRAMES * number("N").unwrap_or(1), None),
+        Some(seconds) => Schedule::new(u64::MAX, Some(began + Duration::from_secs(seconds))),
+        None => Schedule::new(FRAMES * number("N").unwrap_or(1), None),
     };
     let tally = run_attackers(&broker, &generator, &schedule, seed);
     let (seconds, largest_kib) = (began.elapsed().as_secs_f64(), watch.largest_kib());
@@ -59,16 +54,6 @@ fn hostile_frames_do_no_harm() {
     }
     assert!(acknowledged > 0, "vacuous: the well-behaved client published nothing");
     assert_eq!(broker.stop(), 0, "{}", broker.log());
-}
-
-pub const fn schedule(frames: u64, until: Option<Instant>) -> Schedule {
-    Schedule {
-        frames_left: AtomicU64::new(frames),
-        until,
-        rate: None,
-        sent: AtomicU64::new(0),
-        only: None,
-    }
 }
 
 /// Runs all hostile clients until the schedule ends.

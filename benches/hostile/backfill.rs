@@ -24,9 +24,7 @@ const BACKFILL_BYTES: usize = 6 << 30;
 
 const SETTINGS: &[&str] = &["log.level=error"];
 
-#[test]
-#[ignore = "benchmark"]
-fn measure_backfill() {
+pub fn run() {
     let mut fixture = fixture(SETTINGS);
     fill(&fixture, BACKFILL_BYTES);
     let [mut alone, mut hot, mut cold] = [Side::default(), Side::default(), Side::default()];
@@ -136,7 +134,7 @@ fn put_out(fixture: &mut Fixture) {
     match resident(&logs) {
         Some(bytes) => assert!(bytes < 64 << 20, "vacuous: {bytes} bytes are still in memory"),
         None => {
-            say("MEASURE: there is no fincore to ask; the bytes read from the disk must show it");
+            say("there is no fincore to ask; the bytes read from the disk must show it");
         }
     }
     fixture.broker = Broker::start_set(&data, SETTINGS, &[]);
