@@ -51,7 +51,7 @@ impl HeartbeatWatermark {
 
     /// Checks the progress with `waiting` requests in the queue. Returns the time against which sessions may expire.
     pub(super) fn check(&mut self, now: Monotonic, waiting: usize) -> Monotonic {
-        if planted(Defect::FenceUnheard) {
+        if planted(Defect::ExpireDespiteQueuedHeartbeat) {
             return now;
         }
         // Advance before the suspend is detected. Otherwise a broker whose checks are always late would never advance.

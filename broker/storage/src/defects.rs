@@ -107,7 +107,7 @@ defects! {
     /// Assign a partition to its new owner before the old one has released it.
     AssignBeforeRelease = "assign-before-release",
     /// Trust an earlier report of a member that has been told to revoke partitions.
-    BelieveOldReports = "believe-old-reports",
+    TrustStaleReport = "trust-stale-report",
     /// Revoke partitions that the member does not know, because the response was lost.
     RevokeLostAssignment = "revoke-lost-assignment",
     /// Revoke all partitions of a member with any change of its assignment.
@@ -139,7 +139,7 @@ defects! {
     /// Answer requests before the coordinator has loaded its shard.
     AnswerWhileLoading = "answer-while-loading",
     /// Expire a session while heartbeats of the member are still queued.
-    FenceUnheard = "fence-unheard",
+    ExpireDespiteQueuedHeartbeat = "expire-despite-queued-heartbeat",
     /// Load a shard while its previous writer may still append.
     ReadBesideWriter = "read-beside-writer",
     /// Respond to an offset commit before it is durable.

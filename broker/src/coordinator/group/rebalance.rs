@@ -110,7 +110,7 @@ impl Groups {
         let epoch = group.epoch();
         let (id, member) = group.members.get_key_value(beat.member.as_str()).ok_or_else(unknown)?;
         let id = Arc::clone(id);
-        let counts = claim == EpochClaim::Current || planted(Defect::BelieveOldReports);
+        let counts = claim == EpochClaim::Current || planted(Defect::TrustStaleReport);
         let reported = beat.owned.as_ref().filter(|_| counts);
         let reported: Option<Partitions> = reported.map(|owned| owned.iter().copied().collect());
         let has_released = |owned: &Partitions| !owned.touches(&member.current.revoking);

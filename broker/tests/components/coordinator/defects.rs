@@ -15,7 +15,7 @@ fn assert_caught(defect: Defect, test: &str) {
 #[test]
 fn expiry_before_queued_heartbeats_is_caught() {
     let test = "coordinator::shards::suspended_broker_fences_no_member";
-    assert_caught(Defect::FenceUnheard, test);
+    assert_caught(Defect::ExpireDespiteQueuedHeartbeat, test);
 }
 
 #[test]

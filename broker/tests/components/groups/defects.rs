@@ -43,7 +43,7 @@ fn two_owners_of_a_partition_are_caught() {
 #[test]
 fn release_by_an_old_report_is_caught() {
     let rule = rules::old_report_does_not_confirm_a_revocation;
-    assert_caught_by_rule(Defect::BelieveOldReports, rule);
+    assert_caught_by_rule(Defect::TrustStaleReport, rule);
 }
 
 #[test]
