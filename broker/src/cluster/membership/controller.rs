@@ -331,8 +331,9 @@ impl ControllerService {
         if let Some(other) = former_start(&image_now, registration)
             && Some(other.epoch) != former.map(|former| former.epoch)
         {
-            let message = "another process has just registered with the same id".to_owned();
-            return Err(Failure { code: ErrorCode::InstanceInUse, message });
+            // It may be a start that has died since it sent its request. The caller's next attempt examines it.
+            let message = "another process has just registered with the same id; retrying in case it has ended".to_owned();
+            return Err(Failure { code: ErrorCode::TimedOut, message });
         }
         Ok(registering)
     }

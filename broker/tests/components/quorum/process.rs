@@ -68,6 +68,20 @@ pub fn open_copy(disk: &SimDisk) -> FileMetadataLog {
     FileMetadataLog::open(Arc::new(disk.clone()), options).unwrap()
 }
 
+pub fn registration(broker: BrokerId, incarnation: u64) -> Registration {
+    let directory = DirectoryId::from_bytes([u8::try_from(broker.get()).unwrap(); 16]);
+    Registration {
+        cluster: CLUSTER,
+        broker,
+        incarnation,
+        endpoints: Vec::new(),
+        rack: None,
+        release: "0.1.0".to_owned(),
+        metadata_version_max: METADATA_VERSION,
+        directories: vec![RegisteredDirectory::new(directory)],
+    }
+}
+
 /// The term in the log of a voter that does not run.
 pub fn term_of_vote(disk: SimDisk) -> u64 {
     let files: Arc<dyn FileSystem> = Arc::new(disk);
@@ -260,18 +274,7 @@ impl Process {
     }
 
     fn registration(&self) -> Registration {
-        let broker = self.machine.broker;
-        let directory = DirectoryId::from_bytes([u8::try_from(broker.get()).unwrap(); 16]);
-        Registration {
-            cluster: CLUSTER,
-            broker,
-            incarnation: self.incarnation,
-            endpoints: Vec::new(),
-            rack: None,
-            release: "0.1.0".to_owned(),
-            metadata_version_max: METADATA_VERSION,
-            directories: vec![RegisteredDirectory::new(directory)],
-        }
+        registration(self.machine.broker, self.incarnation)
     }
 
     fn join_options<'a>(&'a self, controller: &'a dyn ControllerLink) -> JoinOptions<'a> {

@@ -1,12 +1,15 @@
-//! Sequences of faults that random histories rarely have. Each passes, and fails with a planted defect.
+//! Sequences of faults that random histories rarely have. Most of them also run with a planted defect, and must then fail.
 
 use std::time::Duration;
 
-use thalweg_broker::cluster::{ClusterCall, Heartbeat, MetadataLog};
-use thalweg_protocol::BrokerId;
+use thalweg_broker::cluster::{
+    ClusterCall, ClusterReply, ControllerRequest, Heartbeat, METADATA_VERSION, MetadataLog,
+    RequestId,
+};
+use thalweg_protocol::{BrokerId, Retry};
 use thalweg_storage::defects::{Defect, plant};
 
-use super::process::{blank_disk, open_copy};
+use super::process::{blank_disk, open_copy, registration};
 use super::world::{World, others};
 use crate::histories::Verdict;
 
@@ -118,4 +121,31 @@ fn voter_without_its_log_does_not_vote() {
         world.pass(A_WHILE)
     };
     check(scenario, Defect::BlankVoterVotes, "another image");
+}
+
+/// A broker dies while its registration is being committed, and the next start registers at once.
+#[test]
+fn start_that_overtakes_the_last_one_may_try_again() {
+    let mut world = World::new(1);
+    // If the threads that write the logs are slow, the controller may change meanwhile. Then try with another broker.
+    for broker in (4..24).map(BrokerId::new) {
+        world.converge().unwrap();
+        let controller = world.image().controller();
+        let replies = [1, 2].map(|incarnation| {
+            let registration = registration(broker, incarnation);
+            let request = ControllerRequest::Register { registration }.encode(METADATA_VERSION);
+            let id = RequestId { broker, incarnation, sequence: 0 };
+            world.call_from_outside(controller, ClusterCall::Submit { id, request })
+        });
+        world.delay_briefly(controller).unwrap();
+        world.pass(A_WHILE).unwrap();
+        for reply in replies {
+            if let Ok(ClusterReply::Failed(failure)) = reply.try_recv()
+                && failure.message.contains("has just registered")
+            {
+                return assert_ne!(failure.code.retry(), Retry::Never, "{failure}");
+            }
+        }
+    }
+    panic!("vacuous: the registrations never overlapped");
 }

@@ -1,9 +1,10 @@
 //! Three machines and their network, and the faults that hit them.
 
+use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_broker::cluster::{BrokerLink, ClusterCall, Image};
+use thalweg_broker::cluster::{BrokerLink, ClusterCall, ClusterReply, Image};
 use thalweg_protocol::BrokerId;
 use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::sim::{Crash, SimDisk};
@@ -32,6 +33,7 @@ pub struct World {
     machines: Vec<Arc<Machine>>,
     power_cuts: u64,
     lost_disks: u64,
+    outside_calls: u64,
 }
 
 impl World {
@@ -53,7 +55,15 @@ impl World {
             machine
         });
         let random = fastrand::Rng::with_seed(seed);
-        Self { sim, random, observer, machines: machines.into(), power_cuts: 0, lost_disks: 0 }
+        Self {
+            sim,
+            random,
+            observer,
+            machines: machines.into(),
+            power_cuts: 0,
+            lost_disks: 0,
+            outside_calls: 0,
+        }
     }
 
     /// Lets time pass. Fails if an invariant is broken or a broker stops.
@@ -192,13 +202,32 @@ impl World {
         term
     }
 
-    /// Sends one call from a fourth machine, which no fault separates from the brokers.
-    pub fn call_from_outside(&mut self, broker: BrokerId, call: ClusterCall) {
+    /// Sends one call from a machine that no fault separates from the brokers. The receiver gets the reply, if there is one.
+    pub fn call_from_outside(
+        &mut self,
+        broker: BrokerId,
+        call: ClusterCall,
+    ) -> Receiver<ClusterReply> {
         let links = Links::new(BrokerId::NONE, Arc::clone(&self.observer));
-        self.sim.client("outside", async move {
-            drop(links.call_broker(broker, call, PATIENCE).await);
+        let (sender, reply) = channel();
+        self.outside_calls += 1;
+        self.sim.client(format!("outside-{}", self.outside_calls), async move {
+            if let Ok(reply) = links.call_broker(broker, call, PATIENCE).await {
+                drop(sender.send(reply));
+            }
             Ok(())
         });
+        reply
+    }
+
+    /// Delays all messages between this broker and the others, for less than any timeout.
+    pub fn delay_briefly(&mut self, broker: BrokerId) -> Verdict {
+        for other in others(broker) {
+            self.sim.hold(host(broker), host(other));
+        }
+        self.pass(SLOW_DELAY_MAX)?;
+        self.repair();
+        Ok(())
     }
 
     fn repair(&mut self) {
