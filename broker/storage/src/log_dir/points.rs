@@ -174,8 +174,10 @@ impl Points {
         I: IntoIterator<Item = (TopicPartition, i64)>,
     {
         let mut rows = lock(&self.rows);
-        for (partition, value) in collect() {
-            let before = rows.values.insert((partition, Offset::ZERO), value);
+        let new =
+            collect().into_iter().map(|(partition, value)| ((partition, Offset::ZERO), value));
+        for (key, value) in without_known(&rows.values, new) {
+            let before = rows.values.insert(key, value);
             rows.changed |= before != Some(value);
         }
         self.write(&mut rows, write)
@@ -255,6 +257,20 @@ impl Points {
         }
         Ok(())
     }
+}
+
+/// Drops the new rows that are in `values` already, in one pass over both. Thousands of idle partitions thus need no search.
+/// Rows that are out of order are kept.
+fn without_known(
+    values: &BTreeMap<Key, i64>,
+    new: impl Iterator<Item = (Key, i64)>,
+) -> Vec<(Key, i64)> {
+    let mut known = values.iter().peekable();
+    let is_unknown = |(key, value): &(Key, i64)| {
+        while known.next_if(|(earlier, _)| *earlier < key).is_some() {}
+        known.next_if(|(same, _)| *same == key).is_none_or(|(_, old)| old != value)
+    };
+    new.filter(is_unknown).collect()
 }
 
 fn keys(values: &BTreeMap<Key, i64>, partition: TopicPartition) -> Vec<Key> {

@@ -347,6 +347,23 @@ fn checkpoints_survive_power_failure() {
 }
 
 #[test]
+fn checkpoint_takes_rows_in_any_order() {
+    let dir = open(&SimDisk::new(1)).unwrap();
+    let mut random = fastrand::Rng::with_seed(1);
+    let mut expected = std::collections::BTreeMap::new();
+    for _ in 0..500 {
+        let count = random.usize(..6);
+        let row = |_| (partition(random.i32(0..5)), Offset::new(random.i64(0..2)));
+        let rows: Vec<_> = (0..count).map(row).collect();
+        dir.write_high_watermarks(rows.clone()).unwrap();
+        expected.extend(rows);
+        for (partition, offset) in &expected {
+            assert_eq!(dir.high_watermark(*partition), Some(*offset));
+        }
+    }
+}
+
+#[test]
 fn unchanged_checkpoint_is_not_written() {
     let disk = SimDisk::new(1);
     let dir = open(&disk).unwrap();
