@@ -1,6 +1,6 @@
 //! The partitions that this broker holds, by topic id and number.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
@@ -33,7 +33,7 @@ enum Entry {
 pub struct Table {
     me: BrokerId,
     directories: Vec<Arc<Directory>>,
-    entries: RwLock<HashMap<TopicPartition, Entry>>,
+    entries: RwLock<BTreeMap<TopicPartition, Entry>>,
     /// The number of known partitions of each topic, to tell an unknown topic from an unknown partition.
     topics: RwLock<HashMap<TopicId, usize>>,
     /// The index of the last image that was applied to the partitions.
@@ -175,9 +175,7 @@ impl Table {
             Entry::Online(partition) => Some(Arc::clone(partition)),
             Entry::Offline { .. } | Entry::NoSpace { .. } => None,
         });
-        let mut online: Vec<_> = online.collect();
-        online.sort_unstable_by_key(|partition| partition.at());
-        online
+        online.collect()
     }
 
     /// The usable partitions in this directory.
