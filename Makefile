@@ -12,7 +12,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test verify fix sim sim-cluster sim-quorum chaos failover isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
+.PHONY: help demo demo-cluster run test verify lint fix sim sim-cluster sim-quorum chaos failover isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -33,7 +33,9 @@ run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
 test: ## all tests, the real processes and the power cut included
 	$(CARGO) test --workspace --all-features
 
-verify: test ## what CI runs: tests, format, lints, docs; it only reads
+verify: test lint ## what CI runs: tests, format, lints, docs; it only reads
+
+lint: ## format, lints and docs, without the tests
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-features --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
