@@ -13,6 +13,8 @@ fi
 
 # What steps.sh shows. -Z is for keys and values that are missing.
 shown=(-Z -u -q -f '%p\t%k\t%s\t%h\n')
+# By default this librdkafka doubles its pause after each lost connection, up to the ten seconds of a session.
+reconnect=(-X reconnect.backoff.max.ms=1000)
 case $step in
     version) kcat -V | sed -n 's/^Version \([0-9.]*\).*/\1/p' ;;
     # A topic that is asked for is created.
@@ -25,11 +27,12 @@ case $step in
         # With -E, kcat goes on while the broker is away.
         { echo "$first"; cat; } | sed -u 's/\t[^\t]*$//; s/^NULL\t/\t/; s/\tNULL$/\t/' |
             kcat -b "$broker" -E -P -t "$topic" -z "$argument" -K '\t' -Z "${headers[@]/%=NULL/}" \
-                -X enable.idempotence=true -X topic.partitioner=murmur2_random
+                -X enable.idempotence=true -X topic.partitioner=murmur2_random "${reconnect[@]}"
         ;;
     read) kcat -b "$broker" -C -t "$topic" -o beginning -c "$argument" "${shown[@]}" ;;
     member)
-        exec kcat -b "$broker" -E -G "$topic" "${shown[@]}" -X session.timeout.ms=10000 -X auto.commit.interval.ms=500 \
+        # It commits every five seconds: kcat takes auto.commit.interval.ms for a topic setting, which groups ignore.
+        exec kcat -b "$broker" -E -G "$topic" "${shown[@]}" -X session.timeout.ms=10000 "${reconnect[@]}" \
             -X auto.offset.reset=earliest "$topic"
         ;;
     admin) echo "lists $(kcat -b "$broker" -L -t "$topic" | grep -c " partition ") partitions" ;;

@@ -2,7 +2,9 @@ import {
   Admin, compatibilityPartitioner, ConfigResourceTypes, Consumer, IncrementalAlterConfigOperationTypes, Producer,
 } from '@platformatic/kafka';
 
-const connect = (Client, broker, settings) => new Client({ clientId: 'test', bootstrapBrokers: [broker], ...settings });
+// By default the client gives up if no broker answers for three seconds.
+const connect = (Client, broker, settings) =>
+  new Client({ clientId: 'test', bootstrapBrokers: [broker], retries: 100, ...settings });
 
 export async function create(broker, topic) {
   await connect(Admin, broker).createTopics({ topics: [topic], partitions: 6, replicas: 1 });
