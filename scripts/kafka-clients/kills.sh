@@ -24,8 +24,8 @@ stop_broker() {
 
 # kill_broker <times>: each time, all groups have to read and commit again.
 kill_broker() {
-    local round readers=() slowest=0
-    local -A producers members late
+    local round restarted_ms readers=() watchers
+    local -A producers members
     echo 0 >"$work/round"
     for client in "${able[@]}"; do
         use_killed "$client"
@@ -37,24 +37,27 @@ kill_broker() {
         members[$client]=$member
         readers+=("$client")
     done
-    for client in "${readers[@]}"; do wait_for 60 goes_on 0 || late[$client]="did not start"; done
+    for client in "${readers[@]}"; do
+        wait_for 60 goes_on 0 0 || echo "(did not start)" >>"$work/$client/killed-late"
+    done
     for round in $(seq "$1"); do
         stop_broker -KILL
         start_broker "$broker"
-        SECONDS=0
+        restarted_ms=$(now_ms) watchers=()
         echo "$round" >"$work/round"
         for client in "${readers[@]}"; do
-            # One session timeout is not enough. The restarted broker gives each stored member a whole session, and a client
-            # that comes back with a new member id waits until that of the old one expires. Only then can it rebalance, read
-            # and commit. The second timeout is for these steps, and for checking all clients in turn.
-            wait_for $((2 * session_timeout - SECONDS)) goes_on "$round" || late[$client]+="$round "
+            time_recovery "$round" &
+            watchers+=($!)
         done
-        [ "$SECONDS" -le "$slowest" ] || slowest=$SECONDS
         # Clients send a heartbeat every three seconds. If none ever arrived, their sessions would expire.
-        [ "$SECONDS" -ge 4 ] || sleep $((4 - SECONDS))
+        sleep 4
+        [ "${#watchers[@]}" = 0 ] || wait "${watchers[@]}"
     done
     rm "$work/round"
-    echo "broker killed $1 times: all groups went on within $slowest s"
+    echo "broker killed $1 times; the longest time from a restart until the group had read and committed again:"
+    for client in "${readers[@]}"; do
+        printf '    %-13s %5d ms\n' "$client" "$(sort -n "$work/$client/killed-times" | tail -1)"
+    done
     for client in "${able[@]}"; do
         use_killed "$client"
         check "acknowledge everything while the broker is killed" wait "${producers[$client]}"
@@ -63,19 +66,36 @@ kill_broker() {
         # These two have no idempotent producer.
         [[ $client = kafka-go || $client = rskafka ]] || check "store all once and in order" stored_in_order
         [ "$client" = rskafka ] ||
-            check "go on once sessions have expired (not after kill ${late[$client]:-})" [ -z "${late[$client]:-}" ]
+            check "go on within $(recovery_limit) s $(cat "$folder/killed-late" 2>/dev/null)" [ ! -e "$folder/killed-late" ]
     done
     kill "${members[@]}" 2>/dev/null
 }
 
-# goes_on <round>: the group has read records of this round from every partition, and committed offsets since the last one.
-goes_on() {
-    local before now
-    read_everywhere "$1" "$work/$client/killed-member" || return
-    before=$(cat "$work/$client/killed-committed" 2>/dev/null) || before=0
-    now=$(committed "$client-killed")
-    [ "$now" -gt "$before" ] && echo "$now" >"$work/$client/killed-committed"
+# The seconds from a restart until the client's group has read and committed again.
+recovery_limit() {
+    case $client in
+        # If a heartbeat fails and the broker is still away, kafka-go drops its member id (`run` in its consumergroup.go). The
+        # new member has to wait for the session of the old one, which begins anew with the restart.
+        kafka-go) echo $((session_timeout + 5)) ;;
+        *) echo "$session_timeout" ;;
+    esac
 }
+
+# time_recovery <round>: notes the time that the client's group needs after the restart, and whether that is too long.
+time_recovery() {
+    local folder=$work/$client sent elapsed_ms
+    # No commit from before the kill covers more than these records.
+    sent=$(wc -l <"$folder/killed-sent")
+    wait_for 30 goes_on "$1" "$sent"
+    elapsed_ms=$(($(now_ms) - restarted_ms))
+    echo "$elapsed_ms" >>"$folder/killed-times"
+    [ "$elapsed_ms" -le $(($(recovery_limit) * 1000)) ] || echo "($elapsed_ms ms after kill $1)" >>"$folder/killed-late"
+}
+
+# goes_on <round> <count>: the group has read records of this round from every partition, and committed more than so many.
+goes_on() { read_everywhere "$1" "$work/$client/killed-member" && [ "$(committed "$client-killed")" -gt "$2" ]; }
+
+now_ms() { date +%s%3N; }
 
 nothing_lost() { is_subset <(cut -f1,2 "$folder/killed-sent") "$folder/killed-stored"; }
 stored_in_order() { [ "$(hash_by_key <"$folder/killed-stored")" = "$(cut -f1,2 "$folder/killed-sent" | hash_by_key)" ]; }
