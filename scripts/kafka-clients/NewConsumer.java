@@ -21,8 +21,8 @@ import org.apache.kafka.common.serialization.StringSerializer;
  * Three consumers with `group.protocol=consumer` share a topic, and one of them is killed. Every record must be read once, and
  * every commit must succeed, also while partitions move.
  *
- * This does not show a commit that is repeated after error 113: `commitSync` would throw instead. So the broker accepts an
- * earlier epoch for partitions that the member still owns (ADR 16), and a 113 fails this test.
+ * `commitSync` throws on error 113 (StaleCommit.java). So the broker accepts an earlier epoch for partitions that the member
+ * still owns (ADR 16), and a 113 fails this test.
  *
  * Arguments: the broker.
  */

@@ -2,8 +2,8 @@
 
 Every record must be read once, and every commit must succeed, also while partitions move.
 
-This does not show a commit that is repeated after error 113: librdkafka repeats only automatic commits. So the broker accepts
-an earlier epoch for partitions that the member still owns (ADR 16), and a 113 fails this test.
+A manual commit fails on error 113 (stale_commit.py). So the broker accepts an earlier epoch for partitions that the member
+still owns (ADR 16), and a 113 fails this test.
 
 Arguments: the broker.
 """

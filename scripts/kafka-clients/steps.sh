@@ -57,13 +57,28 @@ all_steps() {
     fi
     # These two also speak the newer protocol of groups.
     case $client in
-        java) check "group.protocol=consumer" new_consumer "${kafka_java[@]}" -cp "$kafka_jars/*" "$sources/NewConsumer.java" ;;
-        confluent) check "group.protocol=consumer" new_consumer "$installed/python/bin/python" "$sources/new_consumer.py" ;;
+        java)
+            check "group.protocol=consumer" new_consumer "${kafka_java[@]}" -cp "$kafka_jars/*" "$sources/NewConsumer.java"
+            check "commit after error 113" stale_commit "${kafka_java[@]}" -cp "$kafka_jars/*" "$sources/StaleCommit.java"
+            ;;
+        confluent)
+            check "group.protocol=consumer" new_consumer "$installed/python/bin/python" "$sources/new_consumer.py"
+            check "commit after error 113" stale_commit "$installed/python/bin/python" "$sources/stale_commit.py"
+            ;;
     esac
     check_admin
 }
 
 new_consumer() { timeout 300 "$@" "$broker" >>"$folder/errors.txt" 2>&1; }
+
+# stale_commit <command of a consumer...>: stale_proxy.py describes the check.
+stale_commit() {
+    local topic=$client-stale
+    "$thalweg" topic create "$topic" --partitions 1 --broker "$broker" &&
+        "$thalweg" topic create "$topic-empty" --partitions 1 --broker "$broker" &&
+        seq 3 | "$thalweg" produce "$topic" --broker "$broker" &&
+        timeout 300 python3 "$sources/stale_proxy.py" "$broker" "$topic" "$@"
+} >>"$folder/errors.txt" 2>&1
 
 # Forty keys, so that equal partitions are no coincidence. Some records have no value, one has no key, one is large.
 records() {
