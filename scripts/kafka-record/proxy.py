@@ -7,7 +7,8 @@ import asyncio
 import sys
 
 client_port, broker_port, path = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3]
-connections = 0
+# The task of each connection. The event loop alone does not protect it from garbage collection.
+connections = []
 
 
 async def copy(source, target, mark, file):
@@ -25,9 +26,8 @@ async def copy(source, target, mark, file):
 
 async def serve(file):
     async def connect(reader, writer):
-        global connections
-        connections += 1
-        number = connections
+        connections.append(asyncio.current_task())
+        number = len(connections)
         broker_reader, broker_writer = await asyncio.open_connection("127.0.0.1", broker_port)
         responses = asyncio.create_task(copy(broker_reader, writer, f"{number} <", file))
         await copy(reader, broker_writer, f"{number} >", file)
