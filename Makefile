@@ -110,7 +110,7 @@ kafka-oracle: ## compare our codecs of Kafka's protocol with Kafka's own schemas
 kafka-clients: ## twelve Kafka clients against a broker, which is also killed: make kafka-clients KILLS=20; see docs/testing.md
 	@KILLS=$(KILLS) scripts/kafka-clients.sh
 
-kafka-record: ## record real clients and a real Kafka, for the tests that compare our responses; needs Java, Maven, Python, Node
+kafka-record: ## record real clients and a real Kafka, for the tests that compare our responses; needs `make kafka-clients` first
 	@scripts/kafka-record.sh
 
 kafka-tools: ## Kafka's own command-line tools against a broker of ours; needs Java and Maven

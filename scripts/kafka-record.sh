@@ -4,17 +4,23 @@
 #   scripts/kafka-record.sh                 all clients
 #   scripts/kafka-record.sh kcat java       only these
 #
-# Each client gets a Kafka broker of its own. Needs Java and Maven, and what `make kafka-clients` has fetched.
+# Each client gets a Kafka broker of its own. Needs Java and Maven, and what `make kafka-clients` has installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/dump-tool/kafka.sh
 source scripts/bench-peers/kafka-broker.sh
+sources=$PWD/scripts/kafka-clients installed=$PWD/target/kafka-clients
+source scripts/kafka-clients/install.sh
+source scripts/kafka-record/steps.sh
 
-[ $# -gt 0 ] || set -- kcat java confluent-kafka kafka-python aiokafka kafkajs platformatic-kafka
+[ $# -gt 0 ] || set -- kcat java confluent-kafka kafka-python aiokafka kafkajs platformatic-kafka \
+    kafka-go franz-go sarama rdkafka rskafka
 fetch_kafka || { echo "kafka-record: did not run: $missing"; exit 1; }
 scripts/debian-package.sh kcat kcat
-python=$PWD/target/kafka-clients/python node=$PWD/target/kafka-clients/node
-[ -e "$python/.complete" ] && [ -e "$node/.complete" ] || { echo "run \`make kafka-clients\` first"; exit 1; }
+python=$installed/python node=$installed/node
+for file in "$python/.complete" "$node/.complete" "$installed"/{go,rust/debug}/kafka-clients; do
+    [ -e "$file" ] || { echo "run \`make kafka-clients\` first"; exit 1; }
+done
 # Node looks for packages beside the program.
 cp scripts/kafka-record/session.mjs "$node/"
 golden=broker/tests/golden/kafka
@@ -72,6 +78,8 @@ session() {
         java) kafka scripts/kafka-record/Session.java "$2" ;;
         kafkajs) node "$node/session.mjs" kafkajs "$2" ;;
         platformatic-kafka) node "$node/session.mjs" @platformatic/kafka "$2" ;;
+        kafka-go | franz-go | sarama) steps "$1" go "$2" ;;
+        rdkafka | rskafka) steps "$1" rust "$2" ;;
         *) "$python/bin/python" scripts/kafka-record/session.py "$1" "$2" ;;
     esac
 }
