@@ -10,6 +10,7 @@ mod byte_budget;
 mod closed;
 mod connection;
 mod connection_slots;
+mod future_set;
 mod handshake;
 mod inactivity;
 mod limits;

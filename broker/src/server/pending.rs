@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
-use futures_util::stream::FuturesUnordered;
 
 use super::byte_budget::{ByteBudget, ByteShare};
+use super::future_set::FutureSet;
 use super::request_timer::RequestTimer;
 use super::response_order::RequestSequence;
 use crate::api::{Failure, Response, Started};
@@ -39,7 +38,7 @@ pub(super) struct Finished {
 /// The requests of one connection whose effects are ordered already and that only wait, such as for a commit. They finish in
 /// any order.
 pub(super) struct PendingRequests {
-    requests: FuturesUnordered<BoxFuture<'static, Finished>>,
+    requests: FutureSet<Finished>,
     bytes: usize,
     /// The number of requests that wait for a rebalance.
     rebalance_waiters: usize,
@@ -49,7 +48,7 @@ pub(super) struct PendingRequests {
 
 impl PendingRequests {
     pub(super) fn new(memory: Arc<ByteBudget>) -> Self {
-        Self { requests: FuturesUnordered::new(), bytes: 0, rebalance_waiters: 0, memory }
+        Self { requests: FutureSet::new(), bytes: 0, rebalance_waiters: 0, memory }
     }
 
     pub(super) fn push(
@@ -61,10 +60,10 @@ impl PendingRequests {
         self.bytes += request.bytes;
         self.rebalance_waiters += usize::from(request.awaits_rebalance);
         let memory = self.memory.overdraw(request.bytes.max(REQUEST_BYTES_MIN));
-        self.requests.push(Box::pin(async move {
+        self.requests.push(async move {
             let result = response.await;
             Finished { sequence, request, result, _memory: memory }
-        }));
+        });
     }
 
     /// Waits for the next response; `None` when no request is pending.
