@@ -164,10 +164,12 @@ fn runtimes() -> Result<(Runtime, Runtime), StartError> {
     Ok((data, control.map_err(StartError::Thread)?))
 }
 
-/// Keeps a timer armed that fires every second. Tokio wakes the thread that polls sockets and timers whenever a new timer is
-/// the earliest one. On a quiet broker that was the deadline of each request, and it took as long as the request itself.
+/// Keeps a short timer armed. Tokio wakes the thread that polls sockets and timers whenever a new timer is the earliest one. On
+/// a quiet broker that would be the deadline of each request, and the wakeup takes as long as the request itself.
 async fn keep_timer_armed() {
+    // Shorter than the half second for which most consumers let a fetch wait.
+    const PERIOD: Duration = Duration::from_millis(400);
     loop {
-        tokio::time::sleep(Duration::from_secs(1)).await;
+        tokio::time::sleep(PERIOD).await;
     }
 }
