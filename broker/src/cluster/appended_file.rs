@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_storage::fs::File;
 
-use super::log_folder::io;
+use super::log_folder::{io, is_full};
 use super::metadata_log::MetadataLogError;
 
 /// The minimum size of the blocks that are held in reserve after the end, so that a topic can still be deleted when the disk
@@ -114,11 +114,6 @@ impl AppendedFile {
         }
         MetadataLogError::Io { action: "write", path, source }
     }
-}
-
-/// Whether the disk, or this broker's quota of it, has no space left.
-pub(super) fn is_full(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 /// Converts a length in memory to a position in a file.

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_storage::fs::{File, FileSystem};
 
-use super::appended_file::is_full;
 use super::image::MetadataIndex;
 use super::metadata_log::MetadataLogError;
 use super::stored::LOG_HEAD_BYTES;
@@ -207,4 +206,9 @@ pub(super) fn io<T>(
     result: io::Result<T>,
 ) -> Result<T, MetadataLogError> {
     result.map_err(|source| MetadataLogError::Io { action, path: path.to_owned(), source })
+}
+
+/// Whether the disk, or this broker's quota of it, has no space left.
+pub(super) fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
