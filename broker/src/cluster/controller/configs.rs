@@ -4,52 +4,14 @@ use std::collections::BTreeMap;
 
 use thalweg_protocol::TopicName;
 
+use super::topic_requests::SettingChange;
 use super::{Refusal, Rules, TopicChange};
-use crate::cluster::field::variants;
 use crate::cluster::image::{Configs, MIN_INSYNC_REPLICAS, Topic};
 use crate::config::{
     Durability, ListEdit, TopicConfig, TopicConfigError, TopicFacts, TopicOverrides,
 };
 
 const DURABILITY: &str = "durability";
-
-variants! {
-    /// The change of one setting. Changes of lists are applied to the value that the topic has when the controller plans
-    /// them, so that concurrent ones do not undo each other.
-    pub enum SettingChange {
-        Set {
-            value: String,
-        } = 1,
-        /// Restores the default.
-        Reset = 2,
-        /// Adds values, separated by commas, to a list. Those that it contains already change nothing.
-        Append {
-            values: String,
-        } = 3,
-        /// Removes values, separated by commas, from a list.
-        Subtract {
-            values: String,
-        } = 4,
-    }
-}
-
-impl SettingChange {
-    /// The text that the request contains.
-    pub fn text(&self) -> Option<&String> {
-        match self {
-            Self::Set { value } => Some(value),
-            Self::Append { values } | Self::Subtract { values } => Some(values),
-            Self::Reset => None,
-        }
-    }
-}
-
-/// A new value; `None` restores the default.
-impl From<Option<String>> for SettingChange {
-    fn from(value: Option<String>) -> Self {
-        value.map_or(Self::Reset, |value| Self::Set { value })
-    }
-}
 
 /// Properties of the topic that its settings are checked against.
 #[derive(Clone, Copy, Debug)]

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicName};
 
-use super::placement::Placement;
-use super::topics::index;
+use super::placement::{Placement, index};
 use super::{NewTopic, Refusal};
 use crate::cluster::image::Partition;
 

@@ -20,11 +20,12 @@ mod replicas;
 mod rules;
 #[cfg(test)]
 mod tests;
+mod topic_requests;
 mod topics;
 mod voters;
 
 pub use brokers::{CreatedReplica, ReplicaReport};
-pub use configs::{SettingChange, stored_defaults};
+pub use configs::stored_defaults;
 pub use election::is_healthy;
 pub use isr::{IsrChange, IsrMember, RemovalReason};
 pub use placement::directory_for;
@@ -34,7 +35,9 @@ pub use refusal::{Each, Refusal};
 pub use registration::{RegisteredDirectory, Registration};
 pub use removal::BrokerRemoval;
 pub use rules::Rules;
-pub use topics::{CreatedTopic, NewTopic, OFFSETS_TOPIC, TopicChange, TopicSelector};
+pub use topic_requests::{
+    CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
+};
 pub use voters::VoterSelection;
 
 pub(super) use brokers::{

@@ -173,3 +173,7 @@ pub fn directory_for(
     let count = |directory: &&DirectoryId| counts.get(directory).copied().unwrap_or(0);
     candidates.iter().min_by_key(count).copied()
 }
+
+pub(super) fn index(at: usize) -> PartitionIndex {
+    PartitionIndex::new(i32::try_from(at).expect("partitions are fewer than 2^31"))
+}

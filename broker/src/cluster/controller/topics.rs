@@ -2,80 +2,19 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::{BrokerId, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{TopicId, TopicName};
 
-use super::configs::{Owner, SettingChange};
-use super::placement::Placement;
+use super::configs::Owner;
+use super::placement::{Placement, index};
 use super::plan::Plan;
+use super::topic_requests::{
+    CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
+};
 use super::{Refusal, Rules, configs, manual_placement, replicas};
-use crate::cluster::field::{fields, variants};
-use crate::cluster::image::{Configs, Image, Partition, Topic};
+use crate::cluster::image::{Image, Partition, Topic};
 use crate::cluster::record::{
     PartitionsAdded, Record, TopicConfigChanged, TopicCreated, TopicDeleted,
 };
-
-/// The internal topic for groups and their offsets. Only brokers create it, write to it and change it.
-pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
-
-fields! {
-    #[derive(Default)]
-    pub struct NewTopic {
-        pub name: String,
-        /// The number of partitions; `None` means the default, or that `replicas` decides.
-        pub partitions: Option<i32>,
-        /// The number of replicas of each partition; `None` means the default, or that `replicas` decides.
-        pub replication_factor: Option<i16>,
-        /// The brokers of each partition, the preferred leader first. If empty, the controller chooses them.
-        pub replicas: Vec<(PartitionIndex, Vec<BrokerId>)>,
-        /// Settings that differ from the defaults.
-        pub configs: Vec<(String, String)>,
-        /// Whether it belongs to the brokers.
-        pub internal: bool,
-        /// Whether its name must not differ from others only in `.` and `_`. Kafka's metrics would not distinguish them.
-        pub needs_metric_name: bool,
-    }
-
-    /// A topic that was created, or would be.
-    pub struct CreatedTopic {
-        /// Its id; [`TopicId::NONE`] if the request was only validated.
-        pub id: TopicId,
-        pub name: TopicName,
-        pub partitions: i32,
-        pub replication_factor: i16,
-        /// The settings that are stored with it.
-        pub configs: Configs,
-    }
-
-    /// Changes to one topic, applied atomically.
-    #[derive(Default)]
-    pub struct TopicChange {
-        pub name: String,
-        /// The new number of partitions, which can only increase.
-        pub partitions: Option<i32>,
-        /// Whether a number of partitions that the topic already has is refused.
-        pub must_grow: bool,
-        /// The brokers of each additional partition, the preferred leader first. If empty, the controller chooses them.
-        pub new_replicas: Vec<Vec<BrokerId>>,
-        /// The new number of replicas of each partition.
-        pub replication_factor: Option<i16>,
-        pub configs: Vec<(String, SettingChange)>,
-        /// Whether settings that `configs` does not name return to their defaults.
-        pub replaces_configs: bool,
-    }
-}
-
-variants! {
-    /// How a request names a topic.
-    pub enum TopicSelector {
-        Name {
-            name: String,
-        } = 1,
-        /// Excludes a topic that was deleted and created again.
-        Id {
-            id: TopicId,
-        } = 2,
-    }
-}
 
 /// Creates a topic with the id `id`.
 pub(in crate::cluster) fn create(
@@ -287,8 +226,4 @@ fn place(
     replicas: usize,
 ) -> Vec<Arc<Partition>> {
     (from..to).map(|at| placement.place(index(at), replicas)).collect()
-}
-
-pub(super) fn index(at: usize) -> PartitionIndex {
-    PartitionIndex::new(i32::try_from(at).expect("partitions are fewer than 2^31"))
 }
