@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use thalweg_protocol::codec::{Reader, Writer};
 
-use super::stored::StoredError;
+use super::stored_error::StoredError;
 
 /// Length and CRC-32, before the body of every frame.
 pub(super) const FRAME_HEAD_BYTES: usize = 8;

@@ -44,6 +44,7 @@ mod request;
 mod request_id;
 mod snapshot;
 mod stored;
+mod stored_error;
 #[cfg(test)]
 mod tests;
 mod voters;

@@ -17,6 +17,7 @@ use super::metadata_log::Proposal;
 use super::record::{RECORD_BYTES_MIN, Record};
 use super::record_error::RecordError;
 use super::replay_error::ReplayError;
+use super::stored_error::StoredError;
 
 /// The format in which this release creates both files. Format 1 is still read, and a log file in format 1 is continued
 /// in it: its entries have no time, and each was planned on the previous one.
@@ -79,19 +80,6 @@ pub(super) struct LogContent {
 pub(super) struct Snapshot {
     pub(super) image: Image,
     pub(super) last: EntryId,
-}
-
-/// Why a file cannot be read.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum StoredError {
-    /// Synced bytes have changed.
-    Damaged { position: usize, reason: String },
-    /// A later release wrote it.
-    Format { found: u16 },
-    /// A record cannot be decoded.
-    Record { index: MetadataIndex, source: RecordError },
-    /// A record of a snapshot does not fit the ones before it, or a later release wrote it.
-    Replay { index: MetadataIndex, source: ReplayError },
 }
 
 /// The head of a log file whose entries start after `base`.

@@ -8,7 +8,8 @@ use super::recent::RecentEntries;
 use super::{FileMetadataLog, next_image, position};
 use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, MetadataPart};
-use crate::cluster::stored::{self, Effect, Entry, FORMAT, Snapshot, StoredError};
+use crate::cluster::stored::{self, Effect, Entry, FORMAT, Snapshot};
+use crate::cluster::stored_error::StoredError;
 
 /// If more than this number of entries arrive at once, they are stored as a snapshot.
 const ENTRIES_APPENDED_MAX: usize = 8;

@@ -14,7 +14,8 @@ use crate::cluster::entry_id::EntryId;
 use crate::cluster::image::Image;
 use crate::cluster::log_folder::{self, Extension, Found, io, rename_temporary, write_temporary};
 use crate::cluster::metadata_log::MetadataLogError;
-use crate::cluster::stored::{self, Effect, Entry, FORMAT, Snapshot, StoredError};
+use crate::cluster::stored::{self, Effect, Entry, FORMAT, Snapshot};
+use crate::cluster::stored_error::StoredError;
 
 /// The maximum size of a file that is read into memory.
 const FILE_BYTES_MAX: usize = 1024 * 1024 * 1024;

@@ -16,7 +16,7 @@ use crate::cluster::appended_file::{AppendedFile, position};
 use crate::cluster::file_log::FileMetadataLog;
 use crate::cluster::log_folder::{self, io, write_new};
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError};
-use crate::cluster::stored::StoredError;
+use crate::cluster::stored_error::StoredError;
 use crate::cluster::voters::VoterId;
 
 /// The folder in that of the metadata.

@@ -15,7 +15,7 @@ use crate::cluster::entry_id::EntryId;
 use crate::cluster::field::Field;
 use crate::cluster::frames::{checked, damaged, frame, read_frame, refuse_damage, with_checksum};
 use crate::cluster::image::{MetadataIndex, Term};
-use crate::cluster::stored::StoredError;
+use crate::cluster::stored_error::StoredError;
 use crate::cluster::voters::{VoterId, Voters};
 
 /// The only format so far.
