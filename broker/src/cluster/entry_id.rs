@@ -1,7 +1,34 @@
-//! The id of an entry in the metadata log. Brokers compare ids to find out whether their logs are equal.
+//! The index, term and id of an entry in the metadata log. Brokers compare ids to find out whether their logs are equal.
+
+use thalweg_protocol::number;
 
 use super::field::fields;
-use super::image::{MetadataIndex, Term};
+
+number! {
+    /// The position of an entry in the metadata log, counted from 1; 0 is before the first.
+    #[derive(Default)]
+    MetadataIndex(u64)
+}
+
+impl MetadataIndex {
+    pub const ZERO: Self = Self::new(0);
+
+    /// The next index. Saturates at the maximum.
+    #[must_use]
+    pub const fn next(self) -> Self {
+        Self::new(self.get().saturating_add(1))
+    }
+}
+
+number! {
+    /// The term in which an entry was proposed: always 1 until controllers are elected by votes.
+    #[derive(Default)]
+    Term(u64)
+}
+
+impl Term {
+    pub const FIRST: Self = Self::new(1);
+}
 
 fields! {
     /// Identifies an entry of the metadata log and its content.

@@ -25,8 +25,8 @@ use thalweg_storage::fs::FileSystem;
 
 use self::recent::RecentEntries;
 use super::appended_file::{AppendedFile, position};
-use super::entry_id::EntryId;
-use super::image::{Image, MetadataIndex, Term};
+use super::entry_id::{EntryId, MetadataIndex, Term};
+use super::image::Image;
 use super::log_folder::{self, Extension, io, rename_temporary, write_temporary};
 use super::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,

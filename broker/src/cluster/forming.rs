@@ -15,9 +15,10 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, ClusterId};
 
+use super::entry_id::MetadataIndex;
 use super::field::variants;
 use super::identity::{IdentityError, StartRole};
-use super::image::{Image, MetadataIndex};
+use super::image::Image;
 use crate::base::Monotonic;
 use crate::transport::PeerError;
 

@@ -222,7 +222,7 @@ pub fn start_role(
 mod tests {
     use super::*;
     use crate::cluster::controller::{Registration, Rules};
-    use crate::cluster::image::{MetadataIndex, Term};
+    use crate::cluster::entry_id::{MetadataIndex, Term};
     use crate::cluster::record::{ClusterCreated, METADATA_VERSION};
     use crate::cluster::request::ControllerRequest;
 

@@ -12,35 +12,10 @@ use thalweg_protocol::{
     TopicId, TopicName, TopicPartition, number,
 };
 
+use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
 use super::request_id::{AnsweredRequest, RequestId};
 use super::voters::Voters;
-
-number! {
-    /// The position of an entry in the metadata log, counted from 1; 0 is before the first.
-    #[derive(Default)]
-    MetadataIndex(u64)
-}
-
-impl MetadataIndex {
-    pub const ZERO: Self = Self::new(0);
-
-    /// The next index. Saturates at the maximum.
-    #[must_use]
-    pub const fn next(self) -> Self {
-        Self::new(self.get().saturating_add(1))
-    }
-}
-
-number! {
-    /// The term in which an entry was proposed: always 1 until controllers are elected by votes.
-    #[derive(Default)]
-    Term(u64)
-}
-
-impl Term {
-    pub const FIRST: Self = Self::new(1);
-}
 
 number! {
     /// Increases with every change of a partition's entry. A leader's ISR proposal contains the epoch that it knows.

@@ -11,7 +11,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::image::MetadataIndex;
+use super::entry_id::MetadataIndex;
 use crate::base::Monotonic;
 
 /// The maximum age of a response.

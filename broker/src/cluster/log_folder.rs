@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_storage::fs::{File, FileSystem};
 
-use super::image::MetadataIndex;
+use super::entry_id::MetadataIndex;
 use super::metadata_log::MetadataLogError;
 use super::stored::LOG_HEAD_BYTES;
 

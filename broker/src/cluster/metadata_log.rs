@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
 
-use super::entry_id::EntryId;
+use super::entry_id::{EntryId, MetadataIndex};
 use super::field::variants;
-use super::image::{Image, MetadataIndex};
+use super::image::Image;
 use super::record::Record;
 use super::record_error::RecordError;
 use super::replay_error::ReplayError;

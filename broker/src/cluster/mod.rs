@@ -58,14 +58,14 @@ pub use controller::{
     first_producer_id, is_healthy, stored_defaults,
 };
 pub use delta::Delta;
-pub use entry_id::{EntryId, LastEntry};
+pub use entry_id::{EntryId, LastEntry, MetadataIndex, Term};
 pub use file_log::{FileMetadataLog, FileMetadataLogOptions};
 pub use forming::{BlankBroker, Forming, FormingError, FormingStep, ListedBroker, continue_alone};
 pub use handle::{MetadataError, MetadataHandle};
 pub use identity::{Claim, Found, IdentityError, StartRole, start_role};
 pub use image::{
-    Broker, Configs, Endpoint, Image, MetadataIndex, Partition, PartitionEpoch, RemovedBroker,
-    Replica, ReplicaEnd, Term, Topic,
+    Broker, Configs, Endpoint, Image, Partition, PartitionEpoch, RemovedBroker, Replica,
+    ReplicaEnd, Topic,
 };
 pub use lease::{LEASE_MAX, Lease};
 pub use liveness::{HEARTBEAT_INTERVAL, Liveness, Verdict};

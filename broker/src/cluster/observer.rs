@@ -96,8 +96,7 @@ mod tests {
     use thalweg_protocol::{BrokerId, ErrorCode};
 
     use super::*;
-    use crate::cluster::entry_id::EntryId;
-    use crate::cluster::image::{MetadataIndex, Term};
+    use crate::cluster::entry_id::{EntryId, MetadataIndex, Term};
     use crate::cluster::peers::Failure;
 
     fn position(index: u64) -> MetadataPosition {

@@ -13,9 +13,9 @@ use futures_util::future::BoxFuture;
 use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
 
 use super::controller::RegisteredDirectory;
-use super::entry_id::LastEntry;
+use super::entry_id::{LastEntry, MetadataIndex};
 use super::forming::BlankBroker;
-use super::image::{Endpoint, MetadataIndex};
+use super::image::Endpoint;
 use super::metadata_log::{MetadataPart, MetadataPosition};
 use super::request_id::RequestId;
 use super::voters::VoterId;

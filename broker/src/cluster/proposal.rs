@@ -1,6 +1,7 @@
 //! Turns a proposal into the entry that is stored.
 
-use super::image::{Image, Term};
+use super::entry_id::Term;
+use super::image::Image;
 use super::metadata_log::{MetadataLogError, Proposal};
 use super::stored::{ENTRY_BYTES_MAX, Effect, Entry};
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicId, TopicPartition};
 
-use super::image::{Broker, Image, MetadataIndex, Partition, RemovedBroker, Term, Topic};
+use super::entry_id::{MetadataIndex, Term};
+use super::image::{Broker, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered, ClusterCreated,
     ClusterRecovered, DirectoryAssigned, DirectoryRegistered, METADATA_VERSION, PartitionChanged,

@@ -7,12 +7,12 @@ use thalweg_protocol::TimestampMs;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_storage::defects::{Defect, planted};
 
-use super::entry_id::EntryId;
+use super::entry_id::{EntryId, MetadataIndex, Term};
 use super::field::Field;
 use super::frames::{
     FRAME_HEAD_BYTES, checked, checksum, damaged, frame, read_frame, refuse_damage, with_checksum,
 };
-use super::image::{Image, MetadataIndex, Term};
+use super::image::Image;
 use super::metadata_log::Proposal;
 use super::record::{RECORD_BYTES_MIN, Record};
 use super::record_error::RecordError;

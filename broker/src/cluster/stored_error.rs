@@ -1,6 +1,6 @@
 //! The reasons why a file of the metadata log or of a voter's log cannot be read.
 
-use super::image::MetadataIndex;
+use super::entry_id::MetadataIndex;
 use super::record_error::RecordError;
 use super::replay_error::ReplayError;
 

@@ -4,8 +4,8 @@ use std::fmt;
 
 use thalweg_protocol::BrokerId;
 
+use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
-use super::image::{MetadataIndex, Term};
 
 fields! {
     /// A voter: a broker together with the metadata folder that it had when it became one. With a blank folder, the same

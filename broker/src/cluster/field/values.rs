@@ -11,7 +11,8 @@ use thalweg_protocol::{
 };
 
 use super::Field;
-use crate::cluster::image::{MetadataIndex, Partition, PartitionEpoch, Term};
+use crate::cluster::entry_id::{MetadataIndex, Term};
+use crate::cluster::image::{Partition, PartitionEpoch};
 
 /// Integers are big-endian, signed ones in two's complement.
 macro_rules! integers {

@@ -4,7 +4,7 @@ mod model;
 
 use super::*;
 use crate::cluster::controller::{Registration, Rules};
-use crate::cluster::image::Term;
+use crate::cluster::entry_id::Term;
 use crate::cluster::record::METADATA_VERSION;
 use crate::cluster::request::ControllerRequest;
 

@@ -6,7 +6,7 @@ use thalweg_protocol::{ErrorCode, Retry};
 
 use super::{MetadataError, MetadataHandle};
 use crate::cluster::controller::Refusal;
-use crate::cluster::image::MetadataIndex;
+use crate::cluster::entry_id::MetadataIndex;
 use crate::cluster::peers::{ClusterCall, ClusterReply, ControllerLink, Failure};
 use crate::cluster::request::{ControllerRequest, ControllerResponse};
 use crate::cluster::request_id::RequestId;

@@ -7,7 +7,8 @@ use thalweg_protocol::ClusterId;
 
 use super::*;
 use crate::cluster::controller::{RegisteredDirectory, Registration, Rules};
-use crate::cluster::image::{Endpoint, MetadataIndex, Term};
+use crate::cluster::entry_id::{MetadataIndex, Term};
+use crate::cluster::image::Endpoint;
 use crate::cluster::record::METADATA_VERSION;
 
 const SESSION: Duration = Duration::from_secs(2);

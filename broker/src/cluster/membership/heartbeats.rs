@@ -10,8 +10,8 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::base::{Clock, Monotonic};
+use crate::cluster::entry_id::MetadataIndex;
 use crate::cluster::handle::MetadataHandle;
-use crate::cluster::image::MetadataIndex;
 use crate::cluster::lease::Lease;
 use crate::cluster::liveness::HEARTBEAT_INTERVAL;
 use crate::cluster::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat, HeartbeatReply};

@@ -8,10 +8,9 @@ use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
 
 use super::{ClusterCall, ClusterReply, ControllerView, Failure, Heartbeat, HeartbeatReply};
 use crate::cluster::controller::RegisteredDirectory;
-use crate::cluster::entry_id::LastEntry;
+use crate::cluster::entry_id::{LastEntry, MetadataIndex};
 use crate::cluster::field::Field;
 use crate::cluster::forming::BlankBroker;
-use crate::cluster::image::MetadataIndex;
 use crate::cluster::metadata_log::{MetadataPart, MetadataPosition};
 use crate::cluster::request_id::RequestId;
 use crate::cluster::voters::VoterId;
@@ -264,8 +263,8 @@ fn decode_failure(reader: &mut Reader) -> Result<Failure, DecodeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::entry_id::EntryId;
-    use crate::cluster::image::{Endpoint, Term};
+    use crate::cluster::entry_id::{EntryId, Term};
+    use crate::cluster::image::Endpoint;
 
     fn voter() -> VoterId {
         VoterId { broker: BrokerId::new(3), number: u64::MAX }

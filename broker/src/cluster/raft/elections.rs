@@ -113,7 +113,7 @@ impl Elections {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::image::{MetadataIndex, Term};
+    use crate::cluster::entry_id::{MetadataIndex, Term};
 
     const fn at(ms: u64) -> Monotonic {
         Monotonic::from_ms(ms)

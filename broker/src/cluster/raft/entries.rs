@@ -7,7 +7,8 @@ use openraft::EntryPayload;
 use thalweg_protocol::TimestampMs;
 
 use super::types::{Change, Entry, metadata_index, term, voters};
-use crate::cluster::image::{Image, MetadataIndex, Term};
+use crate::cluster::entry_id::{MetadataIndex, Term};
+use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{MetadataLogError, Proposal};
 use crate::cluster::record::{QUORUM_SINCE, Record, VotersChanged};
 use crate::cluster::record_error::RecordError;

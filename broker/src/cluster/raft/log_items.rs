@@ -11,10 +11,9 @@ use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 
 use super::log_content::{Item, LogContent};
 use super::types::{Change, Entry, LogId, Vote, log_id, membership, metadata_index, term, voters};
-use crate::cluster::entry_id::EntryId;
+use crate::cluster::entry_id::{EntryId, MetadataIndex, Term};
 use crate::cluster::field::Field;
 use crate::cluster::frames::{checked, damaged, frame, read_frame, refuse_damage, with_checksum};
-use crate::cluster::image::{MetadataIndex, Term};
 use crate::cluster::stored_error::StoredError;
 use crate::cluster::voters::{VoterId, Voters};
 

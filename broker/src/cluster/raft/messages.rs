@@ -13,9 +13,8 @@ use openraft::{CommittedLeaderId, EmptyNode, Entry, EntryPayload, LeaderId, Snap
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 
 use super::types::{self, Change, LogId, StoredMembership, Types};
-use crate::cluster::entry_id::EntryId;
+use crate::cluster::entry_id::{EntryId, MetadataIndex, Term};
 use crate::cluster::field::{Field, fields, variants};
-use crate::cluster::image::{MetadataIndex, Term};
 use crate::cluster::record::QUORUM_SINCE;
 use crate::cluster::voters::{VoterId, Voters};
 

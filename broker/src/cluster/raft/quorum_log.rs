@@ -8,8 +8,8 @@ use tokio::runtime::Handle;
 
 use super::quorum::Quorum;
 use super::types::{Applied, Change};
-use crate::cluster::entry_id::EntryId;
-use crate::cluster::image::{Image, MetadataIndex};
+use crate::cluster::entry_id::{EntryId, MetadataIndex};
+use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,
 };

@@ -6,7 +6,7 @@ use openraft::{Snapshot, Vote};
 use super::messages::{SnapshotEnd, SnapshotPiece};
 use super::types::Types;
 use crate::cluster::appended_file::position;
-use crate::cluster::image::Term;
+use crate::cluster::entry_id::Term;
 use crate::cluster::voters::VoterId;
 
 /// The size of a piece. Heartbeats on the same connection wait for at most one piece.

@@ -17,9 +17,9 @@ use super::types::{
     metadata_index,
 };
 use crate::base::run_blocking;
-use crate::cluster::entry_id::EntryId;
+use crate::cluster::entry_id::{EntryId, MetadataIndex};
 use crate::cluster::file_log::FileMetadataLog;
-use crate::cluster::image::{Image, MetadataIndex};
+use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError};
 use crate::cluster::stored::{self, Effect, encode_snapshot};
 use crate::cluster::voters::VoterId;

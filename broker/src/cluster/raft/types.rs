@@ -6,8 +6,7 @@ use std::fmt;
 use bytes::Bytes;
 use openraft::{CommittedLeaderId, EmptyNode, Membership};
 
-use crate::cluster::entry_id::EntryId;
-use crate::cluster::image::{MetadataIndex, Term};
+use crate::cluster::entry_id::{EntryId, MetadataIndex, Term};
 use crate::cluster::replay_error::ReplayError;
 use crate::cluster::voters::{VoterId, Voters};
 

@@ -10,8 +10,9 @@ use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 
+use crate::cluster::entry_id::{MetadataIndex, Term};
 use crate::cluster::file_log::{FileMetadataLog, FileMetadataLogOptions};
-use crate::cluster::image::{Configs, MetadataIndex, Term};
+use crate::cluster::image::Configs;
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, Proposal};
 use crate::cluster::record::{
     ClusterCreated, METADATA_VERSION, MetadataVersionRaised, Record, TopicCreated,

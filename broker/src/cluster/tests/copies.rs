@@ -12,9 +12,9 @@ use thalweg_storage::fs::sim::{Crash, SimDisk};
 
 use super::requests::Requests;
 use crate::cluster::controller::Rules;
-use crate::cluster::entry_id::EntryId;
+use crate::cluster::entry_id::{EntryId, MetadataIndex};
 use crate::cluster::file_log::{FileMetadataLog, FileMetadataLogOptions};
-use crate::cluster::image::{Image, MetadataIndex};
+use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, MetadataPart, MetadataPosition};
 use crate::cluster::request_id::RequestId;
 use crate::cluster::stored::encode_snapshot;

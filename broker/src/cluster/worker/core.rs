@@ -7,9 +7,9 @@ use std::sync::Arc;
 use thalweg_protocol::TimestampMs;
 
 use crate::cluster::controller::{Plan, Rules};
-use crate::cluster::entry_id::EntryId;
+use crate::cluster::entry_id::{EntryId, Term};
 use crate::cluster::handle::MetadataError;
-use crate::cluster::image::{Image, Term};
+use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal,
 };

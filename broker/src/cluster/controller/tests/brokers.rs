@@ -4,7 +4,8 @@ use thalweg_protocol::{ErrorCode, TimestampMs, TopicName};
 
 use super::*;
 use crate::cluster::controller::first_producer_id;
-use crate::cluster::image::{Configs, MetadataIndex, PartitionEpoch, Replica, Term};
+use crate::cluster::entry_id::{MetadataIndex, Term};
+use crate::cluster::image::{Configs, PartitionEpoch, Replica};
 use crate::cluster::record::{BrokerRegistered, ClusterCreated, TopicCreated};
 
 fn refused(cluster: &mut Cluster, registration: Registration) -> Refusal {

@@ -7,7 +7,8 @@ use super::*;
 use crate::base::Monotonic;
 use crate::cluster::controller::VoterSelection;
 use crate::cluster::controller::voters::REPLACED_AFTER;
-use crate::cluster::image::{MetadataIndex, RemovedBroker, Term};
+use crate::cluster::entry_id::{MetadataIndex, Term};
+use crate::cluster::image::RemovedBroker;
 use crate::cluster::record::{BrokerRemoved, Record, VotersChanged};
 use crate::cluster::voters::{VoterId, Voters};
 
