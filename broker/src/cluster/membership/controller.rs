@@ -37,6 +37,9 @@ const PREPARE_MAX: Duration = Duration::from_secs(5);
 /// The pause between two probes. A killed process resets its connections shortly before its port refuses new ones.
 const PROBE_AGAIN: Duration = Duration::from_millis(20);
 
+/// The timeout of a request to fence a broker.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
 #[derive(Debug)]
 pub struct ControllerServiceOptions {
     pub broker: BrokerId,
@@ -348,7 +351,7 @@ impl ControllerService {
                 return Err(Refusal::LiveBroker { broker, addresses: known.addresses() });
             }
             Verdict::Dead if !known.fenced => {
-                super::watching::submit_all(self, self.due()).await;
+                submit_all(self, self.due()).await;
             }
             Verdict::Dead | Verdict::Unknown => {}
         }
@@ -401,7 +404,7 @@ impl CallHandler for ControllerService {
             let Some(broker) = lost else { return };
             if self.is_controller() {
                 self.examine_lost(&broker).await;
-                super::watching::submit_all(self, self.due()).await;
+                submit_all(self, self.due()).await;
             } else if broker.id == self.image().controller() {
                 self.examine_lost(&broker).await;
             }
@@ -440,6 +443,18 @@ impl ControllerLink for ControllerRoute {
 impl fmt::Debug for ControllerService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ControllerService").field("options", &self.options).finish_non_exhaustive()
+    }
+}
+
+/// Submits the requests. A request that fails is due again after a second.
+pub(super) async fn submit_all(service: &ControllerService, requests: Vec<ControllerRequest>) {
+    for request in requests {
+        if let ControllerRequest::ChangeFence { broker, .. } = &request {
+            tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
+        }
+        if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
+            tracing::warn!(%error, "cannot change the state of a broker");
+        }
     }
 }
 

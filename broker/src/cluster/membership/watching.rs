@@ -1,7 +1,6 @@
 //! Checks the sessions of all brokers on the controller, as often as heartbeats are sent.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::join_all;
@@ -9,13 +8,9 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::controller::ControllerService;
+use super::controller::{ControllerService, submit_all};
 use crate::cluster::image::Image;
 use crate::cluster::liveness::HEARTBEAT_INTERVAL;
-use crate::cluster::request::ControllerRequest;
-
-/// The timeout of a request to fence a broker.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Fences dead brokers until `stop`. Does nothing while this is the only broker or not the controller.
 pub async fn watch_brokers(service: &ControllerService, stop: &CancellationToken) {
@@ -55,18 +50,6 @@ async fn fence_expired(service: &ControllerService) {
                 }
             }
             Some(()) = submitting.next() => {}
-        }
-    }
-}
-
-/// Submits the requests. A request that fails is due again after a second.
-pub(super) async fn submit_all(service: &ControllerService, requests: Vec<ControllerRequest>) {
-    for request in requests {
-        if let ControllerRequest::ChangeFence { broker, .. } = &request {
-            tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
-        }
-        if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
-            tracing::warn!(%error, "cannot change the state of a broker");
         }
     }
 }
