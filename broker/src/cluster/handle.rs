@@ -3,87 +3,24 @@
 mod forwarding;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, ProducerId, TopicId};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
-use tokio::time::Instant;
 
 use super::controller::{
     CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic, ProducerIdBlock, Refusal,
     Registration, TopicChange, TopicSelector,
 };
 use super::image::Image;
-use super::metadata_log::{MetadataLogError, MetadataPart, MetadataPosition};
+use super::job::{Answer, Job, JobState, Work};
+use super::metadata_error::MetadataError;
+use super::metadata_log::{MetadataPart, MetadataPosition};
 use super::peers::ControllerLink;
 use super::request::{ControllerRequest, ControllerResponse};
 use super::request_id::RequestId;
-use super::worker::{Answer, Job, Work};
-
-/// Why a request to the metadata failed.
-#[derive(Clone, Debug, thiserror::Error)]
-pub enum MetadataError {
-    /// The controller refused the request; nothing has changed.
-    #[error(transparent)]
-    Refused(#[from] Refusal),
-    /// The deadline passed while the request was queued. Nothing has changed, and nothing will.
-    #[error("{what}: not started within {timeout_ms} ms; nothing was changed")]
-    TimedOut {
-        what: &'static str,
-        /// The timeout of the request, in milliseconds.
-        timeout_ms: u128,
-    },
-    /// The deadline passed while the request was being processed. It may take effect.
-    #[error("{what}: not completed within {timeout_ms} ms; it may still take effect")]
-    OutcomeUnknown {
-        what: &'static str,
-        /// The timeout of the request, in milliseconds.
-        timeout_ms: u128,
-    },
-    /// The queue is full; nothing has changed.
-    #[error("{what}: the metadata queue is full with {waiting} requests; retry later")]
-    Overloaded { what: &'static str, waiting: usize },
-    /// The broker is shutting down; nothing has changed.
-    #[error("{what}: the broker is stopping")]
-    Stopped { what: &'static str },
-    /// The metadata log could not store the change.
-    #[error(transparent)]
-    Log(#[from] Arc<MetadataLogError>),
-}
-
-impl MetadataError {
-    /// Whether this broker's copy of the metadata and the controller's log have different histories.
-    pub fn is_diverged(&self) -> bool {
-        matches!(self, Self::Log(error) if matches!(**error, MetadataLogError::Diverged { .. }))
-    }
-
-    /// Whether another broker may be the controller by now. The same request can be sent there.
-    pub fn is_lost_lead(&self) -> bool {
-        use MetadataLogError::{NotLeader, Unconfirmed};
-        matches!(self, Self::Log(error) if matches!(**error, NotLeader | Unconfirmed))
-    }
-
-    /// The error code, on which clients act.
-    pub fn code(&self) -> ErrorCode {
-        match self {
-            Self::Refused(refusal) => refusal.code(),
-            Self::TimedOut { .. } => ErrorCode::TimedOut,
-            Self::OutcomeUnknown { .. } => ErrorCode::OutcomeUnknown,
-            Self::Overloaded { .. } => ErrorCode::Overloaded,
-            Self::Stopped { .. } => ErrorCode::ShuttingDown,
-            Self::Log(error) => match **error {
-                MetadataLogError::Full { .. } => ErrorCode::StorageFull,
-                MetadataLogError::TooLarge { .. } => ErrorCode::InvalidRequest,
-                MetadataLogError::Replay { .. } => ErrorCode::Internal,
-                MetadataLogError::NotLeader => ErrorCode::TimedOut,
-                MetadataLogError::Unconfirmed => ErrorCode::OutcomeUnknown,
-                _ => ErrorCode::StorageOffline,
-            },
-        }
-    }
-}
 
 /// Access to the metadata for other modules. Cheap to clone.
 ///
@@ -140,42 +77,6 @@ impl MetadataHandle {
     pub fn queue(&self) -> impl Fn() -> usize + Send + Sync + use<> {
         let jobs = self.jobs.downgrade();
         move || jobs.upgrade().map_or(0, |jobs| jobs.max_capacity() - jobs.capacity())
-    }
-
-    /// Sends a request to the controller. The response arrives once [`MetadataHandle::image`] includes the change.
-    pub async fn submit(
-        &self,
-        request: ControllerRequest,
-        timeout: Duration,
-    ) -> Result<ControllerResponse, MetadataError> {
-        let id = self.next_request();
-        let Some(link) = &self.controller else {
-            return self.submit_as(id, request, timeout).await;
-        };
-        let deadline = Instant::now() + timeout;
-        let mut may_have_happened = false;
-        if link.is_here() {
-            match self.submit_as(id, request.clone(), timeout).await {
-                Err(error) if error.is_lost_lead() => {
-                    may_have_happened = error.code() == ErrorCode::OutcomeUnknown;
-                }
-                result => return result,
-            }
-        }
-        let left = deadline.saturating_duration_since(Instant::now());
-        forwarding::forward(link.as_ref(), self, id, &request, left, may_have_happened).await
-    }
-
-    /// Like [`submit`](Self::submit), but sends the request through `controller` even if this broker is the controller. Its
-    /// service then checks with other brokers whether the request is safe.
-    pub async fn submit_through(
-        &self,
-        controller: &dyn ControllerLink,
-        request: ControllerRequest,
-        timeout: Duration,
-    ) -> Result<ControllerResponse, MetadataError> {
-        let id = self.next_request();
-        forwarding::forward(controller, self, id, &request, timeout, false).await
     }
 
     fn next_request(&self) -> RequestId {
@@ -423,29 +324,4 @@ impl MetadataHandle {
 fn unexpected(response: &ControllerResponse) -> MetadataError {
     let message = format!("unexpected response from the controller: {}", response.name());
     MetadataError::Refused(Refusal::Forwarded { code: ErrorCode::Internal, message })
-}
-
-/// Decides whether a request was started or abandoned. Exactly one of the two happens, so that the message "nothing was
-/// changed" is always true.
-#[derive(Debug, Default)]
-pub(super) struct JobState(AtomicU8);
-
-impl JobState {
-    const WAITING: u8 = 0;
-    const STARTED: u8 = 1;
-    const ABANDONED: u8 = 2;
-
-    /// Starts the request, unless it was abandoned.
-    pub(super) fn start(&self) -> bool {
-        self.leave_waiting(Self::STARTED)
-    }
-
-    /// Abandons the request, unless it was started.
-    fn abandon(&self) -> bool {
-        self.leave_waiting(Self::ABANDONED)
-    }
-
-    fn leave_waiting(&self, to: u8) -> bool {
-        self.0.compare_exchange(Self::WAITING, to, Ordering::AcqRel, Ordering::Acquire).is_ok()
-    }
 }

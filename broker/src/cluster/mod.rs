@@ -26,10 +26,12 @@ mod frames;
 mod handle;
 mod identity;
 mod image;
+mod job;
 mod lease;
 mod liveness;
 mod log_folder;
 mod membership;
+mod metadata_error;
 mod metadata_log;
 mod observer;
 mod peers;
@@ -61,7 +63,7 @@ pub use delta::Delta;
 pub use entry_id::{EntryId, LastEntry, MetadataIndex, Term};
 pub use file_log::{FileMetadataLog, FileMetadataLogOptions};
 pub use forming::{BlankBroker, Forming, FormingError, FormingStep, ListedBroker, continue_alone};
-pub use handle::{MetadataError, MetadataHandle};
+pub use handle::MetadataHandle;
 pub use identity::{Claim, Found, IdentityError, StartRole, start_role};
 pub use image::{
     Broker, Configs, Endpoint, Image, Partition, PartitionEpoch, RemovedBroker, Replica,
@@ -75,6 +77,7 @@ pub use membership::{
     copy_metadata, hand_over_control, join_cluster, register_voter, take_part_in_elections,
     watch_brokers,
 };
+pub use metadata_error::MetadataError;
 pub use metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,
 };

@@ -3,21 +3,19 @@
 
 mod core;
 
-use std::fmt;
 use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use thalweg_protocol::{BrokerId, TopicId};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 
 pub use self::core::{ControllerCore, RequestResult};
 use super::controller::Rules;
-use super::handle::{JobState, MetadataError, MetadataHandle};
-use super::metadata_log::{MetadataLog, MetadataPart, MetadataPosition};
+use super::handle::MetadataHandle;
+use super::job::{Job, Work};
+use super::metadata_log::MetadataLog;
 use super::publisher::Publisher;
-use super::request::ControllerRequest;
-use super::request_id::RequestId;
 use crate::base::{Clock, Readiness, Tasks};
 
 /// The maximum number of requests that are committed with one entry, and so with one sync.
@@ -134,39 +132,5 @@ impl MetadataWorker {
             Work::TakeOver { part, answer } => drop(answer.send(self.core.take_over(part))),
             Work::Request { .. } => {}
         }
-    }
-}
-
-/// The channel for the result of a job.
-pub(super) type Answer<T> = oneshot::Sender<Result<T, MetadataError>>;
-
-/// Work for the metadata thread.
-#[derive(Debug)]
-pub(super) struct Job {
-    /// Starts the job, unless the caller has given up.
-    pub(super) state: Arc<JobState>,
-    pub(super) work: Work,
-}
-
-pub(super) enum Work {
-    /// Changes the metadata.
-    Request {
-        id: RequestId,
-        request: ControllerRequest,
-        answer: Answer<super::request::ControllerResponse>,
-    },
-    /// Reads the data that an observer lacks.
-    Read { position: MetadataPosition, bytes_max: usize, answer: Answer<MetadataPart> },
-    /// Stores data that the controller has sent.
-    TakeOver { part: Option<MetadataPart>, answer: Answer<MetadataPosition> },
-}
-
-impl fmt::Debug for Work {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Request { request, .. } => request.name(),
-            Self::Read { .. } => "Read",
-            Self::TakeOver { .. } => "TakeOver",
-        })
     }
 }

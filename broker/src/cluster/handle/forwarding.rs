@@ -1,12 +1,14 @@
-//! Sends a change of the metadata to the controller, from a broker that only has a copy.
+//! Sends a change of the metadata to the controller, which is this broker's metadata thread or another broker.
 
 use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, Retry};
+use tokio::time::Instant;
 
-use super::{MetadataError, MetadataHandle};
+use super::MetadataHandle;
 use crate::cluster::controller::Refusal;
 use crate::cluster::entry_id::MetadataIndex;
+use crate::cluster::metadata_error::MetadataError;
 use crate::cluster::peers::{ClusterCall, ClusterReply, ControllerLink, Failure};
 use crate::cluster::request::{ControllerRequest, ControllerResponse};
 use crate::cluster::request_id::RequestId;
@@ -17,9 +19,47 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// The timeout of one call. Afterwards the same request is sent again, to the broker that is then the controller.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
+impl MetadataHandle {
+    /// Sends a request to the controller. The response arrives once [`MetadataHandle::image`] includes the change.
+    pub async fn submit(
+        &self,
+        request: ControllerRequest,
+        timeout: Duration,
+    ) -> Result<ControllerResponse, MetadataError> {
+        let id = self.next_request();
+        let Some(link) = &self.controller else {
+            return self.submit_as(id, request, timeout).await;
+        };
+        let deadline = Instant::now() + timeout;
+        let mut may_have_happened = false;
+        if link.is_here() {
+            match self.submit_as(id, request.clone(), timeout).await {
+                Err(error) if error.is_lost_lead() => {
+                    may_have_happened = error.code() == ErrorCode::OutcomeUnknown;
+                }
+                result => return result,
+            }
+        }
+        let left = deadline.saturating_duration_since(Instant::now());
+        forward(link.as_ref(), self, id, &request, left, may_have_happened).await
+    }
+
+    /// Like [`submit`](Self::submit), but sends the request through `controller` even if this broker is the controller. Its
+    /// service then checks with other brokers whether the request is safe.
+    pub async fn submit_through(
+        &self,
+        controller: &dyn ControllerLink,
+        request: ControllerRequest,
+        timeout: Duration,
+    ) -> Result<ControllerResponse, MetadataError> {
+        let id = self.next_request();
+        forward(controller, self, id, &request, timeout, false).await
+    }
+}
+
 /// Sends a request to the controller, and returns once the image here includes its effect. A repeated request keeps its
 /// id, so that it takes effect only once. `may_have_happened`: whether an earlier attempt may take effect.
-pub(super) async fn forward(
+async fn forward(
     controller: &dyn ControllerLink,
     metadata: &MetadataHandle,
     id: RequestId,

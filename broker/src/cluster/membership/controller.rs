@@ -13,10 +13,11 @@ use tokio::sync::watch;
 use super::heartbeats::BrokerStatus;
 use crate::base::{Clock, Monotonic};
 use crate::cluster::controller::{Refusal, Registration, is_older_copy};
-use crate::cluster::handle::{MetadataError, MetadataHandle};
+use crate::cluster::handle::MetadataHandle;
 use crate::cluster::identity::IdentityError;
 use crate::cluster::image::{Broker, Image};
 use crate::cluster::liveness::{Liveness, Verdict};
+use crate::cluster::metadata_error::MetadataError;
 use crate::cluster::metadata_log::{MetadataPart, MetadataPosition};
 use crate::cluster::peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,

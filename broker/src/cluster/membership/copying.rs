@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::cluster::handle::{MetadataError, MetadataHandle};
+use crate::cluster::handle::MetadataHandle;
 use crate::cluster::image::Image;
+use crate::cluster::metadata_error::MetadataError;
 use crate::cluster::metadata_log::{MetadataLogError, MetadataPart, MetadataPosition};
 use crate::cluster::observer::{Observer, ObserverStep};
 use crate::cluster::peers::ControllerLink;

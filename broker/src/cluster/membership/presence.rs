@@ -9,8 +9,9 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::controller::ReplicaReport;
-use crate::cluster::handle::{MetadataError, MetadataHandle};
+use crate::cluster::handle::MetadataHandle;
 use crate::cluster::image::Image;
+use crate::cluster::metadata_error::MetadataError;
 use crate::cluster::request::ControllerRequest;
 
 /// The timeout of one request.

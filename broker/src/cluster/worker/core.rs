@@ -8,8 +8,8 @@ use thalweg_protocol::TimestampMs;
 
 use crate::cluster::controller::{Plan, Rules};
 use crate::cluster::entry_id::{EntryId, Term};
-use crate::cluster::handle::MetadataError;
 use crate::cluster::image::Image;
+use crate::cluster::metadata_error::MetadataError;
 use crate::cluster::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal,
 };
