@@ -2,7 +2,7 @@
 
 use thalweg_protocol::{ErrorCode, GroupEpoch, MemberEpoch, Offset, TopicPartition};
 
-use super::request::GroupKind;
+use super::kind::GroupKind;
 
 /// Why a request to a group was refused. The group has not changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -7,12 +7,13 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::assignor::assignor;
 use super::error::GroupError;
+use super::kind::GroupKind;
 use super::limits::check_group;
 use super::member::Member;
 use super::offsets::check_count;
 use super::options::GroupContext;
 use super::record::{Name, Record};
-use super::request::{GroupKind, Heartbeat, HeartbeatAnswer, Subscription};
+use super::request::{Heartbeat, HeartbeatAnswer, Subscription};
 use super::state::{Group, Groups};
 use super::stored::{Current, StoredGroup, StoredMember};
 use super::subscription::check_names;

@@ -9,9 +9,11 @@
 
 pub mod assignor;
 mod classic;
+mod client_info;
 mod describe;
 mod error;
 mod figures;
+mod kind;
 mod limits;
 mod member;
 mod membership;
@@ -34,17 +36,18 @@ pub use classic::{
     ClassicHeartbeat, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver, MemberProtocol,
     StoredAssignment, StoredClassicMember, StoredGeneration, SyncGroup, Synced,
 };
+pub use client_info::ClientInfo;
 pub use describe::GroupFigures;
 pub use error::GroupError;
+pub use kind::GroupKind;
 pub use limits::check_group;
 pub use options::{GroupContext, GroupOptions, TopicFacts, Topics};
 pub use partitions::Partitions;
-pub use pending::PendingId;
 pub use record::{Name, Record, RecordError};
 pub use request::{
-    Answer, AssignedTopic, ClassicBytes, ClientInfo, Commit, CommitItem, CommittedOffset,
-    DeleteOffsets, DescribedGroup, DescribedMember, DescribedOffset, Each, FetchOffsets, GroupKind,
-    GroupState, Heartbeat, HeartbeatAnswer, ListedGroup, Request, Subscription,
+    Answer, AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, DeleteOffsets,
+    DescribedGroup, DescribedMember, DescribedOffset, Each, FetchOffsets, GroupState, Heartbeat,
+    HeartbeatAnswer, ListedGroup, PendingId, Request, Subscription,
 };
 pub use round::Round;
 pub use sessions::{Fenced, SESSION_CHECK};

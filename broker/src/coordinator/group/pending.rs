@@ -4,11 +4,7 @@ use std::collections::HashMap;
 
 use super::error::GroupError;
 use super::record::Name;
-use super::request::Answer;
-
-/// The number of a pending request within its shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PendingId(u64);
+use super::request::{Answer, PendingId};
 
 /// The member that waits for a response.
 #[derive(Clone, Debug, PartialEq, Eq)]

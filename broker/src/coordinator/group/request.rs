@@ -1,7 +1,5 @@
 //! Requests to a group's coordinator and their responses, independent of the wire protocol.
 
-use std::fmt;
-
 use bytes::Bytes;
 use thalweg_protocol::{
     GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId,
@@ -9,26 +7,9 @@ use thalweg_protocol::{
 };
 
 use super::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced};
+use super::client_info::ClientInfo;
 use super::error::GroupError;
-use super::pending::PendingId;
-
-/// The protocol by which the members of a group share partitions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GroupKind {
-    /// The broker assigns partitions. Includes groups that only commit offsets.
-    Consumer,
-    /// The members assign partitions among themselves, by Kafka's classic protocol.
-    Classic,
-}
-
-impl fmt::Display for GroupKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Consumer => "consumer",
-            Self::Classic => "classic",
-        })
-    }
-}
+use super::kind::GroupKind;
 
 /// The state of a group, for both kinds. Kafka's names of a classic group's states are in the docs of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,15 +31,6 @@ pub struct Subscription {
     pub names: Vec<String>,
     /// A regular expression that adds every topic whose whole name it matches.
     pub pattern: Option<String>,
-}
-
-/// The client of a member. Only shown in descriptions.
-#[derive(Clone, Debug, PartialEq, Eq, Default)]
-pub struct ClientInfo {
-    /// The client's name, from its handshake.
-    pub name: String,
-    /// Its address.
-    pub host: String,
 }
 
 /// A member's heartbeat.
@@ -323,6 +295,10 @@ impl Request {
         matches!(self, Self::Join(_) | Self::Sync(_))
     }
 }
+
+/// The number of a pending request within its shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct PendingId(pub(super) u64);
 
 /// The response of a shard.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -19,6 +19,7 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::classic::{Classic, ClassicMember, ReservedIds};
 use super::figures::Figures;
+use super::kind::GroupKind;
 use super::member::Member;
 use super::options::{GroupContext, GroupOptions};
 use super::partitions::Partitions;
@@ -26,7 +27,7 @@ use super::pattern::Patterns;
 use super::pending::PendingRequests;
 use super::record::{Name, Record};
 use super::replaced_topics::OffsetTopic;
-use super::request::{CommittedOffset, GroupKind, GroupState};
+use super::request::{CommittedOffset, GroupState};
 use super::stored::StoredGroup;
 use super::subscription::Matched;
 use crate::base::Monotonic;

@@ -6,8 +6,10 @@ use thalweg_protocol::{
     TopicPartition,
 };
 
+use super::client_info::ClientInfo;
+use super::kind::GroupKind;
 use super::partitions::Partitions;
-use super::request::{ClientInfo, CommittedOffset, GroupKind, Subscription};
+use super::request::{CommittedOffset, Subscription};
 
 /// The stored state of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,11 +8,12 @@ use super::request::{JoinGroup, Joined, JoinedMember, MemberProtocol};
 use super::state::{Classic, Joiner};
 use super::stored::{StoredClassicMember, own};
 use crate::coordinator::group::error::GroupError;
+use crate::coordinator::group::kind::GroupKind;
 use crate::coordinator::group::limits::check_group;
 use crate::coordinator::group::options::GroupContext;
 use crate::coordinator::group::pending::Waiter;
 use crate::coordinator::group::record::{Name, Record};
-use crate::coordinator::group::request::{Answer, GroupKind};
+use crate::coordinator::group::request::Answer;
 use crate::coordinator::group::state::{Group, Groups};
 use crate::coordinator::group::stored::StoredGroup;
 

@@ -8,10 +8,10 @@ use thalweg_storage::defects::{Defect, planted};
 use super::request::{ClassicHeartbeat, LeaveGroup, Leaver};
 use super::state::Classic;
 use crate::coordinator::group::error::GroupError;
+use crate::coordinator::group::kind::GroupKind;
 use crate::coordinator::group::limits::check_group;
 use crate::coordinator::group::options::GroupContext;
 use crate::coordinator::group::record::{Name, Record};
-use crate::coordinator::group::request::GroupKind;
 use crate::coordinator::group::state::Groups;
 
 /// A member's claim to be in a generation.

@@ -8,9 +8,10 @@ use thalweg_storage::defects::{Defect, planted};
 use super::state::{Classic, Joiner, Rebalance};
 use super::stored::{StoredClassicMember, StoredGeneration};
 use crate::coordinator::group::error::GroupError;
+use crate::coordinator::group::kind::GroupKind;
 use crate::coordinator::group::options::GroupContext;
 use crate::coordinator::group::record::{Name, Record};
-use crate::coordinator::group::request::{Answer, GroupKind};
+use crate::coordinator::group::request::Answer;
 use crate::coordinator::group::state::Groups;
 use crate::coordinator::group::stored::StoredGroup;
 

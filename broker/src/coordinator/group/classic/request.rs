@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use thalweg_protocol::GroupEpoch;
 
-use crate::coordinator::group::request::ClientInfo;
+use crate::coordinator::group::client_info::ClientInfo;
 
 /// A protocol by which a member can share partitions, with the member's subscription for it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,9 +8,8 @@ use thalweg_protocol::GroupEpoch;
 use super::request::MemberProtocol;
 use super::stored::{StoredAssignment, StoredClassicMember, StoredGeneration};
 use crate::base::Monotonic;
-use crate::coordinator::group::pending::PendingId;
 use crate::coordinator::group::record::Name;
-use crate::coordinator::group::request::GroupState;
+use crate::coordinator::group::request::{GroupState, PendingId};
 
 /// The classic members of a group, and their rebalance. A group with other members has none.
 #[derive(Clone, Debug, Default)]

@@ -5,7 +5,7 @@ use thalweg_protocol::GroupEpoch;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 
 use super::request::MemberProtocol;
-use crate::coordinator::group::request::ClientInfo;
+use crate::coordinator::group::client_info::ClientInfo;
 use crate::coordinator::group::stored::{put_optional, take_optional};
 
 /// The stored properties of a classic member.
