@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 
 use regex::{Regex, RegexBuilder};
+use thalweg_protocol::TopicId;
 
 /// The maximum length of a pattern, in bytes.
 const PATTERN_BYTES_MAX: usize = 1_024;
@@ -33,6 +34,10 @@ impl Pattern {
         self.regex.as_ref().is_some_and(|regex| regex.is_match(name))
     }
 }
+
+/// Cache of matching topics, keyed by the pattern's address, so that each pattern is matched only once for all members
+/// and groups. Holding the `Arc` keeps the address from being reused.
+pub(super) type Matched = HashMap<*const Pattern, (Arc<Pattern>, Vec<TopicId>)>;
 
 /// The patterns in use.
 #[derive(Debug, Default)]

@@ -19,11 +19,11 @@ use super::member::Member;
 use super::membership::EpochClaim;
 use super::options::{GroupContext, Topics};
 use super::partitions::Partitions;
+use super::pattern::Matched;
 use super::record::{Name, Record};
 use super::request::{AssignedTopic, Heartbeat, HeartbeatAnswer};
 use super::state::{Group, Groups};
 use super::stored::{Current, StoredGroup};
-use super::subscription::Matched;
 
 impl Groups {
     /// Computes the targets of all changed groups, once for all changes of a round. Removes groups without members and

@@ -12,16 +12,7 @@ use thalweg_protocol::{TopicId, TopicPartition};
 use super::options::{GroupContext, TopicFacts, Topics};
 use super::record::{Name, Record};
 use super::request::CommittedOffset;
-use super::state::Groups;
-
-/// A topic with committed offsets.
-#[derive(Debug, Default)]
-pub(super) struct OffsetTopic {
-    /// The number of its offsets in all groups.
-    pub(super) offsets: usize,
-    /// Its name, unless it was missing already when its offsets were loaded.
-    name: Option<Name>,
-}
+use super::state::{Groups, OffsetTopic};
 
 impl Groups {
     /// Remembers the name of a topic with offsets, because nobody knows it once the topic is deleted.

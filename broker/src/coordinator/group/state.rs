@@ -23,13 +23,11 @@ use super::kind::GroupKind;
 use super::member::Member;
 use super::options::{GroupContext, GroupOptions};
 use super::partitions::Partitions;
-use super::pattern::Patterns;
+use super::pattern::{Matched, Patterns};
 use super::pending::PendingRequests;
 use super::record::{Name, Record};
-use super::replaced_topics::OffsetTopic;
 use super::request::{CommittedOffset, GroupState};
 use super::stored::StoredGroup;
-use super::subscription::Matched;
 use crate::base::Monotonic;
 
 #[derive(Debug)]
@@ -74,6 +72,15 @@ pub(super) struct Group {
     /// The members of a classic group.
     pub(super) classic: Classic,
     pub(super) figures: Figures,
+}
+
+/// A topic with committed offsets.
+#[derive(Debug, Default)]
+pub(super) struct OffsetTopic {
+    /// The number of its offsets in all groups.
+    pub(super) offsets: usize,
+    /// Its name, unless it was missing already when its offsets were loaded.
+    pub(super) name: Option<Name>,
 }
 
 /// The member that owns a partition.

@@ -1,13 +1,13 @@
 //! Subscriptions: topic names and patterns, and the existing topics that match them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use thalweg_protocol::{TopicId, TopicName};
 
 use super::error::GroupError;
 use super::options::Topics;
-use super::pattern::Pattern;
+use super::pattern::{Matched, Pattern};
 use super::record::Name;
 use super::request::Subscription;
 use super::state::Groups;
@@ -39,10 +39,6 @@ pub(super) fn check_names(group: &str, names: &[String]) -> Result<(), GroupErro
     }
     Ok(())
 }
-
-/// Cache of matching topics, keyed by the pattern's address, so that each pattern is matched only once for all members
-/// and groups. Holding the `Arc` keeps the address from being reused.
-pub(super) type Matched = HashMap<*const Pattern, (Arc<Pattern>, Vec<TopicId>)>;
 
 /// The existing topics that match a subscription, in ascending order.
 fn topics_of(
