@@ -8,9 +8,8 @@ use std::time::Duration;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
 
-use self::isr_changes::WatermarkHold;
 use self::progress::FollowerProgress;
-pub use self::progress::FollowerStatus;
+pub use self::progress::{FollowerStatus, Progress};
 use super::effect::Effect;
 use super::following::LogState;
 use super::high_watermark::{Durability, Ends};
@@ -18,18 +17,6 @@ use super::history::Follower;
 use super::isr::{Isr, Member};
 use super::leadership::Leadership;
 use crate::base::Monotonic;
-
-/// The progress of a follower, from a fetch whose history matched: up to its end it has the same records as the leader.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Progress {
-    pub follower: Follower,
-    /// The leader epoch that the fetch names.
-    pub epoch: LeaderEpoch,
-    pub log_start: Offset,
-    pub ends: Ends,
-    /// The time of the fetch.
-    pub now: Monotonic,
-}
 
 /// The state of one leader. Reads no clock, opens no file, sends nothing.
 ///
@@ -52,6 +39,14 @@ pub struct Leader {
     durability: Durability,
     /// A follower that has not caught up for this time leaves the ISR.
     pub(super) lag_max: Duration,
+}
+
+/// A bounded time in which the high watermark waits for a follower that is about to join the ISR.
+#[derive(Clone, Copy, Debug)]
+struct WatermarkHold {
+    broker: BrokerId,
+    /// When it ends.
+    until: Monotonic,
 }
 
 /// The default of `replica_lag_ms_max`.

@@ -28,8 +28,8 @@ use std::time::Duration;
 use thalweg_protocol::{BrokerId, Offset};
 use thalweg_storage::defects::{Defect, planted};
 
-use super::Leader;
 use super::progress::FollowerProgress;
+use super::{Leader, WatermarkHold};
 use crate::base::Monotonic;
 use crate::partition::effect::Effect;
 use crate::partition::high_watermark::Durability;
@@ -44,14 +44,6 @@ const HOLD_PAUSE: Duration = Duration::from_secs(10);
 
 /// How often a proposal is repeated.
 const REPEAT: Duration = Duration::from_secs(1);
-
-/// A bounded time in which the high watermark waits for a follower that is about to join the ISR.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct WatermarkHold {
-    pub(super) broker: BrokerId,
-    /// When it ends.
-    pub(super) until: Monotonic,
-}
 
 impl Leader {
     /// Proposes the changes that are due. Must run before the high watermark advances, because new members need all committed

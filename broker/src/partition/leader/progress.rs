@@ -11,10 +11,9 @@
 
 use std::time::Duration;
 
-use thalweg_protocol::{BrokerEpoch, BrokerId, Offset};
+use thalweg_protocol::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
 
-use super::Progress;
 use crate::base::Monotonic;
 use crate::partition::high_watermark::{Durability, Ends};
 use crate::partition::history::Follower;
@@ -27,6 +26,18 @@ const REJECTED_PAUSE_MAX: Duration = Duration::from_mins(5);
 
 /// A time later than all others.
 const NEVER: Monotonic = Monotonic::new(Duration::MAX);
+
+/// The progress of a follower, from a fetch whose history matched: up to its end it has the same records as the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Progress {
+    pub follower: Follower,
+    /// The leader epoch that the fetch names.
+    pub epoch: LeaderEpoch,
+    pub log_start: Offset,
+    pub ends: Ends,
+    /// The time of the fetch.
+    pub now: Monotonic,
+}
 
 /// The progress of a follower, for administrators and metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

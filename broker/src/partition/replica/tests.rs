@@ -12,10 +12,10 @@ use super::super::following::LogState;
 use super::super::high_watermark::{Durability, Ends};
 use super::super::history::Follower;
 use super::super::isr::{IsrProposal, Member, RemovalReason};
-use super::super::leader::Progress;
 use super::super::leadership::Leadership;
 use super::{Effect, Input, Replica};
 use crate::base::Monotonic;
+use crate::partition::leader::Progress;
 use crate::partition::tests::caught::assert_caught;
 
 const ME: BrokerId = BrokerId::new(1);
