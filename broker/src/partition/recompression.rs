@@ -8,12 +8,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
-use thalweg_protocol::batch::{BatchHeader, Compression, Recompressor};
+use thalweg_protocol::batch::{BatchHeader, Recompressor};
 use thalweg_storage::CheckedBatch;
 use tokio::sync::Semaphore;
 
 use super::error::PartitionError;
 use super::partition::Partition;
+use super::settings::Codec;
 use crate::base::run_blocking;
 
 /// The maximum number of batches that are compressed at a time. Each needs up to 64 MiB before and after it, and the tables of
@@ -23,9 +24,6 @@ const THREADS_MAX: usize = 4;
 /// The highest level of zstd that is used. Its tables need about 80 MiB for a large batch, and those of level 22 eight
 /// times as much.
 const ZSTD_LEVEL_MAX: i32 = 19;
-
-/// A codec and its level.
-pub type Codec = (Compression, Option<i32>);
 
 /// Compresses batches on other threads. Cheap to clone.
 #[derive(Clone, Debug)]

@@ -7,7 +7,6 @@ use thalweg_protocol::batch::{Compression, TimestampType};
 use thalweg_storage::{CompactionOptions, LogOptions};
 
 use super::high_watermark::Durability;
-use super::recompression::Codec;
 use crate::config::{self, BrokerConfig, StoredCompression, TopicConfig, TopicOverrides};
 
 /// The largest allowed ratio between decompressed and compressed size of a batch: far above that of real records, far below
@@ -16,6 +15,9 @@ const COMPRESSION_RATIO_MAX: usize = 1_000;
 
 /// Maximum number of bytes to which one batch may decompress, and so the memory that its validation may use.
 const UNCOMPRESSED_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// A codec and its level.
+pub type Codec = (Compression, Option<i32>);
 
 /// The settings of a partition; replaced when the topic is altered.
 #[derive(Clone, Debug)]
