@@ -13,6 +13,7 @@ mod create;
 mod folders;
 mod lost_groups;
 mod plan;
+mod strays;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -22,9 +23,8 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicPartition};
 use thalweg_storage::{Log, LogDir, RecoveryReport};
 
 use self::changes::Changes;
-use self::create::Created;
-use self::folders::{restore_metadata, restore_stray};
 use self::plan::{Local, Plan, Wanted};
+use self::strays::{restore_metadata, restore_stray};
 use crate::base::{Clock, parallel_for_each};
 use crate::cluster::{ControllerRequest, Image, Topic};
 use crate::config::BrokerConfig;
@@ -68,6 +68,12 @@ pub struct Assignment {
     followed: Vec<(TopicPartition, BrokerId)>,
     /// Changes to log when the image was applied.
     changes: Changes,
+}
+
+/// A replica with a folder, whose directory is not committed yet.
+struct Created {
+    directory: Arc<Directory>,
+    log: Log,
 }
 
 impl Assignment {

@@ -12,18 +12,12 @@ use std::sync::Arc;
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_storage::{DirState, Log, LogError, PartitionMetadata};
 
-use super::Assignment;
-use super::folders::{has_stray, restore_metadata, restore_stray, set_aside};
 use super::plan::Wanted;
+use super::strays::{has_stray, restore_metadata, restore_stray, set_aside};
+use super::{Assignment, Created};
 use crate::base::parallel_for_each;
 use crate::cluster::{AssignedReplica, ControllerRequest, CreatedReplica, Image, ReplicaReport};
 use crate::partition::{Directory, no_directory};
-
-/// A replica with a folder, whose directory is not committed yet.
-pub(super) struct Created {
-    pub(super) directory: Arc<Directory>,
-    pub(super) log: Log,
-}
 
 impl Assignment {
     /// Creates the folders of new replicas.

@@ -1,0 +1,63 @@
+//! Sets the folder of one replica aside as a stray one, removes or restores it, and restores its `partition.metadata`.
+
+use thalweg_protocol::TopicPartition;
+use thalweg_storage::{FolderName, LogDir, PartitionMetadata};
+
+use super::plan::Wanted;
+
+/// Removes a stray folder whose topic was deleted.
+pub(super) fn remove_stray(dir: &LogDir, at: TopicPartition) {
+    match dir.remove_stray(at) {
+        Ok(_) => tracing::info!(partition = %at, "removed its stray folder: the topic was deleted"),
+        Err(error) => tracing::warn!(partition = %at, %error, "cannot remove its stray folder"),
+    }
+}
+
+/// Renames a folder to a stray one.
+pub(super) fn set_aside(dir: &LogDir, at: TopicPartition) {
+    match dir.set_aside_stray(at) {
+        Ok(Some(folder)) => tracing::warn!(
+            folder = %folder.display(),
+            "the metadata does not have this replica: its folder was set aside; `thalweg cluster stray` lists and removes such folders"
+        ),
+        Ok(None) => {}
+        Err(error) => {
+            tracing::warn!(partition = %at, %error, "cannot set its folder aside");
+        }
+    }
+}
+
+/// Whether a folder of this partition was set aside.
+pub(super) fn has_stray(dir: &LogDir, at: TopicPartition) -> bool {
+    dir.fs().exists(&dir.path().join(FolderName::stray(at).to_string()))
+}
+
+/// Restores a stray folder whose replica is in the metadata again.
+pub(super) fn restore_stray(dir: &LogDir, at: TopicPartition) {
+    if dir.fs().exists(&dir.folder(at)) || !has_stray(dir, at) {
+        return;
+    }
+    match dir.restore_stray(at) {
+        Ok(folder) => {
+            tracing::info!(folder = %folder.display(), "the metadata has this replica again: its folder was restored");
+        }
+        Err(error) => tracing::warn!(partition = %at, %error, "cannot restore its stray folder"),
+    }
+}
+
+/// Writes a missing `partition.metadata` again.
+pub(super) fn restore_metadata(dir: &LogDir, wanted: &Wanted) {
+    let (name, topic) = (wanted.topic.name.to_string(), wanted.at.topic);
+    match dir.restore_metadata(wanted.at, &PartitionMetadata { topic, name }) {
+        Ok(true) => {
+            tracing::warn!(
+                partition = wanted.name(),
+                "its partition.metadata was missing, and is written again"
+            );
+        }
+        Ok(false) => {}
+        Err(error) => {
+            tracing::warn!(partition = wanted.name(), %error, "cannot write its missing partition.metadata");
+        }
+    }
+}
