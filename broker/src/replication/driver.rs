@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::assignment::{Assignment, AssignmentOptions};
 use super::catch_up_rate::CatchUpRate;
 use super::fetch_state::FetchOptions;
-use super::fetcher::FetcherOptions;
+use super::fetcher_options::FetcherOptions;
 use super::fetchers::{Fetchers, FollowerReports};
 use super::figures::show_figures;
 use super::isr_requests::IsrRequestQueue;

@@ -7,34 +7,18 @@ use futures_util::stream::FuturesUnordered;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
-use super::catch_up_rate::CatchUpRate;
-use super::fetch_state::{FetchOptions, FetchState, FollowerStep};
+use super::fetch_state::{FetchState, FollowerStep};
+use super::fetcher_options::FetcherOptions;
 use super::inbox::Inbox;
-use super::leaders::Leaders;
 use super::messages::{FetchId, ReplicaFetched, ReplicaSynced, SyncedEnd};
 use super::repairs::{Repair, Repaired, Repairs};
-use crate::base::{Clock, run_blocking};
-use crate::metrics::{LagMetrics, ReplicationMetrics};
+use crate::base::run_blocking;
+use crate::metrics::LagMetrics;
 use crate::partition::{
-    Deletion, Divergence, Follower, Partition, PartitionError, ReplicaPosition, Table,
-    delete_as_leaders, truncate_diverged,
+    Deletion, Divergence, Partition, PartitionError, ReplicaPosition, delete_as_leaders,
+    truncate_diverged,
 };
 use crate::transport::PeerError;
-
-/// Options shared by all fetchers.
-#[derive(Clone, Debug)]
-pub(crate) struct FetcherOptions {
-    pub(crate) me: Follower,
-    /// The connections to the leaders.
-    pub(crate) leaders: Arc<dyn Leaders>,
-    pub(crate) table: Arc<Table>,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) metrics: Arc<ReplicationMetrics>,
-    /// Limits for each fetch.
-    pub(crate) fetch: FetchOptions,
-    /// The shared limit on the rate for replicas that are behind.
-    pub(crate) catch_up: Arc<CatchUpRate>,
-}
 
 /// Copies logs from one leader broker.
 #[derive(Debug)]

@@ -8,7 +8,8 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-use super::fetcher::{Fetcher, FetcherOptions};
+use super::fetcher::Fetcher;
+use super::fetcher_options::FetcherOptions;
 use super::inbox::Inbox;
 use super::messages::SyncedEnd;
 use crate::base::Tasks;

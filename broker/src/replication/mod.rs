@@ -10,6 +10,7 @@ mod catch_up_rate;
 mod driver;
 mod fetch_state;
 mod fetcher;
+mod fetcher_options;
 mod fetchers;
 mod figures;
 mod inbox;

@@ -12,7 +12,7 @@ use futures_util::{FutureExt, StreamExt};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId};
 
 use super::fetch_state::FollowerStep;
-use super::fetcher::FetcherOptions;
+use super::fetcher_options::FetcherOptions;
 use super::messages::ReplicaRead;
 use crate::base::run_blocking;
 use crate::partition::{DamagedRange, Partition, PartitionError, ReplicaPosition, ReplicaRecords};

@@ -1,0 +1,25 @@
+//! The dependencies and limits of fetchers and their repairs.
+
+use std::sync::Arc;
+
+use super::catch_up_rate::CatchUpRate;
+use super::fetch_state::FetchOptions;
+use super::leaders::Leaders;
+use crate::base::Clock;
+use crate::metrics::ReplicationMetrics;
+use crate::partition::{Follower, Table};
+
+/// Options shared by all fetchers.
+#[derive(Clone, Debug)]
+pub(crate) struct FetcherOptions {
+    pub(crate) me: Follower,
+    /// The connections to the leaders.
+    pub(crate) leaders: Arc<dyn Leaders>,
+    pub(crate) table: Arc<Table>,
+    pub(crate) clock: Arc<dyn Clock>,
+    pub(crate) metrics: Arc<ReplicationMetrics>,
+    /// Limits for each fetch.
+    pub(crate) fetch: FetchOptions,
+    /// The shared limit on the rate for replicas that are behind.
+    pub(crate) catch_up: Arc<CatchUpRate>,
+}
