@@ -1,22 +1,22 @@
 //! Encodes responses of `api` as frames of the native protocol.
 
 mod cluster;
+mod fields;
+mod frames;
 mod groups;
 mod records;
 mod topics;
 
-use thalweg_protocol::codec::Chunks;
-use thalweg_protocol::frame::{error_frame, response_frame, response_frame_in};
-use thalweg_protocol::native::{self, ApiError, RequestHeader, ResponseHeader, Wire};
+use thalweg_protocol::native::{self, RequestHeader};
 use thalweg_storage::Read;
 
 use self::cluster::{cluster, elected, rebuilding, removal, replicas, strays, voters};
+use self::frames::frame;
+pub(crate) use self::frames::{encode_failure, encode_handshake};
 use self::records::{compacted, deleted, epoch_ends, fetched, listed, produced};
 use self::topics::{created, described, from_metadata, outcomes, removed};
-use super::by_topic::by_topic;
 use super::replicas::from_fetched;
 use crate::api::{Failure, Response, init_producer, peers};
-use crate::cluster::Broker;
 use crate::frontend::{EncodedResponse, error_codes};
 
 /// Encodes the response to the request with this `header`, in the same version.
@@ -119,40 +119,4 @@ fn peer(header: &RequestHeader, response: peers::Response) -> EncodedResponse {
         }
         peers::Response::ReplicaSynced => respond(frame(header, &native::ReplicaSyncedResponse {})),
     }
-}
-
-/// The response to a request that failed as a whole.
-pub(crate) fn encode_failure(correlation: u32, failure: Failure) -> Chunks {
-    error_frame(&ResponseHeader::failed(correlation, error(failure)))
-}
-
-/// The response to a handshake.
-pub(crate) fn encode_handshake(correlation: u32, response: &native::HandshakeResponse) -> Chunks {
-    response_frame(&ResponseHeader::ok(correlation), Some(response))
-}
-
-/// The frame of a response, in the version of its request.
-fn frame(header: &RequestHeader, body: &impl Wire) -> Chunks {
-    response_frame_in(header.version, &ResponseHeader::ok(header.correlation), Some(body))
-}
-
-/// Converts a number. One beyond `u32` becomes the maximum.
-fn count(number: usize) -> u32 {
-    u32::try_from(number).unwrap_or(u32::MAX)
-}
-
-fn error(failure: Failure) -> ApiError {
-    ApiError { code: failure.code, message: failure.message }
-}
-
-fn split<T>(outcome: Result<T, Failure>) -> (Option<T>, Option<ApiError>) {
-    match outcome {
-        Ok(value) => (Some(value), None),
-        Err(failure) => (None, Some(error(failure))),
-    }
-}
-
-/// The address of `broker` for clients of `listener`, or an empty one if the broker has no such listener.
-fn endpoint(broker: &Broker, listener: &str) -> (String, u16) {
-    broker.endpoint(listener).map_or((String::new(), 0), |at| (at.host.clone(), at.port))
 }

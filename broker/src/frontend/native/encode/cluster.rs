@@ -3,7 +3,7 @@
 use thalweg_protocol::native;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 
-use super::{count, endpoint, split};
+use super::fields::{count, endpoint, split};
 use crate::api::describe_replicas::{self, LedPartition};
 use crate::api::{
     describe_cluster, elect_leaders, rebuild_replicas, remove_broker, stray_replicas, voters,

@@ -3,12 +3,14 @@
 use thalweg_protocol::native::{self, ApiError, RequestHeader};
 use thalweg_protocol::{BrokerId, GroupEpoch, PartitionIndex, TopicPartition};
 
-use super::{by_topic, encode_failure, error, frame};
+use super::fields::error;
+use super::frames::{encode_failure, frame};
 use crate::api::{Failure, groups};
 use crate::coordinator::{
     AssignedTopic, CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupKind,
     GroupState, ListedGroup, Subscription,
 };
+use crate::frontend::native::by_topic::by_topic;
 use crate::frontend::{EncodedResponse, error_codes};
 
 /// Encodes the response to the request with this `header`.

@@ -4,10 +4,11 @@ use bytes::Bytes;
 use thalweg_protocol::native::{self, EpochEnd, LeaderHint};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
-use super::{by_topic, error, split};
+use super::fields::{error, split};
 use crate::api::{
     Failure, Hint, compact_topics, delete_records, fetch, leader_epoch, list_offsets, produce,
 };
+use crate::frontend::native::by_topic::by_topic;
 
 const fn leader(hint: Hint) -> Option<LeaderHint> {
     match hint {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::native;
 use thalweg_protocol::{Offset, TopicId};
 
-use super::{endpoint, error, split};
+use super::fields::{endpoint, error, split};
 use crate::api::{Failure, describe_topics, metadata, topics};
 use crate::cluster::{CreatedTopic, Partition, Topic};
 use crate::config::{DescribedSetting, SettingSource};

@@ -1,0 +1,27 @@
+//! Converts the values that many responses contain: counts, errors and addresses.
+
+use thalweg_protocol::native::ApiError;
+
+use crate::api::Failure;
+use crate::cluster::Broker;
+
+/// Converts a number. One beyond `u32` becomes the maximum.
+pub(super) fn count(number: usize) -> u32 {
+    u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+pub(super) fn error(failure: Failure) -> ApiError {
+    ApiError { code: failure.code, message: failure.message }
+}
+
+pub(super) fn split<T>(outcome: Result<T, Failure>) -> (Option<T>, Option<ApiError>) {
+    match outcome {
+        Ok(value) => (Some(value), None),
+        Err(failure) => (None, Some(error(failure))),
+    }
+}
+
+/// The address of `broker` for clients of `listener`, or an empty one if the broker has no such listener.
+pub(super) fn endpoint(broker: &Broker, listener: &str) -> (String, u16) {
+    broker.endpoint(listener).map_or((String::new(), 0), |at| (at.host.clone(), at.port))
+}
