@@ -1,13 +1,15 @@
 //! Decodes frames of the native protocol to requests of `api`.
 
+mod body;
 mod groups;
 
 use std::time::Duration;
 
-use thalweg_protocol::codec::{DecodeError, Reader};
-use thalweg_protocol::native::{self, Api, RequestHeader, Wire};
+use thalweg_protocol::codec::Reader;
+use thalweg_protocol::native::{self, Api, RequestHeader};
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
+use self::body::whole;
 use super::replicas::{to_fetch, to_read, to_synced};
 use crate::api::{
     Failure, Request, compact_topics, delete_records, describe_replicas, describe_topics,
@@ -144,22 +146,6 @@ fn decode_body(api: Api, body: Reader) -> Result<Decoded, Failure> {
         }
     };
     Ok(Decoded::Request(request))
-}
-
-/// Decodes a body, which must end where the frame does.
-fn whole<T: Wire>(api: Api, mut body: Reader) -> Result<T, Failure> {
-    let value = T::decode(&mut body, api.name()).and_then(|value| {
-        body.finish(api.name())?;
-        Ok(value)
-    });
-    value.map_err(|error| {
-        let code = match error {
-            // The request is well-formed, but exceeds a limit of this broker.
-            DecodeError::Elements { .. } => ErrorCode::InvalidRequest,
-            _ => ErrorCode::MalformedRequest,
-        };
-        Failure::new(code, format!("{} request: {error}", api.name()))
-    })
 }
 
 /// Converts a size in bytes. A size beyond `usize` means no limit.

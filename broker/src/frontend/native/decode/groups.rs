@@ -4,7 +4,7 @@ use thalweg_protocol::codec::Reader;
 use thalweg_protocol::native::{self, Api, GroupPartitions};
 use thalweg_protocol::{ErrorCode, PartitionIndex, TopicPartition};
 
-use super::whole;
+use super::body::whole;
 use crate::api::{Failure, groups};
 use crate::coordinator::{
     ClientInfo, Commit, CommitItem, DeleteOffsets, FetchOffsets, GroupState, Heartbeat,
