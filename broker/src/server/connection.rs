@@ -22,7 +22,7 @@ use super::closed::Closed;
 use super::handshake::{ClientUsage, Opened, Peer};
 use super::inactivity::{Awaited, Inactivity};
 use super::limits::{COPIED_BYTES_MAX, Limits};
-use super::listener::ListenerContext;
+use super::listener_context::ListenerContext;
 use super::memory::FrameMemory;
 use super::pending::{BlockingRequest, PendingRequests};
 use super::requests::RequestCounts;

@@ -8,19 +8,20 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_protocol::ErrorCode;
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::frame::{
     FrameReader, HANDSHAKE_BYTES_MAX, WireProtocol, decode_request_header,
 };
 use thalweg_protocol::native::{Api, HandshakeRequest, HandshakeResponse, PREFACE, Purpose};
-use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::admission::Admitted;
+use super::broker_identity::BrokerIdentity;
 use super::closed::Closed;
 use super::limits::Limits;
-use super::listener::{ClientService, ListenerContext};
+use super::listener_context::{ClientService, ListenerContext};
 use crate::api::Failure;
 use crate::config::Protocol;
 use crate::frontend::kafka::first_client_id;
@@ -30,23 +31,6 @@ use crate::metrics::{ClientMetrics, KafkaRequests, OpenConnection};
 
 /// Longer client names are truncated, because they appear in logs.
 const NAME_CHARS_MAX: usize = 255;
-
-/// The identity that the broker sends to every client.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct BrokerIdentity {
-    pub(super) cluster: ClusterId,
-    pub(super) broker: BrokerId,
-    pub(super) broker_epoch: BrokerEpoch,
-}
-
-impl BrokerIdentity {
-    /// For a broker that has not read its metadata yet.
-    pub(super) const UNKNOWN: Self = Self {
-        cluster: ClusterId::NONE,
-        broker: BrokerId::NONE,
-        broker_epoch: BrokerEpoch::new(-1),
-    };
-}
 
 /// The client of a connection.
 #[derive(Clone, Debug)]

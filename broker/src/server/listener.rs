@@ -8,58 +8,18 @@ use std::time::Duration;
 
 use thalweg_protocol::native::Purpose;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::runtime::Handle;
-use tokio::sync::SetOnce;
-use tokio_util::sync::CancellationToken;
 
 use super::admission::{Admitted, Refused};
 use super::closed::Closed;
 use super::connection::Connection;
-use super::connection_slots::{ConnectionSlots, Slot};
-use super::handshake::{BrokerIdentity, Greeting, Opened, greet};
+use super::connection_slots::Slot;
+use super::handshake::{Greeting, Opened, greet};
 use super::limits::Limits;
-use super::log_rate_limiter::LogRateLimiter;
-use super::peers::{BrokerAccess, accept_broker};
-use super::requests::RequestCounts;
-use crate::api::{Service, Services};
-use crate::base::{Clock, Tasks};
-use crate::config::Protocol;
+use super::listener_context::ListenerContext;
+use super::peers::accept_broker;
+use crate::api::Service;
 use crate::metrics::ConnectionMetrics;
 use crate::transport::prepare;
-
-/// The parts of the broker that connections of one listener use.
-pub(super) struct ListenerContext {
-    /// Metadata responses contain the addresses of the listener with this name.
-    pub(super) name: Arc<str>,
-    pub(super) protocol: Protocol,
-    /// Set when the broker has started and serves clients.
-    pub(super) clients: Arc<SetOnce<ClientService>>,
-    pub(super) brokers: Arc<BrokerAccess>,
-    /// The limits for clients.
-    pub(super) limits: Arc<Limits>,
-    /// Connections beyond the limits for clients. Their first request is still read, because it may be from a broker.
-    pub(super) surplus: Arc<ConnectionSlots>,
-    pub(super) clock: Arc<dyn Clock>,
-    pub(super) metrics: Arc<ConnectionMetrics>,
-    /// Limits the log lines about connections that end badly.
-    pub(super) log_limiter: Arc<LogRateLimiter>,
-    pub(super) requests: Arc<RequestCounts>,
-    /// The runtime for data connections.
-    pub(super) data: Handle,
-    /// The runtime for control connections.
-    pub(super) control: Handle,
-    /// The tasks of all connections, so that a stop can wait for them.
-    pub(super) connections: Tasks,
-    /// Cancelled when the connections have to finish.
-    pub(super) stop: CancellationToken,
-}
-
-/// The parts of a started broker that connections of clients use.
-#[derive(Clone)]
-pub(super) struct ClientService {
-    pub(super) identity: BrokerIdentity,
-    pub(super) services: Arc<Services>,
-}
 
 /// The pause after a failed accept, for example without free descriptors.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);

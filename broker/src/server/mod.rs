@@ -6,6 +6,7 @@
 
 mod admin_http;
 mod admission;
+mod broker_identity;
 mod byte_budget;
 mod closed;
 mod connection;
@@ -15,6 +16,7 @@ mod handshake;
 mod inactivity;
 mod limits;
 mod listener;
+mod listener_context;
 mod log_rate_limiter;
 mod memory;
 mod peers;

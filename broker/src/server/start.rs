@@ -26,8 +26,8 @@ use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
-use super::handshake::BrokerIdentity;
-use super::listener::ClientService;
+use super::broker_identity::BrokerIdentity;
+use super::listener_context::ClientService;
 use super::peers::PeerLinks;
 use crate::api::{ReadPool, Services};
 use crate::base::{Readiness, Tasks};

@@ -18,8 +18,9 @@ use crate::api::{Failure, Service};
 use crate::frontend::native::{Decoded, decode, encode_failure};
 use crate::frontend::{ConnectionCodec, Frontend};
 use crate::server::admission::Admitted;
+use crate::server::broker_identity::BrokerIdentity;
 use crate::server::closed::Closed;
-use crate::server::handshake::{BrokerIdentity, Greeting, Opened};
+use crate::server::handshake::{Greeting, Opened};
 
 /// Responds to probes until the caller has proved that it belongs to this cluster. The connection sends the last response.
 pub(in crate::server) async fn accept_broker(

@@ -1,0 +1,52 @@
+//! The parts of the broker that a listener passes to its connections.
+
+use std::sync::Arc;
+
+use tokio::runtime::Handle;
+use tokio::sync::SetOnce;
+use tokio_util::sync::CancellationToken;
+
+use super::broker_identity::BrokerIdentity;
+use super::connection_slots::ConnectionSlots;
+use super::limits::Limits;
+use super::log_rate_limiter::LogRateLimiter;
+use super::peers::BrokerAccess;
+use super::requests::RequestCounts;
+use crate::api::Services;
+use crate::base::{Clock, Tasks};
+use crate::config::Protocol;
+use crate::metrics::ConnectionMetrics;
+
+/// The parts of the broker that connections of one listener use.
+pub(super) struct ListenerContext {
+    /// Metadata responses contain the addresses of the listener with this name.
+    pub(super) name: Arc<str>,
+    pub(super) protocol: Protocol,
+    /// Set when the broker has started and serves clients.
+    pub(super) clients: Arc<SetOnce<ClientService>>,
+    pub(super) brokers: Arc<BrokerAccess>,
+    /// The limits for clients.
+    pub(super) limits: Arc<Limits>,
+    /// Connections beyond the limits for clients. Their first request is still read, because it may be from a broker.
+    pub(super) surplus: Arc<ConnectionSlots>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) metrics: Arc<ConnectionMetrics>,
+    /// Limits the log lines about connections that end badly.
+    pub(super) log_limiter: Arc<LogRateLimiter>,
+    pub(super) requests: Arc<RequestCounts>,
+    /// The runtime for data connections.
+    pub(super) data: Handle,
+    /// The runtime for control connections.
+    pub(super) control: Handle,
+    /// The tasks of all connections, so that a stop can wait for them.
+    pub(super) connections: Tasks,
+    /// Cancelled when the connections have to finish.
+    pub(super) stop: CancellationToken,
+}
+
+/// The parts of a started broker that connections of clients use.
+#[derive(Clone)]
+pub(super) struct ClientService {
+    pub(super) identity: BrokerIdentity,
+    pub(super) services: Arc<Services>,
+}
