@@ -10,11 +10,13 @@ mod forming;
 mod join;
 mod listening;
 mod marks;
+mod parts;
 mod pulse;
 mod recovery;
 mod removal;
 mod sockets;
 mod standing;
+mod supervision;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -26,31 +28,19 @@ use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
-use super::broker_identity::BrokerIdentity;
-use super::listener_context::ClientService;
-use super::peers::PeerLinks;
-use crate::api::{ReadPool, Services};
 use crate::base::{Readiness, Tasks};
-use crate::cluster::{Heartbeats, Image};
+use crate::cluster::Image;
 use crate::config::BrokerConfig;
-use crate::coordinator::{Coordinator, CoordinatorOptions};
-use crate::metrics::Metrics;
-use crate::partition::{
-    Compactor, CompactorHandle, CompactorOptions, Decompressor, DecompressorWorker, Maintenance,
-    MaintenanceOptions, Recompression, Scrub, ScrubOptions, Table,
-};
-use crate::replication::{AssignmentDriver, LeaderSessions, ReplicationOptions};
+use crate::partition::{Compactor, Decompressor, DecompressorWorker, Maintenance, Scrub, Table};
 
 use directories::{DirectoryWorkers, open_directories, run_directories, watch_directories};
 pub use error::StartError;
 use figures::{show_controller, show_figures};
 use join::Joining;
 pub(super) use join::Membership;
-use listening::Listening;
-use recovery::Retirement;
-
-/// Concurrent reads that may wait for the disk.
-const READS_MAX: usize = 8;
+use listening::{Listening, Retirement};
+use parts::Parts;
+use supervision::supervised_threads;
 
 /// A running broker. Dropping it stops it without draining; [`Broker::stop`] drains first.
 pub struct Broker {
@@ -174,143 +164,5 @@ impl Broker {
     /// The partitions that are offline, with the reasons.
     pub fn offline_partitions(&self) -> Vec<(String, String)> {
         self.table.offline()
-    }
-}
-
-fn count(number: u32) -> usize {
-    usize::try_from(number).unwrap_or(usize::MAX)
-}
-
-/// Supervises tasks and counts their panics.
-fn supervised(metrics: &Arc<Metrics>) -> Tasks {
-    let metrics = Arc::clone(metrics);
-    Tasks::new(move |_failure| metrics.broker.task_panics.increment(1))
-}
-
-/// Supervises threads and counts their panics. The broker needs all of them, so it is not ready after a panic.
-fn supervised_threads(metrics: &Arc<Metrics>, readiness: &Readiness) -> Tasks {
-    let (metrics, readiness) = (Arc::clone(metrics), readiness.clone());
-    Tasks::new(move |failure| {
-        metrics.broker.task_panics.increment(1);
-        let reason = format!("it has panicked, restart the broker: {}", failure.message);
-        readiness.not_ready(format!("{} thread", failure.name), reason);
-    })
-}
-
-/// The parts of a broker whose log directories are open and which is registered.
-struct Parts {
-    listening: Listening,
-    membership: Membership,
-    links: Arc<PeerLinks>,
-    table: Arc<Table>,
-    threads: Tasks,
-}
-
-impl Parts {
-    /// Opens the partitions, then starts the thread that applies changes of the metadata.
-    fn assign(&self) -> Result<JoinHandle<()>, StartError> {
-        let Listening { config, clock, metrics, control, data, stop, .. } = &self.listening;
-        let mut assignment = AssignmentDriver::new(ReplicationOptions {
-            broker: self.membership.broker,
-            epoch: self.membership.epoch,
-            config: Arc::clone(config),
-            table: Arc::clone(&self.table),
-            metadata: self.membership.metadata.clone(),
-            clock: Arc::clone(clock),
-            metrics: Arc::clone(metrics),
-            leaders: Arc::<PeerLinks>::clone(&self.links),
-            control: control.handle().clone(),
-            data: data.handle().clone(),
-            tasks: supervised(metrics),
-            stop: stop.clone(),
-        });
-        let (handle, stop) = (control.handle().clone(), stop.clone());
-        assignment.open_all(&handle);
-        self.threads
-            .spawn_thread("assignment", move || assignment.run(&handle, &stop))
-            .map_err(StartError::Thread)
-    }
-
-    fn maintain(&self) -> Result<Maintenance, StartError> {
-        let storage = &self.listening.config.storage;
-        let options = MaintenanceOptions {
-            checkpoint_interval: storage.checkpoint_interval_ms.duration(),
-            retention_interval: storage.retention_check_interval_ms.duration(),
-        };
-        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
-        Maintenance::start(options, table, clock, &self.threads).map_err(StartError::Thread)
-    }
-
-    fn scrub(&self) -> Result<Scrub, StartError> {
-        let storage = &self.listening.config.storage;
-        let options = ScrubOptions {
-            bytes_per_second: storage.scrub_bytes_per_second.bytes(),
-            interval: storage.scrub_interval_ms.duration(),
-        };
-        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
-        let last_pass = self.listening.metrics.broker.scrub_last_pass.clone();
-        Scrub::start(options, table, clock, last_pass, &self.threads).map_err(StartError::Thread)
-    }
-
-    fn compact(&self) -> Result<Compactor, StartError> {
-        let storage = &self.listening.config.storage;
-        let memory = storage.compaction_memory_max.bytes();
-        let options = CompactorOptions {
-            interval: storage.compaction_check_interval_ms.duration(),
-            memory_bytes_max: usize::try_from(memory).unwrap_or(usize::MAX),
-            bytes_per_second_max: storage.compaction_bytes_per_second_max.bytes(),
-        };
-        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
-        let metrics = Arc::clone(&self.listening.metrics.compaction);
-        Compactor::start(options, table, clock, metrics, &self.threads).map_err(StartError::Thread)
-    }
-
-    /// Starts the coordinator of the groups whose shards this broker leads.
-    fn coordinate(&self) -> Coordinator {
-        Coordinator::start(CoordinatorOptions {
-            config: Arc::clone(&self.listening.config),
-            table: Arc::clone(&self.table),
-            metadata: self.membership.metadata.clone(),
-            leaders: Arc::<PeerLinks>::clone(&self.links),
-            clock: Arc::clone(&self.listening.clock),
-            control: self.listening.control.handle().clone(),
-            data: self.listening.data.handle().clone(),
-            tasks: supervised(&self.listening.metrics),
-            readiness: self.listening.readiness.clone(),
-            metrics: Arc::clone(&self.listening.metrics.coordinator),
-            series: Arc::clone(&self.listening.metrics.groups),
-        })
-    }
-
-    /// Serves clients, including those that have connected since the broker listens.
-    fn serve_clients(
-        &self,
-        lease: Arc<Heartbeats>,
-        followers: Arc<LeaderSessions>,
-        compactor: CompactorHandle,
-        decompressor: Decompressor,
-    ) {
-        let services = Arc::new(Services {
-            table: Arc::clone(&self.table),
-            metadata: self.membership.metadata.clone(),
-            lease,
-            followers,
-            groups: self.coordinate(),
-            compactor,
-            decompressor,
-            recompression: Recompression::default(),
-            reads: ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone()),
-            clients: Arc::clone(&self.listening.metrics.connections.clients),
-            config: Arc::clone(&self.listening.config),
-            clock: Arc::clone(&self.listening.clock),
-            stop: self.listening.stop.clone(),
-        });
-        let identity = BrokerIdentity {
-            cluster: self.membership.cluster,
-            broker: self.listening.config.broker_id(),
-            broker_epoch: self.membership.epoch,
-        };
-        let served = self.listening.clients.set(ClientService { identity, services });
-        assert!(served.is_ok(), "the broker starts to serve clients once");
     }
 }

@@ -10,8 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::join::Membership;
 use super::listening::Listening;
+use super::parts::Parts;
 use super::pulse::Pulse;
-use super::{Parts, supervised};
+use super::supervision::supervised;
 use crate::api::peers::ReplicaServer;
 use crate::cluster::{
     Broker, Claim, ControllerLink, ControllerService, DirectoryTrouble, Heartbeats,

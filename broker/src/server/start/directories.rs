@@ -7,7 +7,6 @@ use thalweg_protocol::BrokerId;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{DirState, LogDir, LogDirOptions, OpenFiles, Owner};
 
-use super::count;
 use super::error::StartError;
 use crate::base::{Clock, Readiness, Tasks};
 use crate::config::BrokerConfig;
@@ -134,4 +133,8 @@ fn tell(readiness: &Readiness, path: &str, state: &DirState, free_min: u64) {
             readiness.not_ready(path, format!("offline: {reason}"));
         }
     }
+}
+
+pub(super) fn count(number: u32) -> usize {
+    usize::try_from(number).unwrap_or(usize::MAX)
 }

@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use super::error::StartError;
 use super::join::{JOIN_PATIENCE, Joining};
 use super::listening::RECOVERING;
-use super::supervised;
+use super::supervision::supervised;
 use crate::api::peers::CallServer;
 use crate::base::Monotonic;
 use crate::cluster::{

@@ -13,7 +13,7 @@ use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
 use super::marks::{add_marks, keep_marks};
 use super::sockets::endpoints;
-use super::{supervised, supervised_threads};
+use super::supervision::{supervised, supervised_threads};
 use crate::api::peers::CallServer;
 use crate::cluster::{
     Broker, Claim, ControllerLink, ControllerRequest, ControllerRoute, ControllerService,

@@ -10,12 +10,11 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
-use super::directories::{descriptors_max, log_files_max};
+use super::directories::{count, descriptors_max, log_files_max};
 use super::error::StartError;
 use super::figures::show_limits;
-use super::recovery::Retirement;
 use super::sockets::{Sockets, bind_all, bind_one, listener_name};
-use super::{count, supervised};
+use super::supervision::supervised;
 use crate::base::{Clock, Readiness, SystemClock, Tasks};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
@@ -30,6 +29,9 @@ use crate::server::requests::RequestCounts;
 
 /// The reason in `/readyz` while partitions are recovered.
 pub(super) const RECOVERING: &str = "the broker is recovering its partitions";
+
+/// The reason why this broker has retired, once it has.
+pub(in crate::server) type Retirement = Arc<SetOnce<String>>;
 
 /// A broker that listens and has not opened its log directories yet.
 pub(super) struct Listening {

@@ -4,17 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::SetOnce;
 use tokio::time::MissedTickBehavior;
 
-use super::{Parts, supervised};
+use super::parts::Parts;
+use super::supervision::supervised;
 use crate::server::peers::{PeerLinks, Recovered};
 
 /// The time between greetings of fenced brokers.
 const GREETING_INTERVAL: Duration = Duration::from_secs(1);
-
-/// The reason why this broker has retired, once it has.
-pub(in crate::server) type Retirement = Arc<SetOnce<String>>;
 
 impl Parts {
     /// Greets other brokers and reacts to their greetings.

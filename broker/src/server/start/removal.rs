@@ -1,6 +1,6 @@
 //! Retires this broker when an operator has removed it from the cluster while it could not reach the others.
 
-use super::Parts;
+use super::parts::Parts;
 use crate::cluster::Refusal;
 
 impl Parts {

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio::sync::watch;
 
-use super::{Parts, supervised};
+use super::parts::Parts;
+use super::supervision::supervised;
 use crate::base::Readiness;
 use crate::cluster::{BrokerStatus, Image, MetadataHandle, Partition, Replica, Topic};
 use crate::partition::Table;

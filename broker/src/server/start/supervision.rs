@@ -1,0 +1,22 @@
+//! Creates the supervisors of tasks and threads, which report panics.
+
+use std::sync::Arc;
+
+use crate::base::{Readiness, Tasks};
+use crate::metrics::Metrics;
+
+/// Supervises tasks and counts their panics.
+pub(super) fn supervised(metrics: &Arc<Metrics>) -> Tasks {
+    let metrics = Arc::clone(metrics);
+    Tasks::new(move |_failure| metrics.broker.task_panics.increment(1))
+}
+
+/// Supervises threads and counts their panics. The broker needs all of them, so it is not ready after a panic.
+pub(super) fn supervised_threads(metrics: &Arc<Metrics>, readiness: &Readiness) -> Tasks {
+    let (metrics, readiness) = (Arc::clone(metrics), readiness.clone());
+    Tasks::new(move |failure| {
+        metrics.broker.task_panics.increment(1);
+        let reason = format!("it has panicked, restart the broker: {}", failure.message);
+        readiness.not_ready(format!("{} thread", failure.name), reason);
+    })
+}
