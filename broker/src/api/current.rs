@@ -9,6 +9,7 @@ use std::time::Duration;
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
 use super::dispatch::begin_now;
+use super::superseded::may_be_superseded;
 use super::{Context, Failure, Request, Response, Services, Started};
 use crate::cluster::OFFSETS_TOPIC;
 use crate::partition::OffsetQuery;
@@ -19,12 +20,6 @@ const CHECK_EVERY: Duration = Duration::from_millis(50);
 /// Whether the answer could be outdated because another broker has made changes that this one does not know.
 pub(super) fn may_be_outdated(services: &Services, request: &Request) -> bool {
     !services.lease.is_current() && may_be_superseded(services, &told_of(services, request))
-}
-
-/// Whether another broker may lead this partition by now, although this one has not learned of it: the controller does not
-/// respond, or the disk blocks the metadata. A record that no other replica has could then be lost.
-pub(super) fn may_have_other_leader(services: &Services, at: TopicPartition) -> bool {
-    !services.lease.is_current() && may_be_superseded(services, &[at])
 }
 
 /// Answers once this broker's view of the cluster is current again, or once the other replicas have shown that they still
@@ -84,9 +79,4 @@ fn told_of(services: &Services, request: &Request) -> Vec<TopicPartition> {
         }
         _ => Vec::new(),
     }
-}
-
-fn may_be_superseded(services: &Services, partitions: &[TopicPartition]) -> bool {
-    let now = services.clock.now();
-    partitions.iter().any(|at| services.followers.may_be_superseded(*at, now))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, ErrorCode};
 
-use super::metadata::check_size;
+use super::named_topics::check_size;
 use super::{Failure, Services};
 use crate::cluster::{Configs, Rules, stored_defaults};
 use crate::config::{BrokerConfig, DescribedSetting, SettingSource, TopicConfig};

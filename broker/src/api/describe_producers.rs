@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
-use super::in_pool::answer_all;
+use super::response::answer_all;
 use super::{Failure, Services, Started};
 use crate::partition::ActiveProducer;
 

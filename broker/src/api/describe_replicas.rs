@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{Offset, TopicPartition};
 
-use super::metadata::{by_name, check_size, size};
+use super::named_topics::{by_name, check_size, size};
 use super::{Failure, Services};
 use crate::cluster::{Partition as PartitionEntry, Topic};
 use crate::partition::FollowerStatus;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::TopicPartition;
 
-use super::metadata::{Missing, by_name, check_size, size};
+use super::named_topics::{Missing, by_name, check_size, size};
 use super::{Failure, Services};
 use crate::cluster::{Partition, Topic};
 use crate::config::{DescribedSetting, TopicConfig};

@@ -1,64 +1,15 @@
 //! Passes each request to its handler.
 
 use std::future::Future;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
-use tokio_util::sync::CancellationToken;
-
-use super::current::{begin_later, may_be_outdated};
-use super::in_pool::answer_all;
-use super::read_pool::ReadPool;
+use super::response::answer_all;
 use super::{
-    Failure, compact_topics, delete_records, describe_cluster, describe_configs,
-    describe_producers, describe_replicas, describe_topics, elect_leaders, fetch, groups,
-    init_producer, leader_epoch, list_offsets, log_dirs, metadata, peers, produce,
-    rebuild_replicas, remove_broker, stray_replicas, topics, voters,
+    Context, Failure, Response, Services, Started, compact_topics, delete_records,
+    describe_cluster, describe_configs, describe_producers, describe_replicas, describe_topics,
+    elect_leaders, fetch, groups, init_producer, leader_epoch, list_offsets, log_dirs, metadata,
+    peers, produce, rebuild_replicas, remove_broker, stray_replicas, topics, voters,
 };
-use crate::base::Clock;
-use crate::cluster::{Heartbeats, MetadataHandle};
-use crate::config::BrokerConfig;
-use crate::coordinator::{ClientInfo, Coordinator};
-use crate::metrics::ClientMetrics;
-use crate::partition::{CompactorHandle, Decompressor, Recompression, Table};
-use crate::replication::LeaderSessions;
-
-/// The parts of the broker that handlers use.
-pub(crate) struct Services {
-    pub(crate) table: Arc<Table>,
-    pub(crate) metadata: MetadataHandle,
-    /// Knows whether this broker's view of the cluster is current.
-    pub(crate) lease: Arc<Heartbeats>,
-    /// Knows what the followers of partitions led here have fetched.
-    pub(crate) followers: Arc<LeaderSessions>,
-    pub(crate) groups: Coordinator,
-    pub(crate) compactor: CompactorHandle,
-    /// Checks batches that decompress to many bytes.
-    pub(crate) decompressor: Decompressor,
-    /// Compresses batches for topics that have a codec of their own.
-    pub(crate) recompression: Recompression,
-    /// Runs reads that may wait for the disk.
-    pub(crate) reads: ReadPool,
-    /// Counts the connections of clients.
-    pub(crate) clients: Arc<ClientMetrics>,
-    pub(crate) config: Arc<BrokerConfig>,
-    pub(crate) clock: Arc<dyn Clock>,
-    /// Cancelled when the broker stops. Long polls then end with the data that they have.
-    pub(crate) stop: CancellationToken,
-}
-
-/// The deadline and the origin of a request.
-#[derive(Clone, Debug)]
-pub(crate) struct Context {
-    /// How long the client still waits for the response.
-    pub(crate) timeout: Duration,
-    /// The listener of the connection. Metadata responses contain the addresses of this listener.
-    pub(crate) listener: Arc<str>,
-    pub(crate) client: Arc<ClientInfo>,
-    /// Cancelled when another response of the connection waits for this one. A long poll then ends with the data that it has.
-    pub(crate) early_end: Option<CancellationToken>,
-}
 
 /// A request, independent of the protocol.
 #[derive(Debug)]
@@ -89,61 +40,6 @@ pub(crate) enum Request {
     Classic(groups::ClassicRequest),
     /// A request from another broker.
     Peer(peers::Request),
-}
-
-/// A response, independent of the protocol.
-#[derive(Debug)]
-pub(crate) enum Response {
-    Metadata(metadata::Response),
-    DescribeCluster(describe_cluster::Response),
-    DescribeReplicas(describe_replicas::Response),
-    ElectLeaders(elect_leaders::Elected),
-    RebuildReplicas(rebuild_replicas::Rebuilding),
-    RemoveBroker(remove_broker::Removal),
-    Voters(voters::Voters),
-    StrayReplicas(stray_replicas::Response),
-    CreateTopics(topics::Created),
-    DeleteTopics(topics::Deleted),
-    AlterTopics(topics::Outcomes),
-    DescribeTopics(describe_topics::Response),
-    DescribeConfigs(describe_configs::Response),
-    LogDirs(log_dirs::Response),
-    CompactTopics(compact_topics::Response),
-    Produce(produce::Response),
-    Fetch(fetch::Response),
-    ListOffsets(list_offsets::Response),
-    InitProducer(init_producer::Response),
-    LeaderEpoch(leader_epoch::Response),
-    DescribeProducers(describe_producers::Response),
-    DeleteRecords(delete_records::Response),
-    Group(groups::Response),
-    Classic(groups::ClassicResponse),
-    Peer(peers::Response),
-}
-
-pub(crate) type Pending = Pin<Box<dyn Future<Output = Result<Response, Failure>> + Send>>;
-
-/// The state of a request when its handler returns.
-pub(crate) enum Started {
-    /// The response is ready.
-    Ready(Result<Response, Failure>),
-    /// All effects that depend on the order of requests have happened. The response comes later.
-    Pending(Pending),
-    /// An effect that depends on the order of requests takes too long for a thread that also serves other connections. No
-    /// other request of this connection may begin before the future ends.
-    Blocking(Pin<Box<dyn Future<Output = Self> + Send>>),
-    /// A produce request with `acks=none` gets no response. Only closing the connection can report its failure.
-    NoResponse(Result<(), Failure>),
-}
-
-/// Begins a request. Its appends are finished when this returns, so the requests of one connection take effect in their
-/// order. Only waits overlap.
-pub(crate) fn begin(services: &Arc<Services>, request: Request, context: Context) -> Started {
-    let services = Arc::clone(services);
-    if may_be_outdated(&services, &request) {
-        return begin_later(services, request, context);
-    }
-    begin_now(services, request, context)
 }
 
 /// Begins a request without checking whether this broker's view of the cluster is current.

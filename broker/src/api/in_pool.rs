@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::{Failure, Response, Services, Started};
+use super::Services;
 
 /// Items that a worker thread may handle while other connections wait.
 pub(super) const ITEMS_AT_ONCE: usize = 1_000;
@@ -34,17 +34,4 @@ where
         let work = move || turn.iter().map(|item| answer(&services, item)).collect::<Vec<_>>();
         answers.extend(pool.run(work).await);
     }
-}
-
-/// Handles a request with few items at once, and one with many in the read pool.
-pub(super) fn answer_all(
-    services: Arc<Services>,
-    item_count: usize,
-    answer: impl FnOnce(&Services) -> Result<Response, Failure> + Send + 'static,
-) -> Started {
-    if item_count <= ITEMS_AT_ONCE {
-        return Started::Ready(answer(&services));
-    }
-    let pool = services.reads.clone();
-    Started::Pending(Box::pin(async move { pool.run(move || answer(&services)).await }))
 }

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, TopicId};
 
-use super::in_pool::answer_all;
+pub(crate) use super::named_topics::Missing;
+use super::named_topics::{by_name, check_size, size};
+use super::response::answer_all;
 use super::{Context, Failure, Services, Started, topics};
 use crate::cluster::{Image, OFFSETS_TOPIC, Topic};
 
@@ -52,14 +54,6 @@ pub(crate) struct Response {
     pub(crate) topics: Vec<Result<Arc<Topic>, Missing>>,
 }
 
-/// A topic that does not exist, as the client named it.
-#[derive(Debug)]
-pub(crate) struct Missing {
-    pub(crate) name: String,
-    pub(crate) id: TopicId,
-    pub(crate) failure: Failure,
-}
-
 pub(super) fn begin(services: Arc<Services>, request: Request, context: Context) -> Started {
     let missing = request.missing(&services);
     if missing.is_empty() {
@@ -96,54 +90,4 @@ fn answer(services: &Services, request: &Request, context: &Context) -> Result<R
     }));
     check_size(services, topics.iter().map(|topic| size(topic, 0)))?;
     Ok(Response { image, listener: Arc::clone(&context.listener), topics })
-}
-
-/// The approximate size of a topic in a response, with `setting_bytes` for each of its settings.
-pub(super) fn size(topic: &Result<Arc<Topic>, Missing>, setting_bytes: usize) -> usize {
-    match topic {
-        Ok(topic) => {
-            let replicas = topic.partitions.first().map_or(0, |first| first.replicas.len());
-            let partition = PARTITION_BYTES + replicas * REPLICA_BYTES;
-            TOPIC_BYTES + topic.partitions.len() * partition + setting_bytes
-        }
-        Err(missing) => TOPIC_BYTES + missing.name.len() + missing.failure.message.len(),
-    }
-}
-
-/// The size of a topic in a response, without its partitions and their replicas. An upper estimate.
-const TOPIC_BYTES: usize = 64;
-const PARTITION_BYTES: usize = 64;
-const REPLICA_BYTES: usize = 16;
-
-/// Refuses a response that would be too large before it is built. A short request can name a large topic many times.
-pub(super) fn check_size(
-    services: &Services,
-    sizes: impl Iterator<Item = usize>,
-) -> Result<(), Failure> {
-    let bytes_max = services.config.limits.answer_bytes_max;
-    let bytes = sizes.fold(0, usize::saturating_add);
-    if u64::try_from(bytes).unwrap_or(u64::MAX) <= bytes_max.bytes() {
-        return Ok(());
-    }
-    Err(Failure::new(
-        ErrorCode::InvalidRequest,
-        format!(
-            "the answer would take about {bytes} bytes, limits.answer_bytes_max allows {bytes_max}; ask for fewer topics at a time"
-        ),
-    ))
-}
-
-/// The topics with these names, or all topics.
-pub(super) fn by_name(image: &Image, names: Option<&[String]>) -> Vec<Result<Arc<Topic>, Missing>> {
-    let Some(names) = names else {
-        return image.topics().map(|topic| Ok(Arc::clone(topic))).collect();
-    };
-    let find = |name: &String| {
-        image.topic_named(name).cloned().ok_or_else(|| Missing {
-            name: name.clone(),
-            id: TopicId::NONE,
-            failure: Failure::new(ErrorCode::UnknownTopic, format!("there is no topic {name:?}")),
-        })
-    };
-    names.iter().map(find).collect()
 }

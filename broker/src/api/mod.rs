@@ -4,6 +4,7 @@
 //! Never uses a socket, a frame or a wire version: the protocols in `frontend` convert from and to the types here.
 
 pub(crate) mod compact_topics;
+mod context;
 mod current;
 pub(crate) mod delete_records;
 pub(crate) mod describe_cluster;
@@ -23,18 +24,25 @@ pub(crate) mod leader_epoch;
 pub(crate) mod list_offsets;
 pub(crate) mod log_dirs;
 pub(crate) mod metadata;
+mod named_topics;
 pub(crate) mod peers;
 pub(crate) mod produce;
 mod read_pool;
 pub(crate) mod rebuild_replicas;
 pub(crate) mod remove_broker;
+mod response;
 mod service;
+mod services;
 pub(crate) mod stray_replicas;
+mod superseded;
 pub(crate) mod topics;
 pub(crate) mod voters;
 
-pub(crate) use dispatch::{Context, Request, Response, Services, Started};
+pub(crate) use context::Context;
+pub(crate) use dispatch::Request;
 pub(crate) use error::{Failure, Hint};
 use internal::refuse_internal;
 pub(crate) use read_pool::ReadPool;
+pub(crate) use response::{Response, Started};
 pub(crate) use service::Service;
+pub(crate) use services::Services;

@@ -9,7 +9,7 @@ use thalweg_protocol::batch::Scratch;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 use thalweg_storage::{AppendError, CheckedBatch, Repetition};
 
-use super::current::may_have_other_leader;
+use super::superseded::may_have_other_leader;
 use super::{Context, Failure, Services, Started};
 use crate::partition::{Accepted, Commit, Outcome, Partition, PartitionError};
 

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use thalweg_protocol::ErrorCode;
 
-use super::dispatch::begin;
+use super::current::{begin_later, may_be_outdated};
+use super::dispatch::begin_now;
 use super::peers::{CallerSession, FollowerSession};
 use super::{Context, Failure, Request, Services, Started};
 
@@ -32,4 +33,14 @@ impl Service {
             }
         }
     }
+}
+
+/// Begins a request. Its appends are finished when this returns, so the requests of one connection take effect in their
+/// order. Only waits overlap.
+fn begin(services: &Arc<Services>, request: Request, context: Context) -> Started {
+    let services = Arc::clone(services);
+    if may_be_outdated(&services, &request) {
+        return begin_later(services, request, context);
+    }
+    begin_now(services, request, context)
 }

@@ -1,0 +1,20 @@
+//! The properties of a request that come from its connection and header.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+
+use crate::coordinator::ClientInfo;
+
+/// The deadline and the origin of a request.
+#[derive(Clone, Debug)]
+pub(crate) struct Context {
+    /// How long the client still waits for the response.
+    pub(crate) timeout: Duration,
+    /// The listener of the connection. Metadata responses contain the addresses of this listener.
+    pub(crate) listener: Arc<str>,
+    pub(crate) client: Arc<ClientInfo>,
+    /// Cancelled when another response of the connection waits for this one. A long poll then ends with the data that it has.
+    pub(crate) early_end: Option<CancellationToken>,
+}

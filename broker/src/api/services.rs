@@ -1,0 +1,38 @@
+//! The handlers' access to the rest of the broker.
+
+use std::sync::Arc;
+
+use tokio_util::sync::CancellationToken;
+
+use super::read_pool::ReadPool;
+use crate::base::Clock;
+use crate::cluster::{Heartbeats, MetadataHandle};
+use crate::config::BrokerConfig;
+use crate::coordinator::Coordinator;
+use crate::metrics::ClientMetrics;
+use crate::partition::{CompactorHandle, Decompressor, Recompression, Table};
+use crate::replication::LeaderSessions;
+
+/// The parts of the broker that handlers use.
+pub(crate) struct Services {
+    pub(crate) table: Arc<Table>,
+    pub(crate) metadata: MetadataHandle,
+    /// Knows whether this broker's view of the cluster is current.
+    pub(crate) lease: Arc<Heartbeats>,
+    /// Knows what the followers of partitions led here have fetched.
+    pub(crate) followers: Arc<LeaderSessions>,
+    pub(crate) groups: Coordinator,
+    pub(crate) compactor: CompactorHandle,
+    /// Checks batches that decompress to many bytes.
+    pub(crate) decompressor: Decompressor,
+    /// Compresses batches for topics that have a codec of their own.
+    pub(crate) recompression: Recompression,
+    /// Runs reads that may wait for the disk.
+    pub(crate) reads: ReadPool,
+    /// Counts the connections of clients.
+    pub(crate) clients: Arc<ClientMetrics>,
+    pub(crate) config: Arc<BrokerConfig>,
+    pub(crate) clock: Arc<dyn Clock>,
+    /// Cancelled when the broker stops. Long polls then end with the data that they have.
+    pub(crate) stop: CancellationToken,
+}
