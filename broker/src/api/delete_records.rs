@@ -32,7 +32,7 @@ pub(super) async fn answer(
     services: Arc<Services>,
     request: Request,
     timeout: Duration,
-) -> Result<super::Response, Failure> {
+) -> Result<Response, Failure> {
     let items = answer_each(Arc::clone(&services), request.items, |services, item| {
         (item.partition, delete(services, item))
     });
@@ -45,7 +45,7 @@ pub(super) async fn answer(
             *outcome = replicated.unwrap_or_else(|_elapsed| Err(not_replicated(*at, timeout)));
         }
     }
-    Ok(super::Response::DeleteRecords(Response { items }))
+    Ok(Response { items })
 }
 
 async fn replicated(

@@ -1,12 +1,10 @@
 //! Describes the idempotent producers of partitions that this broker leads.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
-use super::response::answer_all;
-use super::{Failure, Services, Started};
+use super::{Failure, Services};
 use crate::partition::ActiveProducer;
 
 /// The maximum number of producers in a response. A partition may have thousands.
@@ -23,14 +21,8 @@ pub(crate) struct Response {
     pub(crate) items: Vec<(TopicPartition, Result<Vec<ActiveProducer>, Failure>)>,
 }
 
-/// Answers in the read pool, because it waits for appends.
-pub(super) fn begin(services: Arc<Services>, request: Request) -> Started {
-    answer_all(services, usize::MAX, move |services| {
-        Ok(super::Response::DescribeProducers(answer(services, &request)))
-    })
-}
-
-fn answer(services: &Services, request: &Request) -> Response {
+/// Runs in the read pool, because it waits for appends.
+pub(super) fn answer(services: &Services, request: &Request) -> Response {
     let mut seen = HashSet::new();
     let mut room = PRODUCERS_MAX;
     let mut describe = |at: TopicPartition| {

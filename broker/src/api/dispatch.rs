@@ -3,6 +3,8 @@
 use std::future::Future;
 use std::sync::Arc;
 
+use futures_util::TryFutureExt;
+
 use super::response::answer_all;
 use super::{
     Context, Failure, Response, Services, Started, compact_topics, delete_records,
@@ -43,6 +45,7 @@ pub(crate) enum Request {
 }
 
 /// Begins a request without checking whether this broker's view of the cluster is current.
+#[expect(clippy::too_many_lines, reason = "a flat table with one arm for each request")]
 pub(super) fn begin_now(services: Arc<Services>, request: Request, context: Context) -> Started {
     match request {
         Request::Produce(request) => produce::begin(services, request, &context),
@@ -60,16 +63,18 @@ pub(super) fn begin_now(services: Arc<Services>, request: Request, context: Cont
         Request::StrayReplicas(request) => answer_all(services, usize::MAX, move |services| {
             Ok(Response::StrayReplicas(stray_replicas::answer(services, &request)))
         }),
-        Request::ElectLeaders(request) => {
-            pending(elect_leaders::answer(services, request, context))
+        Request::ElectLeaders(request) => pending(
+            elect_leaders::answer(services, request, context).map_ok(Response::ElectLeaders),
+        ),
+        Request::RebuildReplicas(request) => pending(
+            rebuild_replicas::answer(services, request, context).map_ok(Response::RebuildReplicas),
+        ),
+        Request::RemoveBroker(request) => pending(
+            remove_broker::answer(services, request, context).map_ok(Response::RemoveBroker),
+        ),
+        Request::Voters(request) => {
+            pending(voters::answer(services, request, context).map_ok(Response::Voters))
         }
-        Request::RebuildReplicas(request) => {
-            pending(rebuild_replicas::answer(services, request, context))
-        }
-        Request::RemoveBroker(request) => {
-            pending(remove_broker::answer(services, request, context))
-        }
-        Request::Voters(request) => pending(voters::answer(services, request, context)),
         Request::DescribeTopics(request) => {
             let topics = describe_topics::topic_count(&services, &request);
             answer_all(services, topics, move |services| {
@@ -94,19 +99,28 @@ pub(super) fn begin_now(services: Arc<Services>, request: Request, context: Cont
                 Ok(Response::LeaderEpoch(leader_epoch::answer(services, &request)))
             })
         }
-        Request::DescribeProducers(request) => describe_producers::begin(services, request),
-        Request::CreateTopics(request) => pending(topics::create(services, request, context)),
-        Request::DeleteTopics(request) => pending(topics::delete(services, request, context)),
-        Request::AlterTopics(request) => pending(topics::alter(services, request, context)),
-        Request::ListOffsets(request) => {
-            pending(list_offsets::answer(services, request, context.timeout))
+        Request::DescribeProducers(request) => answer_all(services, usize::MAX, move |services| {
+            Ok(Response::DescribeProducers(describe_producers::answer(services, &request)))
+        }),
+        Request::CreateTopics(request) => {
+            pending(topics::create(services, request, context).map_ok(Response::CreateTopics))
         }
-        Request::InitProducer(request) => {
-            pending(init_producer::answer(services, request, context))
+        Request::DeleteTopics(request) => {
+            pending(topics::delete(services, request, context).map_ok(Response::DeleteTopics))
         }
-        Request::DeleteRecords(request) => {
-            pending(delete_records::answer(services, request, context.timeout))
+        Request::AlterTopics(request) => {
+            pending(topics::alter(services, request, context).map_ok(Response::AlterTopics))
         }
+        Request::ListOffsets(request) => pending(
+            list_offsets::answer(services, request, context.timeout).map_ok(Response::ListOffsets),
+        ),
+        Request::InitProducer(request) => pending(
+            init_producer::answer(services, request, context).map_ok(Response::InitProducer),
+        ),
+        Request::DeleteRecords(request) => pending(
+            delete_records::answer(services, request, context.timeout)
+                .map_ok(Response::DeleteRecords),
+        ),
         Request::Group(request) => groups::begin(services, request, context),
         Request::Classic(request) => groups::begin_classic(&services, request, &context),
         Request::Peer(request) => Started::Ready(Err(peers::refuse(&request))),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
 
-use super::{Context, Failure, Response, Services};
+use super::{Context, Failure, Services};
 use crate::cluster::{ControllerRequest, ControllerResponse, Image, Partition};
 
 /// Elections; each succeeds or fails on its own.
@@ -36,7 +36,7 @@ pub(super) async fn answer(
     services: Arc<Services>,
     request: Request,
     context: Context,
-) -> Result<Response, Failure> {
+) -> Result<Elected, Failure> {
     let deadline = Instant::now() + context.timeout;
     let mut items = Vec::with_capacity(request.elections.len());
     for election in request.elections {
@@ -60,7 +60,7 @@ pub(super) async fn answer(
         };
         items.push((at, elected));
     }
-    Ok(Response::ElectLeaders(Elected { items }))
+    Ok(Elected { items })
 }
 
 /// The error if the partition still has no leader after its election.

@@ -25,7 +25,7 @@ pub(super) async fn answer(
     services: Arc<Services>,
     request: Request,
     context: Context,
-) -> Result<super::Response, Failure> {
+) -> Result<Response, Failure> {
     if let Some(name) = request.transactional_id {
         return Err(Failure::new(
             ErrorCode::InvalidRequest,
@@ -50,5 +50,5 @@ pub(super) async fn answer(
         // the broker would take the batches of one for duplicates of the other.
     }
     let producer = services.metadata.producer_id(context.timeout).await?;
-    Ok(super::Response::InitProducer(Response { producer, epoch: ProducerEpoch::new(0) }))
+    Ok(Response { producer, epoch: ProducerEpoch::new(0) })
 }

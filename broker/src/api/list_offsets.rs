@@ -32,7 +32,7 @@ pub(super) async fn answer(
     services: Arc<Services>,
     request: Request,
     timeout: Duration,
-) -> Result<super::Response, Failure> {
+) -> Result<Response, Failure> {
     let known = async {
         for item in request.items.iter().filter(|item| item.query != OffsetQuery::Earliest) {
             if let Ok(partition) = services.table.get(item.partition) {
@@ -45,7 +45,7 @@ pub(super) async fn answer(
     let items = answer_each(services, request.items, |services, item| {
         (item.partition, find(&services.table, item))
     });
-    Ok(super::Response::ListOffsets(Response { items: items.await }))
+    Ok(Response { items: items.await })
 }
 
 pub(super) fn find(table: &Table, item: &Item) -> Result<Found, Failure> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, ErrorCode, TopicPartition};
 
-use super::{Context, Failure, Response, Services};
+use super::{Context, Failure, Services};
 use crate::cluster::{ControllerRequest, ControllerResponse, Partition, Refusal, Topic};
 use crate::replication::lost_replicas;
 
@@ -25,7 +25,7 @@ pub(super) async fn answer(
     services: Arc<Services>,
     request: Request,
     context: Context,
-) -> Result<Response, Failure> {
+) -> Result<Rebuilding, Failure> {
     let (broker, image) = (request.broker, services.metadata.image());
     if image.broker(broker).is_none() {
         return Err(Refusal::UnknownBroker { broker }.into());
@@ -39,7 +39,7 @@ pub(super) async fn answer(
     let at = |(topic, it): (&Arc<Topic>, &Arc<Partition>)| TopicPartition::new(topic.id, it.index);
     let lost: Vec<_> = lost_replicas(&image, &services.table).map(at).collect();
     if lost.is_empty() {
-        return Ok(Response::RebuildReplicas(Rebuilding { replicas: 0, without_copy: 0 }));
+        return Ok(Rebuilding { replicas: 0, without_copy: 0 });
     }
     let order = ControllerRequest::Rebuild { broker, partitions: lost, accept_loss: false };
     let partitions = match services.metadata.submit(order, context.timeout).await? {
@@ -48,5 +48,5 @@ pub(super) async fn answer(
     };
     let replicas = partitions.iter().filter(|one| one.is_ok()).count();
     let without_copy = partitions.len() - replicas;
-    Ok(Response::RebuildReplicas(Rebuilding { replicas, without_copy }))
+    Ok(Rebuilding { replicas, without_copy })
 }

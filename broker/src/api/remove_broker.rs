@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
-use super::{Context, Failure, Response, Services};
+use super::{Context, Failure, Services};
 use crate::cluster::{BrokerRemoval, ControllerRequest, ControllerResponse, Image};
 
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub(super) async fn answer(
     services: Arc<Services>,
     request: Request,
     context: Context,
-) -> Result<Response, Failure> {
+) -> Result<Removal, Failure> {
     let Request { broker, accept_loss } = request;
     let before = services.metadata.image();
     let remove = ControllerRequest::RemoveBroker { broker, accept_loss };
@@ -48,7 +48,7 @@ pub(super) async fn answer(
     let image = if removal.is_done { before } else { services.metadata.image() };
     let last_copies = removal.last_copies.iter();
     let last_copies = last_copies.filter_map(|at| last_copy(&image, *at, broker)).collect();
-    Ok(Response::RemoveBroker(Removal { removal, last_copies }))
+    Ok(Removal { removal, last_copies })
 }
 
 /// Describes a partition; `None` if it was deleted meanwhile.

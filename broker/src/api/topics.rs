@@ -7,7 +7,7 @@ use std::time::Duration;
 use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicPartition};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Context, Failure, Response, Services};
+use super::{Context, Failure, Services};
 use crate::cluster::{CreatedTopic, Image, NewTopic, Refusal, TopicChange, TopicSelector};
 use crate::config::{BrokerConfig, LikelySeconds};
 use crate::partition::refusal_of_all;
@@ -65,7 +65,7 @@ pub(super) async fn create(
     services: Arc<Services>,
     request: Create,
     context: Context,
-) -> Result<Response, Failure> {
+) -> Result<Created, Failure> {
     let deadline = Instant::now() + context.timeout;
     let names: Vec<_> = request.topics.iter().map(|topic| topic.name.clone()).collect();
     let likely_seconds: Vec<_> = request
@@ -89,7 +89,7 @@ pub(super) async fn create(
         }
         topics.push((name, created));
     }
-    Ok(Response::CreateTopics(Created { topics, config: Arc::clone(&services.config) }))
+    Ok(Created { topics, config: Arc::clone(&services.config) })
 }
 
 /// How long other responses of a connection may wait for one that creates topics.
@@ -121,7 +121,7 @@ pub(super) async fn create_missing(
         created = create(Arc::clone(services), request, context) => created.ok(),
         () = early_end => None,
     };
-    let Some(Response::CreateTopics(created)) = created else {
+    let Some(created) = created else {
         // The controller is away, or the leaders need more time.
         let later = |name: String| {
             let message = format!("topic {name:?} cannot be used yet; try again");
@@ -150,7 +150,7 @@ pub(super) async fn delete(
     services: Arc<Services>,
     request: Delete,
     context: Context,
-) -> Result<Response, Failure> {
+) -> Result<Deleted, Failure> {
     let deadline = Instant::now() + context.timeout;
     let mut image_applied = services.table.watch_image_applied();
     let image = services.metadata.image();
@@ -166,7 +166,7 @@ pub(super) async fn delete(
         }
         (topic, result.map(drop).map_err(Failure::from))
     });
-    Ok(Response::DeleteTopics(Deleted { topics: results.collect() }))
+    Ok(Deleted { topics: results.collect() })
 }
 
 /// Adds the name to an id, or the id to a name, while the topic still exists.
@@ -201,7 +201,7 @@ pub(super) async fn alter(
     services: Arc<Services>,
     request: Alter,
     context: Context,
-) -> Result<Response, Failure> {
+) -> Result<Outcomes, Failure> {
     let deadline = Instant::now() + context.timeout;
     let names: Vec<_> = request.topics.iter().map(|topic| topic.name.clone()).collect();
     let likely_seconds: Vec<_> = request
@@ -218,7 +218,7 @@ pub(super) async fn alter(
         let refused =
             |result: Result<_, Refusal>| Err(result.err().map_or(failure.clone(), Failure::from));
         let topics = names.into_iter().zip(results.into_iter().map(refused)).collect();
-        return Ok(Response::AlterTopics(Outcomes { topics }));
+        return Ok(Outcomes { topics });
     }
     if !validate_only {
         for ((name, result), likely_seconds) in names.iter().zip(&results).zip(&likely_seconds) {
@@ -231,7 +231,7 @@ pub(super) async fn alter(
             }
         }
     }
-    Ok(Response::AlterTopics(outcomes(names, results)))
+    Ok(outcomes(names, results))
 }
 
 /// The settings whose numbers are probably in seconds instead of milliseconds.

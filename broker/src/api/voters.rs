@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::BrokerId;
 
 use super::describe_cluster::state;
-use super::{Context, Failure, Response, Services};
+use super::{Context, Failure, Services};
 use crate::cluster::{Broker, ControllerRequest, Image};
 
 #[derive(Debug)]
@@ -39,7 +39,7 @@ pub(super) async fn answer(
     services: Arc<Services>,
     request: Request,
     context: Context,
-) -> Result<Response, Failure> {
+) -> Result<Voters, Failure> {
     let Request { choose, accept_single } = request;
     if let Some(brokers) = choose {
         let choose = ControllerRequest::ChooseVoters { brokers, accept_single };
@@ -47,7 +47,7 @@ pub(super) async fn answer(
     }
     let image = services.metadata.image();
     let (chosen, brokers) = (image.chosen_voters().to_vec(), voters(&image));
-    Ok(Response::Voters(Voters { chosen, brokers, listener: context.listener }))
+    Ok(Voters { chosen, brokers, listener: context.listener })
 }
 
 fn voters(image: &Image) -> Vec<Voter> {
