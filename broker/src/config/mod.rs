@@ -19,6 +19,7 @@ mod topic;
 mod topic_description;
 mod topic_entries;
 mod topic_kafka;
+mod topic_resolution;
 mod topic_values;
 mod validate;
 
