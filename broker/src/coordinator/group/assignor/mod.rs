@@ -4,9 +4,11 @@
 //! outputs; if nothing has changed, the assignment remains the same.
 
 mod choice;
+mod interface;
 mod range;
 mod sticky;
 
-pub use choice::{ASSIGNORS, Assignor, Candidate, assignor, default_assignor};
+pub use choice::{ASSIGNORS, assignor, default_assignor};
+pub use interface::{Assignor, Candidate};
 pub use range::Range;
 pub use sticky::Sticky;

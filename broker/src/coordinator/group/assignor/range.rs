@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use thalweg_protocol::{PartitionIndex, TopicId, TopicPartition};
 
 use super::super::partitions::Partitions;
-use super::choice::{Assignor, Candidate};
+use super::interface::{Assignor, Candidate};
 
 /// Distributes each topic separately, in ranges.
 #[derive(Clone, Copy, Debug)]

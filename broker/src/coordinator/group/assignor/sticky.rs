@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use thalweg_protocol::{TopicId, TopicPartition};
 
 use super::super::partitions::Partitions;
-use super::choice::{Assignor, Candidate};
+use super::interface::{Assignor, Candidate};
 use super::range::at;
 
 /// Keeps existing assignments where possible, then balances.
