@@ -16,7 +16,6 @@ use tokio::sync::Semaphore;
 
 use super::group::{DescribedGroup, GroupFigures, GroupState};
 use super::log_ends::{AskLogEnds, LogEnds};
-use super::service::Coordinator;
 use crate::base::Clock;
 use crate::cluster::MetadataHandle;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
@@ -27,9 +26,6 @@ const READ_BYTES: usize = 64 * 1024;
 
 /// The maximum number of reads to find the next record, because compaction may have emptied batches.
 const READS_MAX: usize = 16;
-
-/// The timeout for collecting the figures of a shard.
-const FIGURES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The lag of a group in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -170,23 +166,15 @@ impl Lag {
         Some(time)
     }
 
-    /// Updates the metrics of all groups periodically.
+    /// Updates the metrics of groups. `is_whole`: whether `figures` has all groups that are led here.
     pub(super) async fn show(
-        self,
-        coordinator: Coordinator,
+        &self,
+        figures: Vec<GroupFigures>,
+        is_whole: bool,
         series: Arc<GroupSeries>,
-        interval: Duration,
     ) {
-        loop {
-            tokio::time::sleep(interval).await;
-            if !coordinator.has_shards() {
-                continue;
-            }
-            let (figures, is_whole) = coordinator.figures(FIGURES_TIMEOUT).await;
-            let elsewhere = self.ends_elsewhere(&figures).await;
-            let series = Arc::clone(&series);
-            self.away(move |this| this.show_all(&figures, &elsewhere, is_whole, &series)).await;
-        }
+        let elsewhere = self.ends_elsewhere(&figures).await;
+        self.away(move |this| this.show_all(&figures, &elsewhere, is_whole, &series)).await;
     }
 
     fn show_all(

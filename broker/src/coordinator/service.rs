@@ -30,6 +30,9 @@ use crate::partition::{Table, refusal_of_all};
 /// The maximum number of shards that are loaded concurrently.
 const LOADS_MAX: usize = 4;
 
+/// The timeout for collecting the figures of a shard.
+const FIGURES_TIMEOUT: Duration = Duration::from_secs(1);
+
 #[derive(Debug)]
 pub struct CoordinatorOptions {
     pub config: Arc<BrokerConfig>,
@@ -113,8 +116,8 @@ impl Coordinator {
             shards: RwLock::default(),
         });
         tasks.spawn("groups", &control, follow(Arc::clone(&shared)));
-        let this = Self { shared, lag: lag.clone() };
-        tasks.spawn("group lag", &control, lag.show(this.clone(), options.series, lag_interval));
+        let this = Self { shared, lag };
+        tasks.spawn("group lag", &control, this.clone().show_lag(options.series, lag_interval));
         this
     }
 
@@ -146,7 +149,19 @@ impl Coordinator {
         self.lag.of_group(group).await
     }
 
-    pub(super) fn has_shards(&self) -> bool {
+    /// Updates the metrics of all groups periodically.
+    async fn show_lag(self, series: Arc<GroupSeries>, interval: Duration) {
+        loop {
+            tokio::time::sleep(interval).await;
+            if !self.has_shards() {
+                continue;
+            }
+            let (figures, is_whole) = self.figures(FIGURES_TIMEOUT).await;
+            self.lag.show(figures, is_whole, Arc::clone(&series)).await;
+        }
+    }
+
+    fn has_shards(&self) -> bool {
         self.shared.read(|shards| !shards.is_empty())
     }
 
