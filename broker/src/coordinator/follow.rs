@@ -10,8 +10,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::group::Request;
+use super::job::Job;
 use super::queued::Queued;
-use super::shard::{Job, Shard, ShardOptions};
+use super::shard::Shard;
+use super::shard_options::ShardOptions;
 use crate::cluster::{Image, OFFSETS_TOPIC};
 
 /// The shards that are led here, and what their workers need.

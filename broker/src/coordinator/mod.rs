@@ -14,6 +14,7 @@ mod error;
 mod follow;
 mod group;
 mod heartbeat_watermark;
+mod job;
 mod lag;
 mod load;
 mod load_failure;
@@ -23,6 +24,7 @@ mod restarts;
 mod service;
 mod serving;
 mod shard;
+mod shard_options;
 mod topics;
 mod writer;
 

@@ -17,10 +17,12 @@ use super::group::{
     Answer, DescribedGroup, GroupFigures, GroupOptions, GroupState, ListedGroup, Request,
     check_group,
 };
+use super::job::Job;
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
 use super::queued::Queued;
-use super::shard::{Job, QUEUE_MAX, ShardOptions};
+use super::shard::QUEUE_MAX;
+use super::shard_options::ShardOptions;
 use crate::base::{Clock, Readiness, Tasks};
 use crate::cluster::{MetadataError, MetadataHandle, NewTopic, OFFSETS_TOPIC};
 use crate::config::BrokerConfig;

@@ -16,23 +16,20 @@ use std::time::Duration;
 
 use thalweg_protocol::{LeaderEpoch, PartitionIndex, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
-use tokio::runtime::Handle;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::counts::{ShardCounts, Totals};
+use super::counts::ShardCounts;
 use super::error::CoordinatorError;
-use super::group::{Answer, GroupContext, GroupFigures, GroupOptions, Groups, Request};
+use super::group::{Answer, Groups};
+use super::job::Job;
 use super::load::{self, LoadError, Loaded};
 use super::load_failure::LoadFailure;
 use super::restarts::Restarts;
 use super::serving::{Ended, Serving};
-use super::topics::ImageTopics;
-use super::writer::{Reply, WriteFailure};
-use crate::base::{Clock, Readiness, Tasks};
-use crate::cluster::MetadataHandle;
-use crate::metrics::CoordinatorMetrics;
-use crate::partition::{Partition, PartitionError, Table};
+use super::shard_options::ShardOptions;
+use super::writer::WriteFailure;
+use crate::partition::{Partition, PartitionError};
 
 /// The size of a shard's queue. When it is full, requests are refused.
 pub(super) const QUEUE_MAX: usize = 8_192;
@@ -46,55 +43,6 @@ const SKIP_DAMAGE: &str = "let another replica lead, or restart with groups.skip
 /// The way out if the log is missing.
 const CONTINUE_WITHOUT: &str =
     "or restart with groups.skip_damage=true to continue without its offsets";
-
-/// The dependencies and settings of a shard.
-#[derive(Clone, Debug)]
-pub(super) struct ShardOptions {
-    pub(super) groups: Arc<GroupOptions>,
-    pub(super) cleanup_interval: Duration,
-    /// Whether to load the shard even if its log is damaged.
-    pub(super) skip_damage: bool,
-    pub(super) table: Arc<Table>,
-    pub(super) metadata: MetadataHandle,
-    pub(super) clock: Arc<dyn Clock>,
-    pub(super) data: Handle,
-    pub(super) tasks: Tasks,
-    pub(super) readiness: Readiness,
-    /// Limits the number of shards that are loaded concurrently.
-    pub(super) loads: Arc<Semaphore>,
-    /// The numbers of groups and members of all shards.
-    pub(super) totals: Arc<Totals>,
-    pub(super) metrics: Arc<CoordinatorMetrics>,
-}
-
-impl ShardOptions {
-    pub(super) fn topics(&self) -> ImageTopics {
-        ImageTopics { image: self.metadata.image(), table: Arc::clone(&self.table) }
-    }
-
-    pub(super) fn context<'a>(
-        &self,
-        topics: &'a ImageTopics,
-        counts: &ShardCounts,
-    ) -> GroupContext<'a> {
-        GroupContext {
-            now: self.clock.now(),
-            wall: self.clock.wall(),
-            topics,
-            groups_elsewhere: counts.groups_elsewhere(),
-            members_elsewhere: counts.members_elsewhere(),
-            classic_bytes_elsewhere: counts.classic_bytes_elsewhere(),
-        }
-    }
-}
-
-/// An entry in a shard's queue.
-#[derive(Debug)]
-pub(super) enum Job {
-    Ask(Box<Request>, Reply),
-    /// Requests the figures of all groups; the result is `None` while the shard is loading.
-    Figures(oneshot::Sender<Option<Vec<GroupFigures>>>),
-}
 
 /// The worker of one shard.
 #[derive(Debug)]

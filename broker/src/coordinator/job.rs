@@ -1,0 +1,14 @@
+//! The entries of a shard's queue.
+
+use tokio::sync::oneshot;
+
+use super::group::{GroupFigures, Request};
+use super::writer::Reply;
+
+/// An entry in a shard's queue.
+#[derive(Debug)]
+pub(super) enum Job {
+    Ask(Box<Request>, Reply),
+    /// Requests the figures of all groups; the result is `None` while the shard is loading.
+    Figures(oneshot::Sender<Option<Vec<GroupFigures>>>),
+}
