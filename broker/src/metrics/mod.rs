@@ -16,6 +16,7 @@ mod directories;
 mod groups;
 mod histogram;
 mod names;
+mod number;
 mod process;
 mod registry;
 mod replication;

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use metrics::{Counter, Gauge};
 
 use super::histogram::Histogram;
 use super::names::{self, Kind, Metric};
+use super::number::Number;
 use super::text::{Labels, labels, write_metric};
 
 /// The content type of [`super::Metrics::render`].
@@ -35,15 +35,6 @@ type Collector = Arc<dyn Fn() + Send + Sync>;
 struct Family {
     metric: &'static Metric,
     series: Mutex<BTreeMap<Labels, Number>>,
-}
-
-/// The value of one series.
-#[derive(Clone, Debug)]
-pub(super) enum Number {
-    Whole(Arc<AtomicU64>),
-    /// The bits of an `f64`.
-    Real(Arc<AtomicU64>),
-    Samples(Histogram),
 }
 
 impl Debug for Registry {

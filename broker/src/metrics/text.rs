@@ -10,7 +10,7 @@ use metrics_exporter_prometheus::formatting::{
 
 use super::histogram::Counts;
 use super::names::{Kind, Metric, Unit};
-use super::registry::Number;
+use super::number::Number;
 
 /// The labels of one series, each as `name="value"`.
 pub(super) type Labels = Vec<String>;
