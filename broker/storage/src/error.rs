@@ -1,19 +1,15 @@
 //! Errors of a log: one enum for each family of operations, each with its wire code.
 //!
 //! An error names the operation, the path and the offsets. The difference between a full disk and a broken disk is
-//! decided here and nowhere else.
+//! decided here and nowhere else. The error of an append can hold a batch, so it is in `log/append_error.rs`.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-use thalweg_protocol::batch::BatchError;
 use thalweg_protocol::{ErrorCode, Offset};
 
 use crate::fs::is_full;
-use crate::log::Repetition;
 use crate::log_dir::{DirRefusal, FolderError};
-use crate::producer::SequenceError;
-use crate::state::EpochError;
 use crate::state::checkpoint::CheckpointError;
 
 /// Why a log could not be created, opened, rolled, truncated or closed.
@@ -89,81 +85,6 @@ impl LogError {
             Self::StartState { .. } => ErrorCode::InvalidRequest,
             Self::Refused(refusal) => refusal.code(),
             _ => ErrorCode::StorageOffline,
-        }
-    }
-}
-
-/// Why a batch was not appended. Nothing was written, unless a variant says otherwise.
-#[derive(Debug, thiserror::Error)]
-pub enum AppendError {
-    /// The batch is malformed.
-    #[error(transparent)]
-    Batch(#[from] BatchError),
-    /// The batch does not continue its producer's sequence.
-    #[error(transparent)]
-    Sequence(#[from] SequenceError),
-    /// A stored batch has the same sequences and another checksum, so the records have to be compared.
-    #[error(
-        "producer {}: sequence {} is already stored with another checksum, and was not compared yet; send the batch again",
-        .0.sent().header().producer, .0.sent().header().base_sequence
-    )]
-    Uncompared(Box<Repetition>),
-    /// The batch has an older leader epoch than the log's last one.
-    #[error(transparent)]
-    Epoch(#[from] EpochError),
-    /// The batch is larger than any segment may be.
-    #[error("a batch of {bytes} bytes does not fit into a segment of {bytes_max}")]
-    TooLarge { bytes: usize, bytes_max: usize },
-    /// A replicated batch does not begin at the log end.
-    #[error("the replicated batch begins at offset {found}, but the log ends at {expected}")]
-    OutOfOrder {
-        /// The log end.
-        expected: Offset,
-        /// The batch's base offset.
-        found: Offset,
-    },
-    /// The log directory accepts no writes, for lack of space or after a failure.
-    #[error(transparent)]
-    Refused(#[from] DirRefusal),
-    /// The file system is full. The log end did not move.
-    #[error("{}: storage full at offset {at}", path.display())]
-    StorageFull {
-        path: PathBuf,
-        /// The log end.
-        at: Offset,
-    },
-    /// This write failed and took the log directory offline.
-    #[error("{}: cannot append at offset {at}; the log directory is offline: {reason}", path.display())]
-    Offline {
-        path: PathBuf,
-        /// The log end.
-        at: Offset,
-        reason: String,
-    },
-    /// The batch would pass the largest possible offset.
-    #[error("cannot append {count} records at offset {at}: the largest possible offset is reached")]
-    OffsetsExhausted {
-        /// The log end.
-        at: Offset,
-        /// Records in the batch.
-        count: i32,
-    },
-}
-
-impl AppendError {
-    /// The code that a client gets.
-    pub fn code(&self) -> ErrorCode {
-        match self {
-            Self::Batch(error) => error.code(),
-            Self::Sequence(error) => error.code(),
-            // Nothing was written, and every client tries again.
-            Self::Uncompared(_) => ErrorCode::LeaderNotAvailable,
-            Self::Epoch(_) => ErrorCode::FencedLeaderEpoch,
-            Self::TooLarge { .. } => ErrorCode::BatchTooLarge,
-            Self::OutOfOrder { .. } | Self::OffsetsExhausted { .. } => ErrorCode::InvalidRequest,
-            Self::Refused(refusal) => refusal.code(),
-            Self::StorageFull { .. } => ErrorCode::StorageFull,
-            Self::Offline { .. } => ErrorCode::StorageOffline,
         }
     }
 }

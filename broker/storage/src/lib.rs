@@ -45,12 +45,12 @@ pub use compaction::{
     CompactionError, CompactionPlan, CompactionRequest, CompactionStats, TombstonesKeptFrom,
     WithLog, compact,
 };
-pub use error::{AppendError, LogError, ReadError};
+pub use error::{LogError, ReadError};
 pub use index::dropped_entries;
 pub use log::{
-    ActivePolicy, Appended, CheckedBatch, CompactionOptions, DeletedSegments, ExpiryReason, Log,
-    LogOptions, Repetition, RetentionLimits, RetentionState, SegmentAge, Truncation, expired,
-    truncate_logs,
+    ActivePolicy, AppendError, Appended, CheckedBatch, CompactionOptions, DeletedSegments,
+    ExpiryReason, Log, LogOptions, Repetition, RetentionLimits, RetentionState, SegmentAge,
+    Truncation, expired, truncate_logs,
 };
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LastStop, LogDir, LogDirOptions,

@@ -13,75 +13,20 @@ use std::borrow::Cow;
 use std::io;
 use std::sync::atomic::Ordering;
 
-use bytes::Bytes;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, TimestampType, stamped_head};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 
+use super::append_error::AppendError;
+use super::checked_batch::{CheckedBatch, producer_batch};
 use super::log::Log;
 use super::options::LogOptions;
 use super::repetition::Repetition;
 use crate::defects::{Defect, planted};
-use crate::error::{AppendError, ReadError};
-use crate::producer::{Continuation, Duplicate, ProducerBatch, SequenceCheck};
+use crate::error::ReadError;
+use crate::producer::{Duplicate, SequenceCheck};
 use crate::read::is_as_written;
 use crate::segment::{LocatedBatch, total_bytes};
 use crate::state::EpochTable;
-
-/// A batch that has passed [`check_produced`](thalweg_protocol::batch::check_produced), with its header.
-#[derive(Clone, Debug)]
-pub struct CheckedBatch {
-    header: BatchHeader,
-    bytes: Bytes,
-    continuation: Continuation,
-    /// The stored batch that is known to have the same records.
-    original: Option<BatchHeader>,
-}
-
-impl CheckedBatch {
-    /// `bytes` are exactly one validated batch, and `header` is its header.
-    ///
-    /// # Panics
-    /// If `header` does not describe exactly `bytes`.
-    pub fn new(header: BatchHeader, bytes: Bytes) -> Self {
-        assert_eq!(header.total_bytes(), bytes.len(), "a checked batch is exactly its bytes");
-        Self { header, bytes, continuation: Continuation::Never, original: None }
-    }
-
-    /// The batch of a producer that continues its sequence after a pause, however long, like those of Kafka.
-    #[must_use]
-    pub fn continuing(self) -> Self {
-        Self { continuation: Continuation::AfterDiscard, ..self }
-    }
-
-    /// The batch of a producer that may continue at any sequence, because no earlier batch is missing.
-    #[must_use]
-    pub fn resuming(self) -> Self {
-        Self { continuation: Continuation::Always, ..self }
-    }
-
-    /// The batch, known to have the same records as `original` in the log.
-    pub(super) fn repeating(self, original: BatchHeader) -> Self {
-        Self { original: Some(original), ..self }
-    }
-
-    pub(super) const fn continuation(&self) -> Continuation {
-        self.continuation
-    }
-
-    /// The producer and the sequence numbers, unless the producer is not idempotent.
-    pub fn producer(&self) -> Option<ProducerBatch> {
-        let batch = producer_batch(&self.header)?;
-        Some(ProducerBatch { continuation: self.continuation, ..batch })
-    }
-
-    pub const fn header(&self) -> &BatchHeader {
-        &self.header
-    }
-
-    pub const fn bytes(&self) -> &Bytes {
-        &self.bytes
-    }
-}
 
 /// The offsets and the time that a batch got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,18 +57,18 @@ impl Log {
             return Ok(duplicate);
         }
         let base_offset = self.log_end();
-        let mut header = BatchHeader { base_offset, leader_epoch: epoch, ..batch.header };
+        let mut header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
         Self::check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
         self.make_ready(&header, now)?;
         let stamp = self.options.timestamp_type == TimestampType::LogAppendTime;
         let head = if stamp {
             header.max_timestamp = now;
             header.attributes = header.attributes.with_log_append_time();
-            stamped_head(&batch.bytes, base_offset, epoch, now)
+            stamped_head(batch.bytes(), base_offset, epoch, now)
         } else {
             header.encode()
         };
-        self.write(&[&head, batch.bytes.get(HEADER_BYTES..).unwrap_or_default()])?;
+        self.write(&[&head, batch.bytes().get(HEADER_BYTES..).unwrap_or_default()])?;
         self.publish(&header, now);
         Ok(Appended {
             base_offset,
@@ -182,11 +127,11 @@ impl Log {
             }
             found => found.ok().flatten().filter(is_as_written),
         };
-        let sent = producer_batch(&batch.header);
+        let sent = producer_batch(batch.header());
         let Some(stored) = stored.filter(|it| producer_batch(it) == sent) else { return Ok(()) };
         if planted(Defect::TrustRepeatedSequence)
             || checksum_as(batch, &stored) == stored.crc
-            || batch.original == Some(stored)
+            || batch.original() == Some(stored)
         {
             return Ok(());
         }
@@ -280,23 +225,10 @@ impl Log {
 /// part of the checksum.
 fn checksum_as(batch: &CheckedBatch, stored: &BatchHeader) -> u32 {
     if stored.attributes.timestamp_type() == TimestampType::CreateTime {
-        return batch.header.crc;
+        return batch.header().crc;
     }
     let (base_offset, epoch, time) =
         (stored.base_offset, stored.leader_epoch, stored.max_timestamp);
-    let stamped = stamped_head(&batch.bytes, base_offset, epoch, time);
-    BatchHeader::decode(&stamped).map_or(batch.header.crc, |header| header.crc)
-}
-
-/// The sequence numbers of a batch. `None` for a producer that is not idempotent, and for the marker of a transaction:
-/// it has a producer id, but no sequence.
-pub(crate) fn producer_batch(header: &BatchHeader) -> Option<ProducerBatch> {
-    let has_sequence = header.is_idempotent() && !header.attributes.is_control();
-    has_sequence.then(|| ProducerBatch {
-        producer: header.producer,
-        epoch: header.producer_epoch,
-        first: header.base_sequence,
-        last: header.last_sequence(),
-        continuation: Continuation::Never,
-    })
+    let stamped = stamped_head(batch.bytes(), base_offset, epoch, time);
+    BatchHeader::decode(&stamped).map_or(batch.header().crc, |header| header.crc)
 }

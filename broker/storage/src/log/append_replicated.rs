@@ -16,9 +16,9 @@ use thalweg_protocol::batch::{Batch, BatchError, BatchHeader, BatchReader};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::active_segment::ActiveSegment;
+use super::append_error::AppendError;
 use super::log::Log;
 use super::roll::roll_cause;
-use crate::error::AppendError;
 use crate::segment::{LocatedBatch, Segments, continues, total_bytes};
 
 /// The size of an entry in the offset index.

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
-use super::append::producer_batch;
+use super::checked_batch::producer_batch;
 use super::log::{Log, SNAPSHOTS_KEPT};
 use crate::error::LogError;
 use crate::fs::is_full;

@@ -20,8 +20,9 @@ use std::sync::atomic::Ordering;
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
 use super::active_segment::ActiveSegment;
+use super::append_error::AppendError;
 use super::options::LogOptions;
-use crate::error::{AppendError, LogError};
+use crate::error::LogError;
 use crate::log_dir::SegmentAppend;
 use crate::producer::{ProducerLimits, ProducerTable};
 use crate::read::{LogReader, Shared};

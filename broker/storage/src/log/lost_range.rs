@@ -15,8 +15,8 @@ use std::borrow::Cow;
 use thalweg_protocol::batch::{Attributes, offsets_only};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 
+use super::append_error::AppendError;
 use super::log::Log;
-use crate::error::AppendError;
 
 impl Log {
     /// Marks all offsets from the log end to `next` as lost, with the leader epoch `epoch`.

@@ -2,8 +2,11 @@
 
 mod active_segment;
 mod append;
+mod append_error;
 mod append_replicated;
+mod checked_batch;
 mod compaction_options;
+mod comparison;
 mod deleted_producers;
 mod deletion;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
@@ -19,8 +22,10 @@ mod truncate;
 mod truncation_plan;
 
 pub(crate) use active_segment::ActiveSegment;
-pub(crate) use append::producer_batch;
-pub use append::{Appended, CheckedBatch};
+pub use append::Appended;
+pub use append_error::AppendError;
+pub use checked_batch::CheckedBatch;
+pub(crate) use checked_batch::producer_batch;
 pub use compaction_options::CompactionOptions;
 pub use deletion::DeletedSegments;
 pub use log::Log;

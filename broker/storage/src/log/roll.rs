@@ -10,9 +10,10 @@ use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::active_segment::{ActiveSegment, block_end};
+use super::append_error::AppendError;
 use super::log::Log;
 use super::options::LogOptions;
-use crate::error::{AppendError, LogError};
+use crate::error::LogError;
 use crate::segment::{Segment, Segments, total_bytes};
 use crate::state::FileKind;
 

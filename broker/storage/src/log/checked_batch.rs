@@ -1,0 +1,79 @@
+//! A producer's batch that was validated and is ready to append.
+
+use bytes::Bytes;
+use thalweg_protocol::batch::BatchHeader;
+
+use crate::producer::{Continuation, ProducerBatch};
+
+/// A batch that has passed [`check_produced`](thalweg_protocol::batch::check_produced), with its header.
+#[derive(Clone, Debug)]
+pub struct CheckedBatch {
+    header: BatchHeader,
+    bytes: Bytes,
+    continuation: Continuation,
+    /// The stored batch that is known to have the same records.
+    original: Option<BatchHeader>,
+}
+
+impl CheckedBatch {
+    /// `bytes` are exactly one validated batch, and `header` is its header.
+    ///
+    /// # Panics
+    /// If `header` does not describe exactly `bytes`.
+    pub fn new(header: BatchHeader, bytes: Bytes) -> Self {
+        assert_eq!(header.total_bytes(), bytes.len(), "a checked batch is exactly its bytes");
+        Self { header, bytes, continuation: Continuation::Never, original: None }
+    }
+
+    /// The batch of a producer that continues its sequence after a pause, however long, like those of Kafka.
+    #[must_use]
+    pub fn continuing(self) -> Self {
+        Self { continuation: Continuation::AfterDiscard, ..self }
+    }
+
+    /// The batch of a producer that may continue at any sequence, because no earlier batch is missing.
+    #[must_use]
+    pub fn resuming(self) -> Self {
+        Self { continuation: Continuation::Always, ..self }
+    }
+
+    /// The batch, known to have the same records as `original` in the log.
+    pub(super) fn repeating(self, original: BatchHeader) -> Self {
+        Self { original: Some(original), ..self }
+    }
+
+    pub(super) const fn original(&self) -> Option<BatchHeader> {
+        self.original
+    }
+
+    pub(super) const fn continuation(&self) -> Continuation {
+        self.continuation
+    }
+
+    /// The producer and the sequence numbers, unless the producer is not idempotent.
+    pub fn producer(&self) -> Option<ProducerBatch> {
+        let batch = producer_batch(&self.header)?;
+        Some(ProducerBatch { continuation: self.continuation, ..batch })
+    }
+
+    pub const fn header(&self) -> &BatchHeader {
+        &self.header
+    }
+
+    pub const fn bytes(&self) -> &Bytes {
+        &self.bytes
+    }
+}
+
+/// The sequence numbers of a batch. `None` for a producer that is not idempotent, and for the marker of a transaction:
+/// it has a producer id, but no sequence.
+pub(crate) fn producer_batch(header: &BatchHeader) -> Option<ProducerBatch> {
+    let has_sequence = header.is_idempotent() && !header.attributes.is_control();
+    has_sequence.then(|| ProducerBatch {
+        producer: header.producer,
+        epoch: header.producer_epoch,
+        first: header.base_sequence,
+        last: header.last_sequence(),
+        continuation: Continuation::Never,
+    })
+}
