@@ -18,10 +18,10 @@ mod snapshot;
 mod table;
 
 pub use batch::{Continuation, ProducerBatch, RememberedBatch};
-pub use check::{Duplicate, SequenceCheck, SequenceError};
+pub use check::{Duplicate, PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
 pub use resumed::ResumedSequences;
 pub use snapshot::SnapshotError;
-pub use table::{AfterTruncation, PRODUCER_KEPT_MS, ProducerLimits, ProducerTable};
+pub use table::{AfterTruncation, ProducerLimits, ProducerTable};
 
 #[cfg(test)]
 mod tests;

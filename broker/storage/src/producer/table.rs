@@ -5,16 +5,11 @@ use std::collections::HashMap;
 use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
 use super::batch::{Continuation, ProducerBatch, REMEMBERED_MAX, RememberedBatch, distance};
-use super::check::{Duplicate, SequenceCheck, SequenceError};
+use super::check::{Duplicate, PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
 use crate::defects::{self, Defect};
 
 /// A sequence up to this far behind is a duplicate, any other one a gap: half of the range of sequences.
 const BEHIND_MAX: i64 = 1 << 30;
-
-/// A producer that appended within this time is never removed to make space for another. Its last batch may still be in
-/// flight or may be retried because the response was lost, and would then not be recognized. No request waits for more
-/// than 2 minutes, and by default clients do not retry for longer than that.
-pub const PRODUCER_KEPT_MS: i64 = 5 * 60 * 1000;
 
 /// The limits of a partition's producer state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
