@@ -6,12 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::crash::Dice;
 use super::stats::SimStats;
-
-/// The smallest unit that a disk writes atomically.
-pub(super) const SECTOR_BYTES: usize = 512;
-
-/// The unit of the page cache and of blocks.
-pub(super) const PAGE_BYTES: usize = 4096;
+use super::units::{PAGE_BYTES, SECTOR_BYTES};
 
 #[derive(Debug, Default)]
 pub(super) struct Content {

@@ -2,7 +2,7 @@
 
 use fastrand::Rng;
 
-use super::content::{PAGE_BYTES, SECTOR_BYTES};
+use super::units::{PAGE_BYTES, SECTOR_BYTES};
 
 /// The unsynced changes that survive a crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

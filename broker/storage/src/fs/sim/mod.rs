@@ -33,6 +33,7 @@ mod folder;
 mod plan;
 mod state;
 mod stats;
+mod units;
 
 pub use crash::{Crash, Survivors};
 pub use disk::SimDisk;

@@ -7,10 +7,11 @@ use std::path::{Component, Path, PathBuf};
 
 use fastrand::Rng;
 
-use super::content::{Content, PAGE_BYTES, count};
+use super::content::{Content, count};
 use super::folder::{Folder, NodeId};
 use super::plan::Plan;
 use super::stats::SimStats;
+use super::units::PAGE_BYTES;
 
 pub(super) const ROOT: NodeId = 0;
 
