@@ -6,12 +6,9 @@ use lz4_flex::block::CompressTable;
 use snap::raw::Encoder;
 use zstd::bulk::Compressor;
 
+use super::no_memory::NoMemory;
 use super::{gzip, lz4, snappy, zstandard};
 use crate::batch::compression::Compression;
-
-/// The codec could not allocate its state.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::batch) struct NoMemory;
 
 /// A codec with its level and state.
 pub(in crate::batch) struct BatchCompressor {

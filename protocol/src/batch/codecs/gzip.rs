@@ -2,7 +2,7 @@
 
 use flate2::{Compress, Decompress, FlushCompress, FlushDecompress, Status};
 
-use super::compress::NoMemory;
+use super::no_memory::NoMemory;
 use super::output::{DecompressFault, Output};
 
 /// The window size of all gzip writers: 32 KiB.

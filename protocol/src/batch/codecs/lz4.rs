@@ -12,7 +12,7 @@ use lz4_flex::block::{
     decompress_into_with_dict, get_maximum_output_size,
 };
 
-use super::compress::NoMemory;
+use super::no_memory::NoMemory;
 use super::output::{DecompressFault, Output};
 use super::xxhash::xxh32;
 

@@ -6,6 +6,7 @@
 mod compress;
 mod gzip;
 mod lz4;
+mod no_memory;
 mod output;
 mod snappy;
 mod xxhash;

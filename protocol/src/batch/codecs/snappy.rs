@@ -6,7 +6,7 @@
 
 use snap::raw::{Decoder, Encoder, decompress_len, max_compress_len};
 
-use super::compress::NoMemory;
+use super::no_memory::NoMemory;
 use super::output::{DecompressFault, Output};
 
 const MAGIC: [u8; 8] = [0x82, b'S', b'N', b'A', b'P', b'P', b'Y', 0];
