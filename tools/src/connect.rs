@@ -9,9 +9,9 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::time::interval;
 
 use crate::complete;
-use crate::console::note;
 use crate::context;
 use crate::failure::{self, Failure};
+use crate::stderr::note;
 use crate::values;
 
 /// Time without an answer after which the command prints that it is still trying.

@@ -1,14 +1,13 @@
 //! Output: results go to standard output as tables or JSON, messages to standard error.
 
 use std::io::{self, BufWriter, IsTerminal, Write};
-use std::os::fd::AsFd;
 use std::task::{Context, Poll};
 
-use rustix::termios::tcgetwinsize;
 use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::reader::OutputReader;
+use crate::stderr::note;
 use crate::table::Table;
 use crate::wrap;
 
@@ -37,24 +36,6 @@ pub(crate) struct Console {
     reader: Option<OutputReader>,
 }
 
-/// For a terminal that does not report its width.
-const TERMINAL_WIDTH: usize = 80;
-
-/// The characters in a line of the terminal; `None` for a pipe or a file.
-fn terminal_width(stream: &(impl AsFd + IsTerminal)) -> Option<usize> {
-    let known = || tcgetwinsize(stream).ok().map(|size| usize::from(size.ws_col));
-    stream.is_terminal().then(|| known().filter(|width| *width > 0).unwrap_or(TERMINAL_WIDTH))
-}
-
-/// Writes a line to standard error, wrapped at the terminal's width.
-pub(crate) fn note(text: &str) {
-    let width = terminal_width(&io::stderr());
-    let text = width.map_or_else(|| text.to_owned(), |width| wrap::prose(text, width));
-    // Write text and line end in one call, so that input echoed by the terminal cannot get between them. Ignore errors: if
-    // standard error is closed, there is no place to report them.
-    drop(io::stderr().write_all(format!("{text}\n").as_bytes()));
-}
-
 /// The style of a text on a terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Paint {
@@ -69,7 +50,7 @@ impl Console {
     pub(crate) fn new(format: OutputFormat) -> Self {
         let out = io::stdout();
         Self {
-            width: terminal_width(&out),
+            width: wrap::terminal_width(&out),
             colour: out.is_terminal() && std::env::var_os("NO_COLOR").is_none(),
             errors_are_terminal: io::stderr().is_terminal(),
             out: BufWriter::with_capacity(BUFFER_BYTES, Box::new(out)),

@@ -8,7 +8,7 @@ use thalweg_client::{
     AdminError, CallError, CommitError, ConfigError, ConsumeError, ErrorCode, FlushError, SendError,
 };
 
-use crate::console::note;
+use crate::stderr::note;
 use crate::values;
 
 /// Why a command has failed.

@@ -24,6 +24,7 @@ mod produce;
 mod reader;
 mod serve;
 mod signals;
+mod stderr;
 mod table;
 mod text;
 mod timestamp;

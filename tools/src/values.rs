@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::LikelySeconds;
 
-use crate::console::note;
+use crate::stderr::note;
 
 /// Parses a duration such as `500ms`, `2min` or `7d`. A number without a unit means milliseconds.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {

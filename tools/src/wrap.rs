@@ -1,5 +1,19 @@
 //! Wraps text at the width of a terminal.
 
+use std::io::IsTerminal;
+use std::os::fd::AsFd;
+
+use rustix::termios::tcgetwinsize;
+
+/// For a terminal that does not report its width.
+const TERMINAL_WIDTH: usize = 80;
+
+/// The characters in a line of the terminal; `None` for a pipe or a file.
+pub(crate) fn terminal_width(stream: &(impl AsFd + IsTerminal)) -> Option<usize> {
+    let known = || tcgetwinsize(stream).ok().map(|size| usize::from(size.ws_col));
+    stream.is_terminal().then(|| known().filter(|width| *width > 0).unwrap_or(TERMINAL_WIDTH))
+}
+
 /// The width of a text on a terminal, without colour codes.
 pub(crate) fn width(text: &str) -> usize {
     let mut in_code = false;

@@ -13,8 +13,8 @@ use super::plan::Plan;
 use super::progress::Progress;
 use super::report::Report;
 use super::target::{BROKERS, Target};
-use crate::console::note;
 use crate::failure::Failure;
+use crate::stderr::note;
 
 /// Executes a plan, then measures its controls.
 pub(super) async fn run(

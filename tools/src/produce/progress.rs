@@ -8,7 +8,7 @@ use thalweg_client::{Producer, ProducerStats};
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
 use crate::clock::Started;
-use crate::console;
+use crate::stderr;
 use crate::values;
 
 /// The interval between two checks of the number of delivered records.
@@ -69,7 +69,7 @@ impl Progress {
     /// Confirms to a typing user that all records so far are delivered.
     pub(super) fn all_delivered(&self, records: u64) {
         if self.audience == Audience::Typing {
-            console::note(&format!("{} delivered", values::grouped(records)));
+            stderr::note(&format!("{} delivered", values::grouped(records)));
         }
     }
 
@@ -104,7 +104,7 @@ impl Progress {
 
     /// Writes a line to standard error, above the bar.
     pub(super) fn note(&self, text: &str) {
-        self.bar.suspend(|| console::note(text));
+        self.bar.suspend(|| stderr::note(text));
     }
 
     /// Removes the progress bar.
