@@ -1,6 +1,7 @@
 //! The commands, and the functions that run them.
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
+use clap_complete::CompleteEnv;
 
 use crate::bench::BenchCommand;
 use crate::cluster::ClusterCommand;
@@ -109,6 +110,11 @@ impl Cli {
             Command::Completions { shell } => complete::print_script(shell, console),
         }
     }
+}
+
+/// Prints the candidates and exits, if a shell has started this process to complete a line.
+pub(crate) fn answer_shell() {
+    CompleteEnv::with_factory(Cli::command).var(complete::VARIABLE).complete();
 }
 
 #[cfg(test)]

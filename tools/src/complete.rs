@@ -5,20 +5,18 @@
 use std::ffi::OsStr;
 use std::time::Duration;
 
-use clap::{CommandFactory, ValueEnum};
-use clap_complete::CompleteEnv;
+use clap::ValueEnum;
 use clap_complete::engine::CompletionCandidate;
 use clap_complete::env::{Bash, Elvish, EnvCompleter, Fish, Powershell, Zsh};
 use thalweg_client::{Admin, Client};
 
-use crate::cli::Cli;
-use crate::connect::runtime;
 use crate::console::Console;
 use crate::context;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 
 /// Set by the scripts that shells load.
-const VARIABLE: &str = "THALWEG_COMPLETE";
+pub(crate) const VARIABLE: &str = "THALWEG_COMPLETE";
 
 /// The time limit for completing a line.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -31,11 +29,6 @@ pub(crate) enum Shell {
     Fish,
     Powershell,
     Zsh,
-}
-
-/// Prints the candidates and exits, if a shell has started this process to complete a line.
-pub(crate) fn answer_shell() {
-    CompleteEnv::with_factory(Cli::command).var(VARIABLE).complete();
 }
 
 /// Prints the script that makes a shell call this program for completion.

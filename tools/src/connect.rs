@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Client, ClientBuilder};
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::Handle;
 use tokio::time::interval;
 
 use crate::complete;
@@ -77,10 +77,4 @@ async fn tell_waits(client: Client) {
             Some(_) => {}
         }
     }
-}
-
-/// The async runtime for client commands.
-pub(crate) fn runtime() -> Result<Runtime, Failure> {
-    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    runtime.map_err(|error| Failure::failed(format!("cannot start a thread: {error}")))
 }

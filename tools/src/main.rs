@@ -22,6 +22,7 @@ mod log;
 mod logging;
 mod produce;
 mod reader;
+mod runtime;
 mod serve;
 mod signals;
 mod stderr;
@@ -45,7 +46,7 @@ use crate::console::Console;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
-    complete::answer_shell();
+    cli::answer_shell();
     let cli = Cli::parse();
     let mut console = Console::new(cli.output);
     let result = signals::obey_as_first_process().and_then(|()| cli.run(&mut console));

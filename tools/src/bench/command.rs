@@ -9,9 +9,9 @@ use super::plan::Workload;
 use super::progress::Progress;
 use super::run::run;
 use super::show::show;
-use crate::connect::runtime;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 use crate::signals::EndSignals;
 
 #[derive(Debug, Subcommand)]

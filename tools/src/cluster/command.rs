@@ -9,9 +9,9 @@ use super::remove::RemoveArgs;
 use super::status::StatusArgs;
 use super::stray::StrayArgs;
 use super::voters::VotersArgs;
-use crate::connect::runtime;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 
 /// The subcommands of `thalweg cluster`.
 #[derive(Debug, Subcommand)]

@@ -17,9 +17,10 @@ use super::format::{Encoding, Format, Printer};
 use super::last::Tail;
 use super::start::{EndBefore, StartFrom};
 use crate::complete;
-use crate::connect::{Connect, runtime};
+use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 use crate::values;
 
 /// Options of `thalweg consume`.

@@ -20,9 +20,9 @@ use super::read::{self, Live};
 use super::show::{self, Latencies, Summary};
 use crate::broker::Broker;
 use crate::clock::Started;
-use crate::connect::runtime;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 use crate::signals::EndSignals;
 use crate::values::{self, grouped};
 

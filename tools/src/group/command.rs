@@ -6,9 +6,9 @@ use super::delete::{DeleteArgs, DeleteOffsetsArgs};
 use super::describe::DescribeArgs;
 use super::list::ListArgs;
 use super::reset::ResetArgs;
-use crate::connect::runtime;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 
 /// The subcommands of `thalweg group`.
 #[derive(Debug, Subcommand)]

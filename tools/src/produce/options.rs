@@ -14,9 +14,10 @@ use super::progress::{Audience, Progress};
 use super::run::Run;
 use super::shape::{Format, KeySource, Shape};
 use crate::complete;
-use crate::connect::{Connect, runtime};
+use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 use crate::signals::EndSignals;
 use crate::values;
 

@@ -8,9 +8,10 @@ use tokio::sync::mpsc;
 
 use super::{once, poll, terminal};
 use crate::clock::Started;
-use crate::connect::{Connect, runtime};
+use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 use crate::{logging, values};
 
 /// Maximum time until the live view reports that a broker does not answer.

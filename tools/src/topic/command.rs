@@ -9,9 +9,9 @@ use super::create::CreateArgs;
 use super::delete::{DeleteArgs, DeleteRecordsArgs};
 use super::describe::DescribeArgs;
 use super::list::ListArgs;
-use crate::connect::runtime;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 
 /// The subcommands of `thalweg topic`.
 #[derive(Debug, Subcommand)]

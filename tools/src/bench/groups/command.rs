@@ -13,9 +13,9 @@ use super::super::plan::Durability;
 use super::super::progress::Progress;
 use super::super::run::folder;
 use super::{commits, heartbeats, joining, loading, stall};
-use crate::connect::runtime;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 
 #[derive(Debug, Args)]
 pub(crate) struct GroupsArgs {
