@@ -5,9 +5,8 @@ use std::io;
 use serde::Serialize;
 
 use super::latency::Latencies;
-use super::machine::Machine;
+use super::machine::{Machine, machine_line};
 use super::number::rounded;
-use super::show::machine_line;
 use crate::console::{Console, Paint};
 use crate::table::Table;
 use crate::values::grouped;

@@ -10,10 +10,7 @@ use super::machine::{Control, Controls, Machine, Pauses};
 use super::number::{GB, float, rate, rounded, share};
 use super::phase::Phase;
 use super::plan::{Plan, Settings, Workload};
-
-/// A released JSON field that is always null.
-#[derive(Clone, Copy, Debug, Serialize)]
-pub(crate) struct Retired;
+use super::retired::Retired;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Report {

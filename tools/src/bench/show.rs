@@ -4,7 +4,7 @@ use std::io;
 
 use super::chain::Verdict;
 use super::latency::Percentiles;
-use super::machine::{Control, Machine, Pauses, Waits};
+use super::machine::{Control, Pauses, Waits, machine_line};
 use super::report::Report;
 use crate::console::{Console, Paint};
 use crate::table::Table;
@@ -75,13 +75,6 @@ const PERCENTILES: [(&str, Percentile); 6] = [
     ("p99.99", |latency| latency.p9999),
     ("max", |latency| latency.max),
 ];
-
-/// Where a figure was measured.
-pub(super) fn machine_line(machine: &Machine) -> String {
-    let Machine { cpu, cores, kernel, file_system, folder, build, .. } = machine;
-    let folder = folder.display();
-    format!("{cpu}, {cores} cores, kernel {kernel}, {file_system} at {folder}, {build} build")
-}
 
 /// Rows of the table: name, value, and what it is.
 fn pauses(pauses: &Pauses) -> [(&'static str, String, String); 4] {

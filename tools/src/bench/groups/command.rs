@@ -8,10 +8,10 @@ use serde::Serialize;
 
 use super::super::command::until_interrupted;
 use super::super::figure::{Figure, show_figures};
+use super::super::folder::folder;
 use super::super::machine::Machine;
 use super::super::plan::Durability;
 use super::super::progress::Progress;
-use super::super::run::folder;
 use super::{commits, heartbeats, joining, loading, stall};
 use crate::console::Console;
 use crate::failure::Failure;

@@ -9,10 +9,11 @@ use serde::Serialize;
 use thalweg_client::Compression;
 
 use super::super::figure::{Figure, show_figures};
+use super::super::folder::folder;
 use super::super::latency::Latencies;
 use super::super::number::{length, rate};
 use super::super::payload::{Kind, Payload};
-use super::super::report::Retired;
+use super::super::retired::Retired;
 use super::bare_loop::BareLoop;
 use super::describe::Machine;
 use super::echo::Echo;
@@ -58,7 +59,7 @@ struct MachineFigure {
 
 impl MachineArgs {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let folder = super::super::run::folder(self.data_dir.as_deref())?;
+        let folder = folder(self.data_dir.as_deref())?;
         let machine = Machine::describe(folder.path(), None);
         let measured = self.measure(folder.path());
         let (figures, pauses_us) =

@@ -13,7 +13,7 @@ use super::super::latency::{Latencies, Percentiles};
 use super::super::number::{GB, float, length, rate, rounded, share, wide};
 use super::super::payload::Payload;
 use super::super::plan::{Durability, Plan, Workload};
-use super::super::report::Retired;
+use super::super::retired::Retired;
 use super::bare_loop::BareLoop;
 use super::describe::free_memory_bytes;
 use super::disk::{self, free_bytes};

@@ -45,6 +45,13 @@ impl Machine {
     }
 }
 
+/// Where a figure was measured.
+pub(crate) fn machine_line(machine: &Machine) -> String {
+    let Machine { cpu, cores, kernel, file_system, folder, build, .. } = machine;
+    let folder = folder.display();
+    format!("{cpu}, {cores} cores, kernel {kernel}, {file_system} at {folder}, {build} build")
+}
+
 /// The value of the line `name: value`.
 fn value(text: &str, name: &str) -> Option<String> {
     let line = text.lines().find(|line| line.starts_with(name))?;

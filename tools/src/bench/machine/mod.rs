@@ -16,7 +16,7 @@ mod stream;
 
 pub(super) use command::MachineArgs;
 pub(super) use control::{Control, Controls, FinishedRun};
-pub(super) use describe::Machine;
+pub(super) use describe::{Machine, machine_line};
 pub(super) use disk::touch_memory;
 pub(super) use echo::synced_echo;
 pub(super) use pauses::{Pauses, Waits};

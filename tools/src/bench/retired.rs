@@ -1,0 +1,7 @@
+//! The placeholder for JSON fields that are no longer measured.
+
+use serde::Serialize;
+
+/// A released JSON field that is always null.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Retired;
