@@ -87,6 +87,17 @@ fn is_ignored(kind: SignalKind) -> bool {
     mask.is_some_and(|mask| mask >> (kind.as_raw_value() - 1) & 1 == 1)
 }
 
+/// Drops `running` on an interrupt, so that it ends its processes and deletes its folders.
+pub(crate) async fn until_interrupted<T>(
+    running: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let mut signals = EndSignals::watch()?;
+    tokio::select! {
+        result = running => result,
+        _ = signals.next() => Err(Failure::failed("interrupted")),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -12,7 +12,7 @@ use super::show::show;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::runtime::runtime;
-use crate::signals::EndSignals;
+use crate::signals::until_interrupted;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BenchCommand {
@@ -60,16 +60,5 @@ impl BenchCommand {
             return Err(Failure::failed("records are missing, duplicated, reordered or changed"));
         }
         Ok(())
-    }
-}
-
-/// Drops `running` on an interrupt, which ends its broker and deletes its folder.
-pub(super) async fn until_interrupted<T>(
-    running: impl Future<Output = Result<T, Failure>>,
-) -> Result<T, Failure> {
-    let mut signals = EndSignals::watch()?;
-    tokio::select! {
-        result = running => result,
-        _ = signals.next() => Err(Failure::failed("interrupted")),
     }
 }

@@ -11,8 +11,8 @@ use super::super::latency::Latencies;
 use super::super::machine;
 use super::super::number::{float, share};
 use super::broker::GroupBroker;
-use super::command::GroupsArgs;
 use super::member;
+use super::options::GroupsArgs;
 use crate::clock::Started;
 use crate::failure::Failure;
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use super::super::figure::Figure;
 use super::super::number::share;
 use super::broker::GroupBroker;
-use super::command::GroupsArgs;
 use super::member;
+use super::options::GroupsArgs;
 use crate::clock::Started;
 use crate::failure::Failure;
 

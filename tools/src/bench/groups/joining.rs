@@ -9,8 +9,8 @@ use tokio::task::JoinHandle;
 
 use super::super::figure::Figure;
 use super::broker::{GroupBroker, wait_until};
-use super::command::GroupsArgs;
 use super::member;
+use super::options::GroupsArgs;
 use crate::clock::Started;
 use crate::failure::Failure;
 

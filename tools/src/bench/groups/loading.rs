@@ -8,8 +8,8 @@ use thalweg_client::{CommitOffset, Offset};
 use super::super::figure::Figure;
 use super::super::number::wide;
 use super::broker::{GroupBroker, wait_until};
-use super::command::GroupsArgs;
 use super::member::group_name;
+use super::options::GroupsArgs;
 use crate::clock::Started;
 use crate::failure::Failure;
 

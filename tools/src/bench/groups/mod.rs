@@ -10,6 +10,7 @@ mod heartbeats;
 mod joining;
 mod loading;
 mod member;
+mod options;
 mod stall;
 
-pub(super) use command::GroupsArgs;
+pub(super) use options::GroupsArgs;

@@ -18,8 +18,8 @@ use super::super::figure::Figure;
 use super::super::latency::Latencies;
 use super::super::number::{float, wide};
 use super::broker::GroupBroker;
-use super::command::GroupsArgs;
 use super::member;
+use super::options::GroupsArgs;
 use crate::clock::Started;
 use crate::failure::Failure;
 
