@@ -149,6 +149,12 @@ pub(crate) fn undelivered(error: &SendError) -> String {
     )
 }
 
+/// The warning about an outage during which the consumer keeps retrying.
+pub(crate) fn trying_on(error: ConsumeError) -> String {
+    let text = Failure::from(error).into_text();
+    format!("{}; trying on", text.lines().next().unwrap_or_default())
+}
+
 /// The error for a request without an answer.
 fn unreachable(last: &CallError, waited_ms: u64) -> Failure {
     let tried = values::span(Duration::from_millis(waited_ms));

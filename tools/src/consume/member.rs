@@ -17,9 +17,9 @@ use thalweg_client::{
 use tokio::time::{Interval, interval, timeout};
 
 use super::format::Printer;
-use super::read::{ConsumeArgs, Subject, trying_on};
+use super::options::{ConsumeArgs, Subject};
 use crate::console::Console;
-use crate::failure::Failure;
+use crate::failure::{Failure, trying_on};
 use crate::signals::EndSignals;
 
 /// The interval between commits.

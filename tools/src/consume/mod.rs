@@ -6,7 +6,8 @@
 mod format;
 mod last;
 mod member;
+mod options;
 mod read;
 mod start;
 
-pub(crate) use read::ConsumeArgs;
+pub(crate) use options::ConsumeArgs;

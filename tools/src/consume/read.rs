@@ -1,138 +1,21 @@
-//! The options of `thalweg consume`, and reading without a group.
+//! Runs `thalweg consume`: checks the request, and reads without a group.
 
-use std::fmt;
 use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::task::Poll;
-use std::time::Duration;
 
-use clap::Args;
-use clap_complete::ArgValueCandidates;
 use thalweg_client::{
-    Client, ConsumeError, ConsumedRecord, Consumer, ConsumerBuilder, DescribedPartition,
-    DescribedTopic, Offset, StartAt,
+    Client, ConsumeError, ConsumedRecord, Consumer, DescribedPartition, DescribedTopic, Offset,
+    StartAt,
 };
 
-use super::format::{Encoding, Format, Printer};
+use super::format::{Format, Printer};
 use super::last::Tail;
-use super::start::{EndBefore, StartFrom};
-use crate::complete;
-use crate::connect::Connect;
+use super::options::{ConsumeArgs, Subject};
+use super::start::EndBefore;
 use crate::console::Console;
-use crate::failure::Failure;
+use crate::failure::{Failure, trying_on};
 use crate::runtime::runtime;
-use crate::values;
-
-/// Options of `thalweg consume`.
-#[derive(Debug, Args)]
-#[command(
-    after_help = "Without --follow and --count it ends at the end that the log has when it starts.\n\n\
-    Examples:\n  \
-    thalweg consume events --from beginning --count 10 --format json\n  \
-    thalweg consume events --from 2018-02-01 --until 2018-02-02T12:00:00Z --format '%d %k %v'\n  \
-    thalweg consume events --last 10 --follow\n  \
-    thalweg consume events --group alerts --follow\n  \
-    thalweg consume --pattern 'orders\\..*' --group billing --follow"
-)]
-pub(crate) struct ConsumeArgs {
-    /// The topic (or --pattern)
-    #[arg(required_unless_present = "pattern", add = ArgValueCandidates::new(complete::topics))]
-    topic: Option<String>,
-
-    /// Read all topics whose whole name matches this regular expression, including topics that are created later
-    #[arg(long, value_name = "REGEX", requires = "group", conflicts_with = "topic")]
-    pattern: Option<String>,
-
-    /// Where to start: beginning, end, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or how long ago (1h)
-    #[arg(long, value_name = "WHERE", default_value = "beginning", allow_negative_numbers = true)]
-    pub(super) from: StartFrom,
-
-    /// Where to stop, written as for --from; the record at this position is not printed
-    #[arg(long, value_name = "WHERE", conflicts_with = "follow", allow_negative_numbers = true)]
-    pub(super) until: Option<EndBefore>,
-
-    /// Print the newest records, ordered by time; with --follow then also new ones
-    #[arg(long, value_name = "RECORDS", value_parser = values::whole::<usize>, allow_negative_numbers = true,
-        conflicts_with_all = ["from", "until", "count", "group"])]
-    last: Option<usize>,
-
-    /// The partition (default: all of them)
-    #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
-    partition: Option<i32>,
-
-    /// Stop after this number of records; wait for them if necessary
-    #[arg(short = 'n', long, value_name = "RECORDS", value_parser = values::whole::<u64>, allow_negative_numbers = true)]
-    pub(super) count: Option<u64>,
-
-    /// Do not stop at the end of the log: print new records as they arrive
-    #[arg(short, long)]
-    pub(super) follow: bool,
-
-    /// The output format: value, json, or a pattern such as '%k %v' with the fields %t topic, %p partition, %o offset, %d
-    /// date and time, %T time in ms, %k key, %v value, %h headers
-    #[arg(long, value_name = "FORMAT")]
-    format: Option<Format>,
-
-    /// How keys, values and headers are printed
-    #[arg(long, value_enum, default_value = "text")]
-    encoding: Encoding,
-
-    /// Read as a member of this consumer group: its members share the partitions and continue at the committed offsets;
-    /// --from applies only to partitions without a committed offset
-    #[arg(short, long, value_name = "GROUP", conflicts_with = "partition", add = ArgValueCandidates::new(complete::groups))]
-    pub(super) group: Option<String>,
-
-    /// A fixed name for the member: if it restarts before its session times out, it keeps its partitions
-    #[arg(long, value_name = "NAME", requires = "group")]
-    pub(super) instance: Option<String>,
-
-    /// How the group assigns partitions to members; if members request different assignors, the most frequent one is used
-    /// (default: the assignor that the group uses, at first sticky)
-    #[arg(long, value_enum, requires = "group")]
-    pub(super) assignor: Option<Assignor>,
-
-    /// Time without a heartbeat after which the member counts as dead, and others take over its partitions
-    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = values::wait, requires = "group")]
-    pub(super) session_timeout: Duration,
-
-    #[command(flatten)]
-    connect: Connect,
-}
-
-/// Assignors of a consumer group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Assignor {
-    /// Balanced, with as few partitions moved as possible
-    Sticky,
-    /// Contiguous: the first partitions of each topic for the first member, and so on
-    Range,
-}
-
-impl Assignor {
-    /// The assignor's name in requests.
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Sticky => "sticky",
-            Self::Range => "range",
-        }
-    }
-}
-
-/// The topics to read.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum Subject<'a> {
-    Topic(&'a str),
-    Pattern(&'a str),
-}
-
-impl fmt::Display for Subject<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Topic(name) => write!(f, "topic {name}"),
-            Self::Pattern(pattern) => write!(f, "the topics that match {pattern}"),
-        }
-    }
-}
 
 /// If an offset that the log does not have is at least this large, the user probably meant a time: as seconds since 1970 it
 /// would be in 2001 or later.
@@ -187,27 +70,6 @@ impl ConsumeArgs {
             _ => {}
         }
         Ok(())
-    }
-
-    pub(super) fn subject(&self) -> Subject<'_> {
-        match (&self.topic, &self.pattern) {
-            (_, Some(pattern)) => Subject::Pattern(pattern),
-            (topic, None) => Subject::Topic(topic.as_deref().unwrap_or_default()),
-        }
-    }
-
-    /// Whether reading stops at or before the log end of the time when the command started.
-    pub(super) const fn ends(&self) -> bool {
-        !self.follow && (self.count.is_none() || self.until.is_some())
-    }
-
-    /// Sets the requested end of reading.
-    pub(super) fn ending(&self, builder: ConsumerBuilder) -> ConsumerBuilder {
-        match self.until {
-            Some(EndBefore(place)) => builder.stop_before(place),
-            None if self.ends() => builder.stop_at_end(),
-            None => builder,
-        }
     }
 
     fn check(&self, topic: &str, described: &DescribedTopic) -> Result<(), Failure> {
@@ -305,12 +167,6 @@ impl ConsumeArgs {
         }
         Ok(records)
     }
-}
-
-/// The warning about an outage during which the consumer keeps retrying.
-pub(super) fn trying_on(error: ConsumeError) -> String {
-    let text = Failure::from(error).into_text();
-    format!("{}; trying on", text.lines().next().unwrap_or_default())
 }
 
 /// Waits for the next record. Flushes the output first, and returns an error if the reader of the output closes it.

@@ -1,0 +1,148 @@
+//! The options of `thalweg consume`.
+
+use std::fmt;
+use std::time::Duration;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use thalweg_client::ConsumerBuilder;
+
+use super::format::{Encoding, Format};
+use super::start::{EndBefore, StartFrom};
+use crate::complete;
+use crate::connect::Connect;
+use crate::values;
+
+/// Options of `thalweg consume`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Without --follow and --count it ends at the end that the log has when it starts.\n\n\
+    Examples:\n  \
+    thalweg consume events --from beginning --count 10 --format json\n  \
+    thalweg consume events --from 2018-02-01 --until 2018-02-02T12:00:00Z --format '%d %k %v'\n  \
+    thalweg consume events --last 10 --follow\n  \
+    thalweg consume events --group alerts --follow\n  \
+    thalweg consume --pattern 'orders\\..*' --group billing --follow"
+)]
+pub(crate) struct ConsumeArgs {
+    /// The topic (or --pattern)
+    #[arg(required_unless_present = "pattern", add = ArgValueCandidates::new(complete::topics))]
+    pub(super) topic: Option<String>,
+
+    /// Read all topics whose whole name matches this regular expression, including topics that are created later
+    #[arg(long, value_name = "REGEX", requires = "group", conflicts_with = "topic")]
+    pub(super) pattern: Option<String>,
+
+    /// Where to start: beginning, end, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or how long ago (1h)
+    #[arg(long, value_name = "WHERE", default_value = "beginning", allow_negative_numbers = true)]
+    pub(super) from: StartFrom,
+
+    /// Where to stop, written as for --from; the record at this position is not printed
+    #[arg(long, value_name = "WHERE", conflicts_with = "follow", allow_negative_numbers = true)]
+    pub(super) until: Option<EndBefore>,
+
+    /// Print the newest records, ordered by time; with --follow then also new ones
+    #[arg(long, value_name = "RECORDS", value_parser = values::whole::<usize>, allow_negative_numbers = true,
+        conflicts_with_all = ["from", "until", "count", "group"])]
+    pub(super) last: Option<usize>,
+
+    /// The partition (default: all of them)
+    #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
+    pub(super) partition: Option<i32>,
+
+    /// Stop after this number of records; wait for them if necessary
+    #[arg(short = 'n', long, value_name = "RECORDS", value_parser = values::whole::<u64>, allow_negative_numbers = true)]
+    pub(super) count: Option<u64>,
+
+    /// Do not stop at the end of the log: print new records as they arrive
+    #[arg(short, long)]
+    pub(super) follow: bool,
+
+    /// The output format: value, json, or a pattern such as '%k %v' with the fields %t topic, %p partition, %o offset, %d
+    /// date and time, %T time in ms, %k key, %v value, %h headers
+    #[arg(long, value_name = "FORMAT")]
+    pub(super) format: Option<Format>,
+
+    /// How keys, values and headers are printed
+    #[arg(long, value_enum, default_value = "text")]
+    pub(super) encoding: Encoding,
+
+    /// Read as a member of this consumer group: its members share the partitions and continue at the committed offsets;
+    /// --from applies only to partitions without a committed offset
+    #[arg(short, long, value_name = "GROUP", conflicts_with = "partition", add = ArgValueCandidates::new(complete::groups))]
+    pub(super) group: Option<String>,
+
+    /// A fixed name for the member: if it restarts before its session times out, it keeps its partitions
+    #[arg(long, value_name = "NAME", requires = "group")]
+    pub(super) instance: Option<String>,
+
+    /// How the group assigns partitions to members; if members request different assignors, the most frequent one is used
+    /// (default: the assignor that the group uses, at first sticky)
+    #[arg(long, value_enum, requires = "group")]
+    pub(super) assignor: Option<Assignor>,
+
+    /// Time without a heartbeat after which the member counts as dead, and others take over its partitions
+    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = values::wait, requires = "group")]
+    pub(super) session_timeout: Duration,
+
+    #[command(flatten)]
+    pub(super) connect: Connect,
+}
+
+/// Assignors of a consumer group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(super) enum Assignor {
+    /// Balanced, with as few partitions moved as possible
+    Sticky,
+    /// Contiguous: the first partitions of each topic for the first member, and so on
+    Range,
+}
+
+impl Assignor {
+    /// The assignor's name in requests.
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Sticky => "sticky",
+            Self::Range => "range",
+        }
+    }
+}
+
+/// The topics to read.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Subject<'a> {
+    Topic(&'a str),
+    Pattern(&'a str),
+}
+
+impl fmt::Display for Subject<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Topic(name) => write!(f, "topic {name}"),
+            Self::Pattern(pattern) => write!(f, "the topics that match {pattern}"),
+        }
+    }
+}
+
+impl ConsumeArgs {
+    pub(super) fn subject(&self) -> Subject<'_> {
+        match (&self.topic, &self.pattern) {
+            (_, Some(pattern)) => Subject::Pattern(pattern),
+            (topic, None) => Subject::Topic(topic.as_deref().unwrap_or_default()),
+        }
+    }
+
+    /// Whether reading stops at or before the log end of the time when the command started.
+    pub(super) const fn ends(&self) -> bool {
+        !self.follow && (self.count.is_none() || self.until.is_some())
+    }
+
+    /// Sets the requested end of reading.
+    pub(super) fn ending(&self, builder: ConsumerBuilder) -> ConsumerBuilder {
+        match self.until {
+            Some(EndBefore(place)) => builder.stop_before(place),
+            None if self.ends() => builder.stop_at_end(),
+            None => builder,
+        }
+    }
+}
