@@ -12,8 +12,7 @@ use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::{interval, timeout};
 
 use super::narrate::{detail, good};
-use super::publish::{Round, TOPIC, Tally};
-use super::story::reached;
+use super::publish::{Round, TOPIC, Tally, reached};
 use crate::clock::Started;
 use crate::console::Console;
 use crate::failure::Failure;

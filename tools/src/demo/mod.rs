@@ -12,5 +12,6 @@ mod publish;
 mod read;
 mod show;
 mod story;
+mod summary;
 
 pub(crate) use story::DemoArgs;

@@ -4,11 +4,9 @@ use std::collections::BTreeSet;
 
 use super::events::Event;
 use super::read::Seen;
-use super::show::Summary;
-use crate::clock::Started;
 use crate::console::{Console, Paint};
 use crate::failure::Failure;
-use crate::values::{self, grouped};
+use crate::values::grouped;
 
 /// Introduces the demo.
 pub(super) fn title(
@@ -79,30 +77,4 @@ pub(super) fn verdict(
     )?;
     good(console, &format!("in the order of publishing, for each of the {} networks", keys.len()))?;
     good(console, "at the offsets that the acknowledgements named")
-}
-
-/// Prints the conclusion; returns an error if there were errors before.
-pub(super) fn conclude(
-    console: &mut Console,
-    summary: &Summary,
-    started: Started,
-) -> Result<(), Failure> {
-    let time = values::time(started.elapsed());
-    if console.is_json() {
-        console.json(summary)?;
-    } else if summary.complaints.is_empty() {
-        let done =
-            console.paint(Paint::Green, "Nothing lost, nothing stored twice, nothing out of order");
-        console.line(&format!("\n{done}: done in {time}.\n"))?;
-    } else {
-        for complaint in &summary.complaints {
-            let mark = console.paint(Paint::Red, "✗");
-            console.line(&format!("     {mark} {complaint}"))?;
-        }
-    }
-    if summary.complaints.is_empty() {
-        return Ok(());
-    }
-    console.flush()?;
-    Err(Failure::failed("records that the broker had acknowledged are not there as they should be"))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Delivered, Producer, Receipt, Record};
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::events::Event;
 use crate::clock::Started;
@@ -115,4 +115,21 @@ pub(super) async fn send(
 /// Microseconds since the start of the demo.
 pub(super) fn micros(started: Started) -> u64 {
     u64::try_from(started.elapsed().as_micros()).unwrap_or(u64::MAX)
+}
+
+/// Waits until `count` events are acknowledged.
+pub(super) async fn reached(tally: &Tally, acknowledged: u64) -> Result<(), Failure> {
+    const WAIT_MAX: Duration = Duration::from_secs(20);
+    let mut ticks = interval(Duration::from_millis(1));
+    let reaching = async {
+        while tally.acknowledged() < acknowledged {
+            ticks.tick().await;
+        }
+    };
+    timeout(WAIT_MAX, reaching).await.map_err(|_| {
+        Failure::failed(format!(
+            "{} of {acknowledged} events acknowledged in 20 s",
+            tally.acknowledged()
+        ))
+    })
 }

@@ -8,7 +8,6 @@ use serde::Serialize;
 use thalweg_client::{Offset, PartitionIndex};
 
 use super::events::Event;
-use super::group::Summed;
 use super::read::Seen;
 use crate::table::Table;
 use crate::values;
@@ -103,21 +102,4 @@ impl std::fmt::Display for Latencies {
             time(max_us)
         )
     }
-}
-
-/// The result as JSON.
-#[derive(Debug, Serialize)]
-pub(super) struct Summary {
-    pub(super) events: usize,
-    pub(super) networks: usize,
-    pub(super) latency: Option<Latencies>,
-    /// Latencies of the second round, in which the broker was killed.
-    pub(super) acknowledged_at_kill: u64,
-    pub(super) sent_at_kill: u64,
-    pub(super) restart_ms: u64,
-    pub(super) acknowledged: usize,
-    pub(super) read_back: usize,
-    pub(super) complaints: Vec<String>,
-    pub(super) group: Summed,
-    pub(super) seconds: f64,
 }

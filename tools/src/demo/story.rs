@@ -14,10 +14,11 @@ use super::check::complaints;
 use super::cluster;
 use super::events::{self, Event};
 use super::group::{Members, Summed};
-use super::narrate::{conclude, detail, good, step, title, verdict};
-use super::publish::{EventId, Round, TOPIC, Tally};
+use super::narrate::{detail, good, step, title, verdict};
+use super::publish::{EventId, Round, TOPIC, Tally, reached};
 use super::read::{self, Live};
-use super::show::{self, Latencies, Summary};
+use super::show::{self, Latencies};
+use super::summary::{Summary, conclude};
 use crate::broker::Broker;
 use crate::clock::Started;
 use crate::console::Console;
@@ -272,23 +273,6 @@ impl Stage<'_> {
         }
         Err(Failure::failed("the broker did not stop clean on SIGTERM"))
     }
-}
-
-/// Waits until `count` events are acknowledged.
-pub(super) async fn reached(tally: &Tally, acknowledged: u64) -> Result<(), Failure> {
-    const WAIT_MAX: Duration = Duration::from_secs(20);
-    let mut ticks = interval(Duration::from_millis(1));
-    let reaching = async {
-        while tally.acknowledged() < acknowledged {
-            ticks.tick().await;
-        }
-    };
-    timeout(WAIT_MAX, reaching).await.map_err(|_| {
-        Failure::failed(format!(
-            "{} of {acknowledged} events acknowledged in 20 s",
-            tally.acknowledged()
-        ))
-    })
 }
 
 /// Waits for acknowledgements that the process sent before it was killed, until their count stops rising.

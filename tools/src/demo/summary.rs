@@ -1,0 +1,53 @@
+//! The demo's result, as JSON or as its last lines.
+
+use serde::Serialize;
+
+use super::group::Summed;
+use super::show::Latencies;
+use crate::clock::Started;
+use crate::console::{Console, Paint};
+use crate::failure::Failure;
+use crate::values;
+
+/// The result as JSON.
+#[derive(Debug, Serialize)]
+pub(super) struct Summary {
+    pub(super) events: usize,
+    pub(super) networks: usize,
+    pub(super) latency: Option<Latencies>,
+    /// Latencies of the second round, in which the broker was killed.
+    pub(super) acknowledged_at_kill: u64,
+    pub(super) sent_at_kill: u64,
+    pub(super) restart_ms: u64,
+    pub(super) acknowledged: usize,
+    pub(super) read_back: usize,
+    pub(super) complaints: Vec<String>,
+    pub(super) group: Summed,
+    pub(super) seconds: f64,
+}
+
+/// Prints the conclusion; returns an error if there were errors before.
+pub(super) fn conclude(
+    console: &mut Console,
+    summary: &Summary,
+    started: Started,
+) -> Result<(), Failure> {
+    let time = values::time(started.elapsed());
+    if console.is_json() {
+        console.json(summary)?;
+    } else if summary.complaints.is_empty() {
+        let done =
+            console.paint(Paint::Green, "Nothing lost, nothing stored twice, nothing out of order");
+        console.line(&format!("\n{done}: done in {time}.\n"))?;
+    } else {
+        for complaint in &summary.complaints {
+            let mark = console.paint(Paint::Red, "✗");
+            console.line(&format!("     {mark} {complaint}"))?;
+        }
+    }
+    if summary.complaints.is_empty() {
+        return Ok(());
+    }
+    console.flush()?;
+    Err(Failure::failed("records that the broker had acknowledged are not there as they should be"))
+}
