@@ -19,7 +19,7 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName
 
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use groups::{GroupListing, PlannedReset, ResetTo};
-pub use membership::{VoterAttendance, VoterChoice};
+pub use membership::VoterChoice;
 pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, ListedOffset, NewTopic, TopicListing};
 
 use crate::error::{AdminError, ConfigError};

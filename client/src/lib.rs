@@ -53,6 +53,7 @@
 #![warn(missing_docs)]
 
 mod admin;
+mod attendance;
 mod auth;
 mod client;
 mod clock;
@@ -87,8 +88,9 @@ pub use thalweg_protocol::{
 
 pub use admin::{
     Admin, AlterTopic, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset,
-    NewTopic, OfflineReplica, PlannedReset, ResetTo, TopicListing, VoterAttendance, VoterChoice,
+    NewTopic, OfflineReplica, PlannedReset, ResetTo, TopicListing, VoterChoice,
 };
+pub use attendance::VoterAttendance;
 pub use client::Client;
 pub use config::{Addresses, ClientBuilder};
 pub use connection::{ClientStats, ConnectionEvent};

@@ -3,7 +3,7 @@
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode, Retry};
 
-use crate::admin::VoterAttendance;
+use crate::attendance::VoterAttendance;
 
 /// The reason why a single request to a broker failed.
 ///

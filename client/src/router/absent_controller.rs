@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use super::Router;
 use super::waiting::Wait;
-use crate::admin::VoterAttendance;
+use crate::attendance::VoterAttendance;
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 use crate::pool::Lane;
