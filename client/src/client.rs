@@ -4,9 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::admin::Admin;
-use crate::config::{ClientBuilder, ClientOptions};
+use crate::config::{ClientBuilder, ClientOptions, check};
 use crate::connection::ClientStats;
 use crate::consumer::ConsumerBuilder;
+use crate::error::ConfigError;
 use crate::producer::ProducerBuilder;
 use crate::router::{Router, Waiting};
 
@@ -30,7 +31,7 @@ impl Client {
         ClientBuilder::default()
     }
 
-    pub(crate) fn with_options(options: Arc<ClientOptions>) -> Self {
+    fn with_options(options: Arc<ClientOptions>) -> Self {
         Self { router: Arc::new(Router::new(options)) }
     }
 
@@ -66,6 +67,15 @@ impl Client {
 
     pub(crate) const fn router(&self) -> &Arc<Router> {
         &self.router
+    }
+}
+
+impl ClientBuilder {
+    /// Checks the options. The client connects at its first operation.
+    pub fn build(self) -> Result<Client, ConfigError> {
+        check(&self.options)?;
+        let events = self.options.events.with_new_counters();
+        Ok(Client::with_options(Arc::new(ClientOptions { events, ..self.options })))
     }
 }
 

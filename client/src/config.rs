@@ -1,13 +1,11 @@
 //! The options of a client and their validation.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use crate::client::Client;
 use crate::connection::{ConnectionEvent, ConnectionEvents};
 use crate::error::ConfigError;
 
-/// Options shared by all producers, consumers and admins of a [`Client`].
+/// Options shared by all producers, consumers and admins of a [`Client`](crate::Client).
 #[derive(Clone, Debug)]
 pub(crate) struct ClientOptions {
     pub(crate) bootstrap: Vec<String>,
@@ -43,11 +41,11 @@ impl Default for ClientOptions {
     }
 }
 
-/// The options of a [`Client`].
+/// The options of a [`Client`](crate::Client).
 #[derive(Clone, Debug, Default)]
 #[must_use = "`build` creates the client"]
 pub struct ClientBuilder {
-    options: ClientOptions,
+    pub(crate) options: ClientOptions,
 }
 
 impl ClientBuilder {
@@ -136,13 +134,6 @@ impl ClientBuilder {
         self.options.events = ConnectionEvents::to(listener);
         self
     }
-
-    /// Checks the options. The client connects at its first operation.
-    pub fn build(self) -> Result<Client, ConfigError> {
-        check(&self.options)?;
-        let events = self.options.events.with_new_counters();
-        Ok(Client::with_options(Arc::new(ClientOptions { events, ..self.options })))
-    }
 }
 
 /// Types that name brokers: one comma-separated list, or several texts.
@@ -192,7 +183,7 @@ impl<S: AsRef<str>, const N: usize> Addresses for [S; N] {
     }
 }
 
-fn check(options: &ClientOptions) -> Result<(), ConfigError> {
+pub(crate) fn check(options: &ClientOptions) -> Result<(), ConfigError> {
     if options.bootstrap.is_empty() {
         return Err(ConfigError::NoBootstrap);
     }
@@ -249,6 +240,7 @@ pub(crate) fn duration(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::client::Client;
 
     #[test]
     fn bootstrap_takes_lists_and_iterables() {
