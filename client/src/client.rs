@@ -8,7 +8,6 @@ use crate::config::{ClientBuilder, ClientOptions, check};
 use crate::connection::ClientStats;
 use crate::consumer::ConsumerBuilder;
 use crate::error::ConfigError;
-use crate::producer::ProducerBuilder;
 use crate::router::{Router, Waiting};
 
 /// A client of a cluster. Creates producers, consumers and admins, which share its metadata and
@@ -33,11 +32,6 @@ impl Client {
 
     fn with_options(options: Arc<ClientOptions>) -> Self {
         Self { router: Arc::new(Router::new(options)) }
-    }
-
-    /// The options of a new producer.
-    pub fn producer(&self) -> ProducerBuilder {
-        ProducerBuilder::new(self.clone())
     }
 
     /// The options of a new consumer.

@@ -11,6 +11,7 @@ mod accumulator;
 mod batch;
 mod batch_limit;
 mod buffer;
+mod builder;
 mod handle;
 mod memory;
 mod options;
@@ -22,7 +23,7 @@ mod split;
 mod stats;
 mod topics;
 
+pub use builder::ProducerBuilder;
 pub use handle::Producer;
-pub use options::ProducerBuilder;
 pub use receipt::{Delivered, Receipt, Receipts};
 pub use stats::ProducerStats;

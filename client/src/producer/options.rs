@@ -5,10 +5,8 @@ use std::time::Duration;
 use thalweg_protocol::batch::Compression;
 use thalweg_protocol::native::Acks;
 
-use super::Producer;
-use crate::client::Client;
 use crate::config::{duration, in_range};
-use crate::error::{ConfigError, SendError};
+use crate::error::ConfigError;
 
 /// Batching, acknowledgements, limits and timeouts of a producer.
 #[derive(Clone, Debug)]
@@ -50,7 +48,7 @@ impl ProducerOptions {
         self.idempotence.unwrap_or(self.acks == Acks::All)
     }
 
-    fn check(&self) -> Result<(), ConfigError> {
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
         if self.is_idempotent() && self.acks != Acks::All {
             let acks = match self.acks {
                 Acks::Leader => "leader",
@@ -70,109 +68,6 @@ impl ProducerOptions {
         duration("linger", self.linger.unwrap_or_default(), 0)?;
         duration("send_timeout", self.send_timeout, 1)?;
         duration("delivery_timeout", self.delivery_timeout, 1)
-    }
-}
-
-/// Makes a [`Producer`].
-///
-/// ```no_run
-/// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::SendError> {
-/// use thalweg_client::Compression;
-///
-/// let producer = client.producer().compression(Compression::Lz4).build().await?;
-/// # Ok(())
-/// # }
-/// ```
-#[derive(Clone, Debug)]
-#[must_use = "`build` makes the producer"]
-pub struct ProducerBuilder {
-    client: Client,
-    options: ProducerOptions,
-}
-
-impl ProducerBuilder {
-    pub(crate) fn new(client: Client) -> Self {
-        Self { client, options: ProducerOptions::default() }
-    }
-
-    /// The acknowledgement that a batch needs; default [`Acks::All`]. Weaker ones disable
-    /// idempotence: a retry may then duplicate or reorder a batch. With [`Acks::None`], a receipt
-    /// resolves as soon as the batch was written to the connection, and nothing is known about its
-    /// delivery.
-    pub const fn acks(mut self, acks: Acks) -> Self {
-        self.options.acks = acks;
-        self
-    }
-
-    /// Whether retries neither duplicate nor reorder records. By default true with [`Acks::All`]
-    /// and false otherwise; `true` with weaker acknowledgements is an error.
-    pub const fn idempotence(mut self, idempotence: bool) -> Self {
-        self.options.idempotence = Some(idempotence);
-        self
-    }
-
-    /// The compression codec; default none.
-    pub const fn compression(mut self, compression: Compression) -> Self {
-        self.options.compression = compression;
-        self
-    }
-
-    /// How long a batch that is not full waits for more records.
-    ///
-    /// By default, a batch is sent at once if no request is in flight to its broker. Otherwise it
-    /// collects records until a response arrives, the batch is full, or 5 ms have passed. So a
-    /// single record has low latency, and under load batches become large.
-    ///
-    /// With a linger time set, every batch that is not full waits that long. With zero, none waits,
-    /// except while many slow requests are in flight: then up to 5 ms pass between two requests, so
-    /// that each carries more records.
-    pub const fn linger(mut self, linger: Duration) -> Self {
-        self.options.linger = Some(linger);
-        self
-    }
-
-    /// The maximum batch size before compression, in bytes; default 1 MiB, allowed 1 KiB to 64 MiB.
-    /// Topics that refuse such batches get smaller ones.
-    pub const fn batch_bytes(mut self, bytes: usize) -> Self {
-        self.options.batch_bytes = bytes;
-        self
-    }
-
-    /// The memory limit for undelivered records, in bytes; default 64 MiB. When it is reached,
-    /// `send` waits.
-    pub const fn memory_bytes_max(mut self, bytes: usize) -> Self {
-        self.options.memory_bytes_max = bytes;
-        self
-    }
-
-    /// The time limit for delivery, from `send` to the acknowledgement and including retries;
-    /// default 120 s.
-    pub const fn delivery_timeout(mut self, timeout: Duration) -> Self {
-        self.options.delivery_timeout = timeout;
-        self
-    }
-
-    /// How long `send` may wait for metadata and for memory; default 60 s.
-    pub const fn send_timeout(mut self, timeout: Duration) -> Self {
-        self.options.send_timeout = timeout;
-        self
-    }
-
-    /// The maximum number of batches in flight for one partition; default and upper limit 5, the
-    /// number of batches that a partition remembers of each producer.
-    pub const fn in_flight_max(mut self, batches: usize) -> Self {
-        self.options.in_flight_max = batches;
-        self
-    }
-
-    /// Checks the options and starts the producer. Does not connect yet.
-    #[expect(
-        clippy::unused_async,
-        reason = "a later release may ask the broker here without changing the signature"
-    )]
-    pub async fn build(self) -> Result<Producer, SendError> {
-        self.options.check()?;
-        Ok(Producer::start(&self.client, self.options))
     }
 }
 
