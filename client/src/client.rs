@@ -1,4 +1,6 @@
 //! The client, which producers, consumers and admins share.
+//!
+//! `Client::producer` and `Client::consumer` are in `producer/builder.rs` and `consumer/builder.rs`.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,7 +8,6 @@ use std::sync::Arc;
 use crate::admin::Admin;
 use crate::config::{ClientBuilder, ClientOptions, check};
 use crate::connection::ClientStats;
-use crate::consumer::ConsumerBuilder;
 use crate::error::ConfigError;
 use crate::router::{Router, Waiting};
 
@@ -32,11 +33,6 @@ impl Client {
 
     fn with_options(options: Arc<ClientOptions>) -> Self {
         Self { router: Arc::new(Router::new(options)) }
-    }
-
-    /// The options of a new consumer.
-    pub fn consumer(&self) -> ConsumerBuilder {
-        ConsumerBuilder::new(self.clone())
     }
 
     /// Administration of topics, groups and the cluster.

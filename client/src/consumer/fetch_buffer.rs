@@ -28,8 +28,8 @@ pub(crate) use assignment::PartitionStart;
 pub(crate) use prefetch::{Prefetch, should_prefetch};
 
 use super::group::GroupEvent;
-use super::options::StartAt;
 use super::progress::Progress;
+use super::start_at::StartAt;
 use crate::clock::Instant;
 use crate::error::ConsumeError;
 

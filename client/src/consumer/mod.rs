@@ -7,6 +7,7 @@
 //! Invariants: a partition's records are returned in the order of their offsets, each once;
 //! prefetched data exceeds its limit by at most one response.
 
+mod builder;
 mod commit;
 mod committer;
 mod consumed;
@@ -17,13 +18,15 @@ mod handle;
 mod options;
 mod progress;
 mod start;
+mod start_at;
 mod unfinished;
 
+pub use builder::ConsumerBuilder;
 pub use commit::{CommitError, CommitOffset, Committed, FailedCommit};
 pub use committer::{Committer, Work};
 pub use consumed::{BatchRecordIter, BatchRecords, ConsumedBatch, ConsumedRecord, Lag};
 pub use group::{AssignedPartition, Event, GroupEvent, GroupPartition};
 pub use handle::Consumer;
+pub use options::{OnCorrupt, OnOutOfRange};
 pub(crate) use start::resolve;
-
-pub use options::{ConsumerBuilder, OnCorrupt, OnOutOfRange, StartAt};
+pub use start_at::StartAt;

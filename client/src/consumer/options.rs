@@ -2,31 +2,12 @@
 
 use std::time::Duration;
 
-use thalweg_protocol::{Offset, PartitionIndex, TimestampMs, TopicName};
+use thalweg_protocol::{PartitionIndex, TopicName};
 
-use super::Consumer;
 use super::group::GroupOptions;
-use crate::client::Client;
+use super::start_at::StartAt;
 use crate::config::{duration, in_range};
-use crate::error::{ConfigError, ConsumeError};
-use crate::record::Partition;
-
-/// Where to start reading a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum StartAt {
-    /// The first record that is still in the log.
-    Earliest,
-    /// The end of the log: only records written from now on.
-    Latest,
-    /// This offset.
-    Offset(Offset),
-    /// The first record with this timestamp or a later one; the end of the log if there is none.
-    Time(TimestampMs),
-    /// The first record that is at most this old; the end of the log if there is none.
-    Ago(Duration),
-    /// The group's committed offset; an error if there is none. Needs [`ConsumerBuilder::group`].
-    Committed,
-}
+use crate::error::ConfigError;
 
 /// The reaction if the log does not hold the next offset to read.
 ///
@@ -114,7 +95,7 @@ impl ConsumerOptions {
         self.on_out_of_range.unwrap_or(default)
     }
 
-    fn check(&self) -> Result<(), ConfigError> {
+    pub(super) fn check(&self) -> Result<(), ConfigError> {
         self.group.check(!self.assigned.is_empty())?;
         if self.assigned.is_empty() && self.group.subscription.is_none() {
             return Err(ConfigError::NothingAssigned);
@@ -142,161 +123,6 @@ impl ConsumerOptions {
         in_range("fetch_bytes_min", bytes(self.fetch_bytes_min), 1, bytes(self.fetch_bytes_max))?;
         in_range("uncompressed_bytes_max", bytes(self.uncompressed_bytes_max), 1024, u64::MAX)?;
         duration("fetch_wait_max", self.fetch_wait_max, 0)
-    }
-}
-
-/// Makes a [`Consumer`].
-///
-/// ```no_run
-/// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
-/// use thalweg_client::{Offset, StartAt};
-///
-/// let mut consumer = client
-///     .consumer()
-///     .topic("events", StartAt::Earliest)
-///     .assign([("orders", 0, StartAt::Offset(Offset::new(40)))])
-///     .build()
-///     .await?;
-/// # Ok(())
-/// # }
-/// ```
-#[derive(Clone, Debug)]
-#[must_use = "`build` makes the consumer"]
-pub struct ConsumerBuilder {
-    client: Client,
-    pub(super) options: ConsumerOptions,
-    /// The first invalid option; `build` returns it.
-    mistake: Option<ConfigError>,
-}
-
-impl ConsumerBuilder {
-    pub(crate) fn new(client: Client) -> Self {
-        Self { client, options: ConsumerOptions::default(), mistake: None }
-    }
-
-    /// Reads all partitions of `topic`. Partitions that are added later are read from their first
-    /// record.
-    pub fn topic(mut self, topic: impl AsRef<str>, start: StartAt) -> Self {
-        self.add(topic.as_ref(), None, start);
-        self
-    }
-
-    /// Reads these partitions.
-    pub fn assign<T, P>(mut self, partitions: impl IntoIterator<Item = (T, P, StartAt)>) -> Self
-    where
-        T: AsRef<str>,
-        P: Into<Partition>,
-    {
-        for (topic, partition, start) in partitions {
-            self.add(topic.as_ref(), Some(partition.into().0), start);
-        }
-        self
-    }
-
-    fn add(&mut self, topic: &str, partition: Option<PartitionIndex>, start: StartAt) {
-        match TopicName::new(topic) {
-            Ok(topic) => self.options.assigned.push(Assigned { topic, partition, start }),
-            Err(error) => self.mistaken(error.into()),
-        }
-    }
-
-    pub(super) fn mistaken(&mut self, mistake: ConfigError) {
-        self.mistake.get_or_insert(mistake);
-    }
-
-    /// The limit of prefetched data, in bytes as stored; default 64 MiB. One batch may exceed it.
-    pub const fn prefetch_bytes_max(mut self, bytes: usize) -> Self {
-        self.options.prefetch_bytes_max = bytes;
-        self
-    }
-
-    /// The maximum size of one fetch response, in bytes; default 16 MiB. A larger first batch is
-    /// still returned whole.
-    pub const fn fetch_bytes_max(mut self, bytes: usize) -> Self {
-        self.options.fetch_bytes_max = bytes;
-        self
-    }
-
-    /// The maximum size of one partition's data in a fetch response, in bytes; default 2 MiB.
-    pub const fn partition_bytes_max(mut self, bytes: usize) -> Self {
-        self.options.partition_bytes_max = bytes;
-        self
-    }
-
-    /// The broker delays its response until this many bytes are available; default 1.
-    pub const fn fetch_bytes_min(mut self, bytes: usize) -> Self {
-        self.options.fetch_bytes_min = bytes;
-        self
-    }
-
-    /// The longest that the broker delays a response for [`Self::fetch_bytes_min`]; default 500 ms.
-    pub const fn fetch_wait_max(mut self, wait: Duration) -> Self {
-        self.options.fetch_wait_max = wait;
-        self
-    }
-
-    /// The maximum decompressed size of one batch, in bytes; default 128 MiB.
-    pub const fn uncompressed_bytes_max(mut self, bytes: usize) -> Self {
-        self.options.uncompressed_bytes_max = bytes;
-        self
-    }
-
-    /// The former name of [`Self::uncompressed_bytes_max`].
-    #[deprecated(note = "renamed to `uncompressed_bytes_max`")]
-    pub const fn inflated_bytes_max(self, bytes: usize) -> Self {
-        self.uncompressed_bytes_max(bytes)
-    }
-
-    /// Sets the reaction if the log does not hold the next offset to read. The default is
-    /// [`OnOutOfRange::Nearest`] in a group and [`OnOutOfRange::Fail`] without one.
-    pub const fn on_out_of_range(mut self, policy: OnOutOfRange) -> Self {
-        self.options.on_out_of_range = Some(policy);
-        self
-    }
-
-    /// Sets the reaction if the log is damaged; default [`OnCorrupt::Fail`].
-    pub const fn on_corrupt(mut self, policy: OnCorrupt) -> Self {
-        self.options.on_corrupt = policy;
-        self
-    }
-
-    /// Whether to verify the checksum of each batch; default true.
-    pub const fn check_crcs(mut self, check: bool) -> Self {
-        self.options.check_crcs = check;
-        self
-    }
-
-    /// Ends the stream at the log ends as of [`Self::build`]. In a group, it ends when all assigned
-    /// partitions have reached the log ends as of their assignment.
-    pub const fn stop_at_end(mut self) -> Self {
-        self.options.stop_at_end = true;
-        self
-    }
-
-    /// Like [`Self::stop_at_end`], but ends each partition before `place` if its log is longer. A
-    /// time stands for the first record with this timestamp or a later one.
-    ///
-    /// ```no_run
-    /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
-    /// use thalweg_client::{StartAt, TimestampMs};
-    ///
-    /// let [from, until] = [1_517_443_200_000, 1_517_529_600_000].map(TimestampMs::new).map(StartAt::Time);
-    /// let day = client.consumer().topic("events", from).stop_before(until).build().await?;
-    /// # Ok(())
-    /// # }
-    /// ```
-    pub const fn stop_before(mut self, place: StartAt) -> Self {
-        self.options.stop_before = place;
-        self.stop_at_end()
-    }
-
-    /// Checks the options, finds the partitions and their start offsets, and starts to prefetch.
-    pub async fn build(self) -> Result<Consumer, ConsumeError> {
-        if let Some(mistake) = self.mistake {
-            return Err(mistake.into());
-        }
-        self.options.check()?;
-        Consumer::start(&self.client, self.options).await
     }
 }
 

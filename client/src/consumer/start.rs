@@ -10,7 +10,8 @@ use thalweg_protocol::{
 };
 
 use super::fetch_buffer::{Activity, PartitionState};
-use super::options::{Assigned, ConsumerOptions, StartAt};
+use super::options::{Assigned, ConsumerOptions};
+use super::start_at::StartAt;
 use crate::clock::{millis, now, wall_clock};
 use crate::error::{AdminError, CallError, ConsumeError};
 use crate::router::{Router, UNKNOWN_TOPIC_GRACE};

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 
 use super::super::group::GroupEvent;
-use super::super::options::StartAt;
 use super::super::progress::Progress;
+use super::super::start_at::StartAt;
 use super::{Activity, FetchBuffer, Item, PartitionState};
 use crate::error::ConsumeError;
 

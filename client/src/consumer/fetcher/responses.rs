@@ -7,7 +7,8 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, Retry, TopicId};
 
 use super::super::fetch_buffer::{FetchBuffer, PartitionState};
 use super::super::group::{GroupEvent, GroupPartition};
-use super::super::options::{OnCorrupt, OnOutOfRange, StartAt};
+use super::super::options::{OnCorrupt, OnOutOfRange};
+use super::super::start_at::StartAt;
 use super::{Fetcher, InflightFetch, RequestedPartition};
 use crate::clock::now;
 use crate::error::{CallError, ConsumeError};

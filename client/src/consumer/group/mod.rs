@@ -10,6 +10,7 @@
 //! drain timeout has expired; an automatic commit covers only records that were followed by the
 //! application's next call.
 
+mod builder;
 mod event;
 mod initial_partitions;
 mod member;

@@ -16,8 +16,8 @@ use super::super::fetch_buffer::Activity;
 use super::super::group::{
     Command, CommitItem, Event, GroupHandle, GroupPartition, GroupStart, InitialPartitions,
 };
-use super::super::options::StartAt;
 use super::super::start::consume_error;
+use super::super::start_at::StartAt;
 use super::Consumer;
 use crate::clock::millis;
 use crate::error::{AdminError, CallError, ConfigError, ConsumeError};

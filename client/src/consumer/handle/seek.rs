@@ -3,8 +3,8 @@
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
 
 use super::super::fetch_buffer::Activity;
-use super::super::options::StartAt;
 use super::super::start::resolve;
+use super::super::start_at::StartAt;
 use super::Consumer;
 use crate::error::ConsumeError;
 use crate::record::Partition;

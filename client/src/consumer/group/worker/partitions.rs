@@ -14,8 +14,9 @@ use super::closing::Closing;
 use super::{Failure, Worker};
 use crate::clock::{Instant, now};
 use crate::consumer::fetch_buffer::{Activity, PartitionStart};
-use crate::consumer::options::{OnOutOfRange, StartAt};
+use crate::consumer::options::OnOutOfRange;
 use crate::consumer::start::{end, resolve};
+use crate::consumer::start_at::StartAt;
 use crate::error::{CallError, ConsumeError};
 use crate::router::{Role, Router};
 

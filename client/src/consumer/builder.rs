@@ -1,0 +1,170 @@
+//! The builder that sets the options of a consumer and starts it. `group/builder.rs` has the options of a group.
+
+use std::time::Duration;
+
+use thalweg_protocol::{PartitionIndex, TopicName};
+
+use super::handle::Consumer;
+use super::options::{Assigned, ConsumerOptions, OnCorrupt, OnOutOfRange};
+use super::start_at::StartAt;
+use crate::client::Client;
+use crate::error::{ConfigError, ConsumeError};
+use crate::record::Partition;
+
+/// Makes a [`Consumer`].
+///
+/// ```no_run
+/// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
+/// use thalweg_client::{Offset, StartAt};
+///
+/// let mut consumer = client
+///     .consumer()
+///     .topic("events", StartAt::Earliest)
+///     .assign([("orders", 0, StartAt::Offset(Offset::new(40)))])
+///     .build()
+///     .await?;
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone, Debug)]
+#[must_use = "`build` makes the consumer"]
+pub struct ConsumerBuilder {
+    client: Client,
+    pub(super) options: ConsumerOptions,
+    /// The first invalid option; `build` returns it.
+    mistake: Option<ConfigError>,
+}
+
+impl Client {
+    /// The options of a new consumer.
+    pub fn consumer(&self) -> ConsumerBuilder {
+        ConsumerBuilder { client: self.clone(), options: ConsumerOptions::default(), mistake: None }
+    }
+}
+
+impl ConsumerBuilder {
+    /// Reads all partitions of `topic`. Partitions that are added later are read from their first
+    /// record.
+    pub fn topic(mut self, topic: impl AsRef<str>, start: StartAt) -> Self {
+        self.add(topic.as_ref(), None, start);
+        self
+    }
+
+    /// Reads these partitions.
+    pub fn assign<T, P>(mut self, partitions: impl IntoIterator<Item = (T, P, StartAt)>) -> Self
+    where
+        T: AsRef<str>,
+        P: Into<Partition>,
+    {
+        for (topic, partition, start) in partitions {
+            self.add(topic.as_ref(), Some(partition.into().0), start);
+        }
+        self
+    }
+
+    fn add(&mut self, topic: &str, partition: Option<PartitionIndex>, start: StartAt) {
+        match TopicName::new(topic) {
+            Ok(topic) => self.options.assigned.push(Assigned { topic, partition, start }),
+            Err(error) => self.mistaken(error.into()),
+        }
+    }
+
+    pub(super) fn mistaken(&mut self, mistake: ConfigError) {
+        self.mistake.get_or_insert(mistake);
+    }
+
+    /// The limit of prefetched data, in bytes as stored; default 64 MiB. One batch may exceed it.
+    pub const fn prefetch_bytes_max(mut self, bytes: usize) -> Self {
+        self.options.prefetch_bytes_max = bytes;
+        self
+    }
+
+    /// The maximum size of one fetch response, in bytes; default 16 MiB. A larger first batch is
+    /// still returned whole.
+    pub const fn fetch_bytes_max(mut self, bytes: usize) -> Self {
+        self.options.fetch_bytes_max = bytes;
+        self
+    }
+
+    /// The maximum size of one partition's data in a fetch response, in bytes; default 2 MiB.
+    pub const fn partition_bytes_max(mut self, bytes: usize) -> Self {
+        self.options.partition_bytes_max = bytes;
+        self
+    }
+
+    /// The broker delays its response until this many bytes are available; default 1.
+    pub const fn fetch_bytes_min(mut self, bytes: usize) -> Self {
+        self.options.fetch_bytes_min = bytes;
+        self
+    }
+
+    /// The longest that the broker delays a response for [`Self::fetch_bytes_min`]; default 500 ms.
+    pub const fn fetch_wait_max(mut self, wait: Duration) -> Self {
+        self.options.fetch_wait_max = wait;
+        self
+    }
+
+    /// The maximum decompressed size of one batch, in bytes; default 128 MiB.
+    pub const fn uncompressed_bytes_max(mut self, bytes: usize) -> Self {
+        self.options.uncompressed_bytes_max = bytes;
+        self
+    }
+
+    /// The former name of [`Self::uncompressed_bytes_max`].
+    #[deprecated(note = "renamed to `uncompressed_bytes_max`")]
+    pub const fn inflated_bytes_max(self, bytes: usize) -> Self {
+        self.uncompressed_bytes_max(bytes)
+    }
+
+    /// Sets the reaction if the log does not hold the next offset to read. The default is
+    /// [`OnOutOfRange::Nearest`] in a group and [`OnOutOfRange::Fail`] without one.
+    pub const fn on_out_of_range(mut self, policy: OnOutOfRange) -> Self {
+        self.options.on_out_of_range = Some(policy);
+        self
+    }
+
+    /// Sets the reaction if the log is damaged; default [`OnCorrupt::Fail`].
+    pub const fn on_corrupt(mut self, policy: OnCorrupt) -> Self {
+        self.options.on_corrupt = policy;
+        self
+    }
+
+    /// Whether to verify the checksum of each batch; default true.
+    pub const fn check_crcs(mut self, check: bool) -> Self {
+        self.options.check_crcs = check;
+        self
+    }
+
+    /// Ends the stream at the log ends as of [`Self::build`]. In a group, it ends when all assigned
+    /// partitions have reached the log ends as of their assignment.
+    pub const fn stop_at_end(mut self) -> Self {
+        self.options.stop_at_end = true;
+        self
+    }
+
+    /// Like [`Self::stop_at_end`], but ends each partition before `place` if its log is longer. A
+    /// time stands for the first record with this timestamp or a later one.
+    ///
+    /// ```no_run
+    /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::ConsumeError> {
+    /// use thalweg_client::{StartAt, TimestampMs};
+    ///
+    /// let [from, until] = [1_517_443_200_000, 1_517_529_600_000].map(TimestampMs::new).map(StartAt::Time);
+    /// let day = client.consumer().topic("events", from).stop_before(until).build().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub const fn stop_before(mut self, place: StartAt) -> Self {
+        self.options.stop_before = place;
+        self.stop_at_end()
+    }
+
+    /// Checks the options, finds the partitions and their start offsets, and starts to prefetch.
+    pub async fn build(self) -> Result<Consumer, ConsumeError> {
+        if let Some(mistake) = self.mistake {
+            return Err(mistake.into());
+        }
+        self.options.check()?;
+        Consumer::start(&self.client, self.options).await
+    }
+}

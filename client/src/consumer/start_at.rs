@@ -1,0 +1,23 @@
+//! The places in a partition at which reading can start.
+
+use std::time::Duration;
+
+use thalweg_protocol::{Offset, TimestampMs};
+
+/// Where to start reading a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartAt {
+    /// The first record that is still in the log.
+    Earliest,
+    /// The end of the log: only records written from now on.
+    Latest,
+    /// This offset.
+    Offset(Offset),
+    /// The first record with this timestamp or a later one; the end of the log if there is none.
+    Time(TimestampMs),
+    /// The first record that is at most this old; the end of the log if there is none.
+    Ago(Duration),
+    /// The group's committed offset; an error if there is none. Needs
+    /// [`ConsumerBuilder::group`](crate::ConsumerBuilder::group).
+    Committed,
+}
