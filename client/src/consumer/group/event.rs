@@ -1,26 +1,11 @@
 //! Events of a consumer group.
 
-use std::fmt;
 use std::time::Duration;
 
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
 
+use super::partition::GroupPartition;
 use crate::consumer::commit::CommitError;
-
-/// A partition, by the name of its topic.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct GroupPartition {
-    /// The topic's name.
-    pub topic: TopicName,
-    /// The partition.
-    pub partition: PartitionIndex,
-}
-
-impl fmt::Display for GroupPartition {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.topic, self.partition)
-    }
-}
 
 /// A newly assigned partition and the offset at which reading starts.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,9 +15,11 @@ mod event;
 mod initial_partitions;
 mod member;
 mod options;
+mod partition;
 mod worker;
 
-pub use event::{AssignedPartition, Event, GroupEvent, GroupPartition};
+pub use event::{AssignedPartition, Event, GroupEvent};
 pub(crate) use initial_partitions::InitialPartitions;
 pub(crate) use options::GroupOptions;
+pub use partition::GroupPartition;
 pub(crate) use worker::{Command, CommitItem, GroupCommands, GroupHandle, GroupStart};

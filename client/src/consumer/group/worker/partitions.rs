@@ -7,8 +7,9 @@ use std::collections::BTreeMap;
 use thalweg_protocol::native::{FetchOffsetsRequest, FetchOffsetsResponse, PartitionOffset};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TopicName, TopicPartition};
 
-use super::super::event::{AssignedPartition, GroupEvent, GroupPartition};
+use super::super::event::{AssignedPartition, GroupEvent};
 use super::super::member::Target;
+use super::super::partition::GroupPartition;
 use super::calls::{Outcome, by_topic, failure};
 use super::closing::Closing;
 use super::{Failure, Worker};

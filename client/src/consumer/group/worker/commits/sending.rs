@@ -11,8 +11,8 @@ use super::super::calls::{Outcome, failure};
 use super::{CommitItem, PendingCommit};
 use crate::clock::{Instant, millis, now};
 use crate::consumer::commit::{CommitError, FailedCommit};
-use crate::consumer::group::event::GroupPartition;
 use crate::consumer::group::member::{Failure, Member};
+use crate::consumer::group::partition::GroupPartition;
 use crate::error::CallError;
 use crate::router::Role;
 
