@@ -25,12 +25,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_protocol::{MemberEpoch, TopicPartition};
+use thalweg_protocol::{MemberEpoch, MemberId, TopicPartition};
 
 use crate::clock::Instant;
 use crate::retry::Backoff;
 
-use membership::new_id;
 pub(crate) use message::{Effect, Failure, Heartbeat, HeartbeatResponse, MemberOptions, Target};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -284,4 +283,9 @@ impl Member {
             self.due = self.due.min(now);
         }
     }
+}
+
+/// A unique member id.
+fn new_id(rng: &mut Rng) -> String {
+    MemberId::from_bytes(rng.u128(..).to_be_bytes()).to_string()
 }

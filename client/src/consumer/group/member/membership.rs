@@ -1,8 +1,7 @@
 //! The end of a membership (fenced, expired, failed or left) and the start of the next one.
 
-use fastrand::Rng;
+use thalweg_protocol::MemberEpoch;
 use thalweg_protocol::native::ApiError;
-use thalweg_protocol::{MemberEpoch, MemberId};
 
 use super::{Effect, Member, Phase};
 use crate::clock::Instant;
@@ -145,9 +144,4 @@ impl Member {
             self.start_joining(now);
         }
     }
-}
-
-/// A unique member id.
-pub(super) fn new_id(rng: &mut Rng) -> String {
-    MemberId::from_bytes(rng.u128(..).to_be_bytes()).to_string()
 }
