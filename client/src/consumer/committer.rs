@@ -8,9 +8,9 @@ use tokio::sync::oneshot;
 
 use super::commit::{CommitError, CommitOffset};
 use super::consumed::ConsumedRecord;
-use super::fetcher::Shared;
 use super::group::{Command, CommitItem, GroupCommands};
 use super::options::ConsumerOptions;
+use super::shared::Shared;
 use super::unfinished::Unfinished;
 use crate::error::ConfigError;
 use crate::router::Router;

@@ -9,22 +9,21 @@ mod response_observer;
 mod responses;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::native::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId};
-use tokio::sync::Notify;
 use tokio::time::sleep_until;
 use tokio_util::sync::CancellationToken;
 
 use self::budget::{Budget, Reservation};
-use self::response_observer::ResponseObserver;
-use super::fetch_buffer::{Activity, FetchBuffer, PartitionState};
+use self::response_observer::{RequestedPartition, ResponseObserver};
+use super::fetch_buffer::{Activity, PartitionState};
 use super::options::ConsumerOptions;
+use super::shared::Shared;
 use super::start::resolve;
 use super::start_at::StartAt;
 use crate::clock::{Instant, millis, now};
@@ -34,58 +33,11 @@ use crate::pool::Lane;
 use crate::retry::Backoff;
 use crate::router::{Call, LedPartition, Refresh, RefreshStep, Role, Router, Wait};
 
-/// State that the handle, the fetcher and the group's task share.
-#[derive(Debug)]
-pub(crate) struct Shared {
-    buffer: Mutex<FetchBuffer>,
-    /// Wakes the fetcher: memory became free, or a partition restarts.
-    pub(crate) wake: Notify,
-    /// Wakes the group's task: the application has released a partition.
-    pub(crate) released: Notify,
-    /// How often the application has asked for records.
-    polls: AtomicU64,
-}
-
-impl Shared {
-    pub(crate) fn new(partitions: Vec<PartitionState>) -> Self {
-        let mut buffer = FetchBuffer::default();
-        buffer.partitions = partitions;
-        Self {
-            buffer: Mutex::new(buffer),
-            wake: Notify::new(),
-            released: Notify::new(),
-            polls: AtomicU64::new(0),
-        }
-    }
-
-    /// Counts a call of the handle, the only writer.
-    pub(crate) fn polled(&self) {
-        self.polls.store(self.polls.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
-    }
-
-    pub(crate) fn polls(&self) -> u64 {
-        self.polls.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn buffer(&self) -> MutexGuard<'_, FetchBuffer> {
-        // Every change leaves the buffer consistent, so a panic elsewhere does no harm.
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 /// A fetch in flight, with its partitions in the order of the request.
 struct InflightFetch {
     address: Arc<str>,
     partitions: Vec<RequestedPartition>,
     reservation: Reservation,
-}
-
-#[derive(Clone, Copy)]
-struct RequestedPartition {
-    topic: TopicId,
-    slot: usize,
-    generation: u64,
-    from: Offset,
 }
 
 /// The outcome of an asynchronous operation.

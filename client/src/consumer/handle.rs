@@ -17,10 +17,11 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::committer::WorkTracker;
 use super::consumed::{ConsumedBatch, ConsumedRecord};
-use super::fetcher::{Fetcher, Shared};
+use super::fetcher::Fetcher;
 use super::group::{GroupEvent, GroupHandle, GroupStart};
 use super::options::ConsumerOptions;
 use super::progress::Progress;
+use super::shared::Shared;
 use super::start::assigned_partitions;
 use crate::client::Client;
 use crate::error::ConsumeError;

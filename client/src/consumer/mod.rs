@@ -17,6 +17,7 @@ mod group;
 mod handle;
 mod options;
 mod progress;
+mod shared;
 mod start;
 mod start_at;
 mod unfinished;

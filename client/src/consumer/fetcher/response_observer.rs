@@ -5,9 +5,19 @@
 use std::sync::Weak;
 
 use thalweg_protocol::native::{FetchScan, FetchScanner, NextOffset};
+use thalweg_protocol::{Offset, TopicId};
 
-use super::{RequestedPartition, Shared};
+use super::super::shared::Shared;
 use crate::connection::Watcher;
+
+/// A partition of a fetch in flight.
+#[derive(Clone, Copy)]
+pub(super) struct RequestedPartition {
+    pub(super) topic: TopicId,
+    pub(super) slot: usize,
+    pub(super) generation: u64,
+    pub(super) from: Offset,
+}
 
 /// Sets the prefetch offsets of the partitions of one response.
 pub(super) struct ResponseObserver {

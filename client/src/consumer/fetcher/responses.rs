@@ -9,7 +9,8 @@ use super::super::fetch_buffer::{FetchBuffer, PartitionState};
 use super::super::group::{GroupEvent, GroupPartition};
 use super::super::options::{OnCorrupt, OnOutOfRange};
 use super::super::start_at::StartAt;
-use super::{Fetcher, InflightFetch, RequestedPartition};
+use super::response_observer::RequestedPartition;
+use super::{Fetcher, InflightFetch};
 use crate::clock::now;
 use crate::error::{CallError, ConsumeError};
 

@@ -1,0 +1,47 @@
+//! The fetch buffer behind its lock, and the notifications between the consumer's tasks.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::sync::Notify;
+
+use super::fetch_buffer::{FetchBuffer, PartitionState};
+
+/// State that the handle, the fetcher and the group's task share.
+#[derive(Debug)]
+pub(crate) struct Shared {
+    buffer: Mutex<FetchBuffer>,
+    /// Wakes the fetcher: memory became free, or a partition restarts.
+    pub(crate) wake: Notify,
+    /// Wakes the group's task: the application has released a partition.
+    pub(crate) released: Notify,
+    /// How often the application has asked for records.
+    polls: AtomicU64,
+}
+
+impl Shared {
+    pub(crate) fn new(partitions: Vec<PartitionState>) -> Self {
+        let mut buffer = FetchBuffer::default();
+        buffer.partitions = partitions;
+        Self {
+            buffer: Mutex::new(buffer),
+            wake: Notify::new(),
+            released: Notify::new(),
+            polls: AtomicU64::new(0),
+        }
+    }
+
+    /// Counts a call of the handle, the only writer.
+    pub(crate) fn polled(&self) {
+        self.polls.store(self.polls.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn polls(&self) -> u64 {
+        self.polls.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn buffer(&self) -> MutexGuard<'_, FetchBuffer> {
+        // Every change leaves the buffer consistent, so a panic elsewhere does no harm.
+        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
