@@ -14,6 +14,7 @@ mod dispatch;
 mod expiry;
 mod failover;
 mod identity;
+mod request;
 mod responses;
 mod schedule;
 
@@ -35,7 +36,7 @@ use super::batch::Batch;
 use super::buffer::PartitionBuffer;
 use super::options::ProducerOptions;
 use super::receipt::Outcome;
-use super::sequence::{BatchId, Identity, InflightBatches};
+use super::sequence::{Identity, InflightBatches};
 use crate::clock::{Instant, now};
 use crate::error::{AdminError, CallError, FlushError, SendError};
 use crate::metadata::Image;
@@ -54,26 +55,6 @@ enum Event {
     Connected { address: Arc<str>, failure: Option<CallError> },
     Refreshed(Result<(), CallError>),
     Identified(Result<InitProducerResponse, AdminError>),
-}
-
-/// A produce request in flight.
-struct InflightRequest {
-    /// Increases with each request of the producer.
-    id: u64,
-    started_at: Instant,
-    bytes: usize,
-    /// In the order of the request.
-    batches: Vec<RequestBatch>,
-}
-
-/// A batch of a request.
-struct RequestBatch {
-    topic: TopicId,
-    queue: usize,
-    batch_id: BatchId,
-    epoch: LeaderEpoch,
-    /// Whether the batch was moved to a new leader, so that this response does not matter.
-    is_abandoned: bool,
 }
 
 /// The sender's state of one partition.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::InflightRequest;
+use super::request::InflightRequest;
 use crate::clock::Instant;
 use crate::latency::Latency;
 use crate::retry::Backoff;

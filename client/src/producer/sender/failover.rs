@@ -11,8 +11,8 @@ use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::ApiError;
 
 use super::super::sequence::Verdict;
+use super::Sender;
 use super::responses::BatchResult;
-use super::{InflightRequest, Sender};
 use crate::clock::{Instant, millis};
 use crate::latency::ask_again_after;
 use crate::metadata::Image;
@@ -86,12 +86,5 @@ impl Sender {
         for (queue, batch_id) in abandoned {
             self.apply_verdict(queue, batch_id, Verdict::Again { uncertain: true }, &result);
         }
-    }
-}
-
-impl InflightRequest {
-    /// Whether all its batches were moved to other leaders.
-    fn is_abandoned(&self) -> bool {
-        self.batches.iter().all(|batch| batch.is_abandoned)
     }
 }

@@ -8,7 +8,8 @@ use thalweg_protocol::{ErrorCode, Retry};
 use super::super::batch::{Batch, StoredAt};
 use super::super::receipt::Delivered;
 use super::super::sequence::{BatchId, Effect, Verdict};
-use super::{InflightRequest, PartitionQueue, Sender};
+use super::request::InflightRequest;
+use super::{PartitionQueue, Sender};
 use crate::clock::now;
 use crate::error::{CallError, SendError};
 
