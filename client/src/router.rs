@@ -120,6 +120,10 @@ impl Router {
         Backoff::new(self.options.retry_backoff, self.options.retry_backoff_max)
     }
 
+    fn attempts<'a>(&self, operation: &'a str) -> Attempts<'a> {
+        Attempts::new(operation, &self.options, self.backoff(), &self.waits)
+    }
+
     /// The refresh schedule for a new producer or consumer.
     pub(crate) fn refreshing_from(&self, started_at: Instant) -> Refresh {
         Refresh::new(self.options.metadata_age_max, self.backoff(), started_at)
@@ -145,7 +149,7 @@ impl Router {
         request: &R,
         judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
-        let attempts = Attempts::new(self, operation);
+        let attempts = self.attempts(operation);
         let wait = attempts.wait.clone();
         let asked = self.ask_until_deadline(attempts, target, request, judge);
         if target == Target::Any {
@@ -210,7 +214,7 @@ impl Router {
         mut judge: impl FnMut(R::Response) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
         self.metadata.want(topic);
-        let mut attempts = Attempts::new(self, operation);
+        let mut attempts = self.attempts(operation);
         loop {
             let image = self.image();
             let known = image.topics.get(topic);

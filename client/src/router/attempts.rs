@@ -8,8 +8,9 @@ use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{ErrorCode, PartitionIndex, Retry, TopicName};
 use tokio::time::{sleep_until, timeout_at};
 
-use super::{Router, Wait};
+use super::waiting::{Wait, WaitList};
 use crate::clock::{Instant, now};
+use crate::config::ClientOptions;
 use crate::error::{AdminError, CallError};
 use crate::metadata::Image;
 use crate::retry::Backoff;
@@ -35,18 +36,23 @@ pub(super) struct Attempts<'a> {
 pub(crate) const UNKNOWN_TOPIC_GRACE: Duration = Duration::from_millis(500);
 
 impl<'a> Attempts<'a> {
-    pub(super) fn new(router: &Router, operation: &'a str) -> Self {
+    pub(super) fn new(
+        operation: &'a str,
+        options: &ClientOptions,
+        backoff: Backoff,
+        waits: &WaitList,
+    ) -> Self {
         let started_at = now();
         Self {
             operation,
             started_at,
-            deadline: started_at + router.options.api_timeout,
-            backoff: router.backoff(),
+            deadline: started_at + options.api_timeout,
+            backoff,
             count: 0,
-            request_timeout: router.options.request_timeout,
+            request_timeout: options.request_timeout,
             maybe_done: false,
             last: None,
-            wait: Arc::new(router.waits.add(operation, started_at)),
+            wait: Arc::new(waits.add(operation, started_at)),
             grace_ends: started_at + UNKNOWN_TOPIC_GRACE,
         }
     }

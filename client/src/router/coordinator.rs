@@ -62,7 +62,7 @@ impl Router {
         group: &str,
     ) -> Result<GroupCoordinator, AdminError> {
         let operation = format!("find the coordinator of group {group}");
-        let mut attempts = Attempts::new(self, &operation);
+        let mut attempts = self.attempts(&operation);
         loop {
             match attempts.run(self.coordinator_of(group)).await {
                 Ok(found) => return Ok(found),
@@ -84,7 +84,7 @@ impl Router {
         request: &R,
         mut judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
-        let mut attempts = Attempts::new(self, operation);
+        let mut attempts = self.attempts(operation);
         let mut known: Option<Arc<str>> = None;
         loop {
             let coordinator = match known.take() {
@@ -148,7 +148,7 @@ impl Router {
         request: &R,
         lacks: impl Fn(&R::Response) -> Option<ApiError>,
     ) -> Result<Vec<R::Response>, AdminError> {
-        let mut attempts = Attempts::new(self, operation);
+        let mut attempts = self.attempts(operation);
         let mut incomplete = None;
         loop {
             let seen = self.image().version;
