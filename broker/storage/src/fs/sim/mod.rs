@@ -30,6 +30,7 @@ mod crash;
 mod disk;
 mod file;
 mod folder;
+mod operations;
 mod plan;
 mod state;
 mod stats;
