@@ -1,10 +1,12 @@
 //! Checks coding rules that the compiler does not check, by searching the source text.
 //!
-//! The rules concern the order of dependencies between packages and modules, the content of `mod.rs` files, the length of test
-//! names, the first words of comments, the place of `unsafe`, and the lints of packages with unsafe code. Each rule is a
+//! The rules concern the order of dependencies between packages, modules and files, the content of `mod.rs` files, the length
+//! of test names, the first words of comments, the place of `unsafe`, and the lints of packages with unsafe code. Each rule is a
 //! function that returns a list of complaints. A test for each rule checks that it finds a violation.
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
+mod cycles;
+mod imports;
 mod manifests;
 mod modules;
 mod source;
@@ -33,6 +35,11 @@ fn modules_use_lower_layers_only() {
     let files = source::files(&workspace().join("broker/src"));
     assert!(files.len() > 40, "the broker's files were not found");
     demand_none(&modules::layer_order(&files));
+}
+
+#[test]
+fn files_form_no_new_cycle() {
+    demand_none(&cycles::new_cycles(&source::all()));
 }
 
 #[test]

@@ -1,0 +1,76 @@
+//! Finds files that import each other, directly or through other files.
+//!
+//! A file and its child modules may do so, because they share one type and its private fields.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::imports::imports;
+use crate::source::Source;
+
+/// The cycles that are allowed, each with its number of files and one of them. The list may only shrink.
+const KNOWN: &[(&str, usize)] = &[
+    // `Response` names the response of each API, and the handlers that may wait return a `Response`.
+    ("broker/src/api/response.rs", 4),
+];
+
+type Files<'a> = BTreeSet<&'a str>;
+
+/// Finds cycles that are not known, and known ones that have changed.
+pub(crate) fn new_cycles(files: &[Source]) -> Vec<String> {
+    let found = cycles(files);
+    let is = |cycle: &Files<'_>, (file, count): &(&str, usize)| {
+        cycle.contains(file) && cycle.len() == *count
+    };
+    let new = found.iter().filter(|cycle| !KNOWN.iter().any(|known| is(cycle, known)));
+    let gone = KNOWN.iter().filter(|known| !found.iter().any(|cycle| is(cycle, known)));
+    new.map(|cycle| format!("these {} files import each other: {cycle:?}", cycle.len()))
+        .chain(gone.map(|(file, count)| format!("{file} is no longer in a cycle of {count} files")))
+        .collect()
+}
+
+fn cycles(files: &[Source]) -> BTreeSet<Files<'_>> {
+    let imports = imports(files);
+    let reached: BTreeMap<_, _> =
+        imports.keys().map(|file| (*file, reachable(&imports, file))).collect();
+    let cycle_of = |(file, others): (&&str, &Files<'_>)| -> BTreeSet<_> {
+        let returning = reached.iter().filter(|(_, from_there)| from_there.contains(file));
+        returning.map(|(other, _)| *other).filter(|other| others.contains(other)).collect()
+    };
+    reached.iter().map(cycle_of).filter(|cycle| !is_one_module(cycle)).collect()
+}
+
+fn reachable<'a>(imports: &BTreeMap<&'a str, Files<'a>>, from: &'a str) -> Files<'a> {
+    let (mut reached, mut next) = (Files::new(), vec![from]);
+    while let Some(file) = next.pop() {
+        next.extend(imports.get(file).into_iter().flatten().filter(|used| reached.insert(used)));
+    }
+    reached
+}
+
+/// Whether all files are one of them or its child modules.
+fn is_one_module(files: &Files<'_>) -> bool {
+    // `a.rs` sorts before `a/b.rs`.
+    let folder = files.first().map(|parent| parent.replace(".rs", "/")).unwrap_or_default();
+    files.iter().skip(1).all(|child| child.starts_with(&folder))
+}
+
+#[test]
+fn cycle_through_a_reexport_is_found() {
+    let files = [
+        Source::sample("x/src/m/mod.rs", "pub use a::{A, B as C};"),
+        Source::sample("x/src/m/a.rs", "use super::{\n    b::{self, D},\n    e,\n};"),
+        Source::sample("x/src/m/b.rs", "fn f() -> crate::m::C {}"),
+        Source::sample("x/src/m/e.rs", "// use super::a::A;"),
+    ];
+    assert_eq!(cycles(&files), [["x/src/m/a.rs", "x/src/m/b.rs"].into()].into());
+}
+
+#[test]
+fn child_module_may_use_its_parent() {
+    let files = [
+        Source::sample("x/src/a.rs", "use self::b::B;"),
+        Source::sample("x/src/a/b.rs", "use super::A;"),
+    ];
+    assert_eq!(imports(&files).values().map(BTreeSet::len).sum::<usize>(), 2);
+    assert_eq!(cycles(&files), [].into());
+}
