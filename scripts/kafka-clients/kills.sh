@@ -74,9 +74,9 @@ kill_broker() {
 # The seconds from a restart until the client's group has read and committed again.
 recovery_limit() {
     case $client in
-        # If a heartbeat fails and the broker is still away, kafka-go drops its member id (`run` in its consumergroup.go). The
-        # new member has to wait for the session of the old one, which begins anew with the restart.
-        kafka-go) echo $((session_timeout + 5)) ;;
+        # While the broker is away these two may drop their member ids: kafka-go after a failed heartbeat, kafkajs when it knows
+        # no broker. The new member has to wait for the session of the old one, which begins anew with the restart.
+        kafka-go | kafkajs) echo $((session_timeout + 5)) ;;
         *) echo "$session_timeout" ;;
     esac
 }
