@@ -66,6 +66,18 @@ fn cycle_through_a_reexport_is_found() {
 }
 
 #[test]
+fn cycle_through_an_imported_module_is_found() {
+    let files = [
+        Source::sample("x/src/lib.rs", "pub use m::*;"),
+        Source::sample("x/src/m/mod.rs", "pub use a::A;"),
+        Source::sample("x/src/m/a.rs", "use crate::b::B;"),
+        Source::sample("x/src/b.rs", "use crate::m; struct B(m::A, crate::c::C);"),
+        Source::sample("x/src/c.rs", "use crate::A;"),
+    ];
+    assert_eq!(cycles(&files), [["x/src/b.rs", "x/src/c.rs", "x/src/m/a.rs"].into()].into());
+}
+
+#[test]
 fn child_module_may_use_its_parent() {
     let files = [
         Source::sample("x/src/a.rs", "use self::b::B;"),

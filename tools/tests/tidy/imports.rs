@@ -14,17 +14,19 @@ type Path = Vec<String>;
 pub(crate) fn imports(files: &[Source]) -> BTreeMap<&str, BTreeSet<&str>> {
     let shipped = files.iter().filter(|file| !file.is_test());
     let modules = shipped.filter_map(|file| Some((module_of(&file.path)?, file))).collect();
-    let mut tree = Tree { modules, reexports: BTreeMap::new() };
+    let mut tree = Tree { modules, imported: BTreeMap::new(), globs: BTreeMap::new() };
     let mut used = Vec::new();
     for (module, file) in &tree.modules {
-        let mut paths = Paths::default();
-        paths.visit_file(&syn::parse_file(&file.text).expect("the code compiles"));
-        for (path, reexported_as) in paths.0 {
+        let mut mentions = Mentions::default();
+        mentions.visit_file(&syn::parse_file(&file.text).expect("the code compiles"));
+        for Mention { path, imported_as, is_reexport } in mentions.0 {
             let Some(path) = tree.absolute(module, &path) else { continue };
-            match reexported_as {
-                Some(name) => drop(tree.reexports.insert(joined(module, &[name]), path)),
-                None => used.push((file.path.as_str(), path)),
+            match imported_as {
+                Some(name) => drop(tree.imported.insert(joined(module, &[name]), path.clone())),
+                None if is_reexport => drop(tree.globs.insert(module.clone(), path.clone())),
+                None => {}
             }
+            used.extend((!is_reexport).then_some((file.path.as_str(), path)));
         }
     }
     let mut imports: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
@@ -46,7 +48,10 @@ fn joined(first: &[String], rest: &[String]) -> Path {
 
 struct Tree<'a> {
     modules: BTreeMap<Path, &'a Source>,
-    reexports: BTreeMap<Path, Path>,
+    /// The original of each name that a module imports.
+    imported: BTreeMap<Path, Path>,
+    /// The module whose items a module re-exports with `*`.
+    globs: BTreeMap<Path, Path>,
 }
 
 impl<'a> Tree<'a> {
@@ -57,59 +62,70 @@ impl<'a> Tree<'a> {
             "crate" => Some(joined(&module[..1], &path[1..])),
             "self" => Some(joined(module, &path[1..])),
             "super" => Some(joined(&module[..module.len() - ups], &path[ups..])),
-            _ if self.modules.contains_key(&joined(module, &path[..1])) => {
-                Some(joined(module, path))
+            _ => {
+                let first = joined(module, &path[..1]);
+                let is_ours =
+                    self.modules.contains_key(&first) || self.imported.contains_key(&first);
+                is_ours.then(|| joined(module, path))
             }
-            _ => None,
         }
     }
 
     /// The file that defines an item.
     fn file_of(&self, path: &[String]) -> Option<&'a str> {
         let length = (1..=path.len()).rfind(|it| self.modules.contains_key(&path[..*it]))?;
-        match path.get(..=length).and_then(|item| self.reexports.get(item)) {
-            Some(original) => self.file_of(original),
-            None => Some(&self.modules[&path[..length]].path),
+        let (module, item) = path.split_at(length);
+        let original = item.first().and_then(|_| self.imported.get(&path[..=length]));
+        match (original, self.globs.get(module)) {
+            (Some(original), _) => self.file_of(&joined(original, &item[1..])),
+            (None, Some(source)) => self.file_of(&joined(source, item)),
+            (None, None) => Some(&self.modules[module].path),
         }
     }
 }
 
-/// The paths as they are written in a file, each with the name under which it is re-exported.
-#[derive(Default)]
-struct Paths(Vec<(Path, Option<String>)>);
+/// A path as it is written in a file.
+struct Mention {
+    path: Path,
+    /// `None` outside of `use`, and for `*`.
+    imported_as: Option<String>,
+    is_reexport: bool,
+}
 
-impl Paths {
+#[derive(Default)]
+struct Mentions(Vec<Mention>);
+
+impl Mentions {
     fn add_tree(&mut self, prefix: &[String], tree: &UseTree, is_reexport: bool) {
         let with = |name: &syn::Ident| joined(prefix, &[name.to_string()]);
-        let reexport = |name: &syn::Ident| is_reexport.then(|| name.to_string());
-        match tree {
-            UseTree::Path(path) => self.add_tree(&with(&path.ident), &path.tree, is_reexport),
-            UseTree::Name(name) => self.0.push((with(&name.ident), reexport(&name.ident))),
-            UseTree::Rename(name) => self.0.push((with(&name.ident), reexport(&name.rename))),
-            UseTree::Glob(_) if is_reexport => {}
-            UseTree::Glob(_) => self.0.push((prefix.to_vec(), None)),
+        let (path, imported_as) = match tree {
+            UseTree::Name(it) if it.ident == "self" => (prefix.to_vec(), prefix.last().cloned()),
+            UseTree::Name(it) => (with(&it.ident), Some(it.ident.to_string())),
+            UseTree::Rename(it) => (with(&it.ident), Some(it.rename.to_string())),
+            UseTree::Glob(_) => (prefix.to_vec(), None),
+            UseTree::Path(it) => return self.add_tree(&with(&it.ident), &it.tree, is_reexport),
             UseTree::Group(group) => {
-                for tree in &group.items {
-                    self.add_tree(prefix, tree, is_reexport);
-                }
+                return group.items.iter().for_each(|it| self.add_tree(prefix, it, is_reexport));
             }
-        }
+        };
+        self.0.push(Mention { path, imported_as, is_reexport });
     }
 }
 
-impl Visit<'_> for Paths {
+impl Visit<'_> for Mentions {
     fn visit_item_use(&mut self, item: &ItemUse) {
         self.add_tree(&[], &item.tree, !matches!(item.vis, Visibility::Inherited));
     }
 
     fn visit_path(&mut self, path: &syn::Path) {
         if path.segments.len() > 1 {
-            self.0.push((path.segments.iter().map(|it| it.ident.to_string()).collect(), None));
+            let path = path.segments.iter().map(|it| it.ident.to_string()).collect();
+            self.0.push(Mention { path, imported_as: None, is_reexport: false });
         }
         visit::visit_path(self, path);
     }
 
-    /// Skips modules within the file, which are tests.
+    /// Skips modules within the file. Nearly all of them are tests.
     fn visit_item_mod(&mut self, _: &ItemMod) {}
 
     /// Skips `pub(in …)`.
