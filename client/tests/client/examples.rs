@@ -21,7 +21,9 @@ const LIMIT: Duration = Duration::from_secs(20);
 fn example(name: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
     let target = test.parent().unwrap().parent().unwrap();
-    target.join("examples").join(name)
+    let program = target.join("examples").join(name);
+    assert!(program.exists(), "`--test` builds no examples: run `cargo build --examples` first");
+    program
 }
 
 async fn run(name: &str, arguments: &[&str]) -> (String, String) {

@@ -16,7 +16,9 @@ use crate::support::{Broker, Ran, run};
 fn example(name: &str, broker: &Broker, arguments: &[&str]) -> Command {
     let test = std::env::current_exe().unwrap();
     let target = test.parent().unwrap().parent().unwrap();
-    let mut command = Command::new(target.join("examples").join(format!("client-{name}")));
+    let program = target.join("examples").join(format!("client-{name}"));
+    assert!(program.exists(), "`--test` builds no examples: run `cargo build --examples` first");
+    let mut command = Command::new(program);
     command.arg(&broker.address).args(arguments);
     command
 }
