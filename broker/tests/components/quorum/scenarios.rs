@@ -131,19 +131,25 @@ fn start_that_overtakes_the_last_one_may_try_again() {
     for broker in (4..24).map(BrokerId::new) {
         world.converge().unwrap();
         let controller = world.image().controller();
-        let replies = [1, 2].map(|incarnation| {
+        let register = |incarnation| {
             let registration = registration(broker, incarnation);
             let request = ControllerRequest::Register { registration }.encode(METADATA_VERSION);
-            let id = RequestId { broker, incarnation, sequence: 0 };
-            world.call_from_outside(controller, ClusterCall::Submit { id, request })
-        });
+            ClusterCall::Submit { id: RequestId { broker, incarnation, sequence: 0 }, request }
+        };
+        let replies = [1, 2].map(|it| (it, world.call_from_outside(controller, register(it))));
         world.delay_briefly(controller).unwrap();
         world.pass(A_WHILE).unwrap();
-        for reply in replies {
+        for (incarnation, reply) in replies {
             if let Ok(ClusterReply::Failed(failure)) = reply.try_recv()
                 && failure.message.contains("has just registered")
             {
-                return assert_ne!(failure.code.retry(), Retry::Never, "{failure}");
+                assert_ne!(failure.code.retry(), Retry::Never, "{failure}");
+                let attempts = (0..20).map(|_| {
+                    world.call_from_outside(world.image().controller(), register(incarnation));
+                    world.pass(Duration::from_secs(1)).unwrap();
+                    world.image().broker(broker).map(|known| known.incarnation)
+                });
+                return assert!(attempts.flatten().any(|it| it == incarnation), "never registered");
             }
         }
     }
