@@ -99,7 +99,7 @@ defects! {
     /// Identify keys by eight bits of their hash.
     ShortKeyHash = "short-key-hash",
     /// Let an empty batch cover two leader epochs.
-    HoleAcrossEpochs = "hole-across-epochs",
+    EmptyBatchAcrossEpochs = "empty-batch-across-epochs",
     /// Accept a group's offset commit with any member epoch.
     IgnoreMemberEpoch = "ignore-member-epoch",
     /// Accept an offset commit for a partition that the member does not own.

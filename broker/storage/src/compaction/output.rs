@@ -82,7 +82,7 @@ impl Output {
     /// Replaces a batch by an empty one that covers its offsets.
     pub(super) fn push_empty(&mut self, first: &Segment, header: &BatchHeader) -> io::Result<()> {
         let was_empty = header.record_count == 0 && !header.is_idempotent();
-        let epochs = !planted(Defect::HoleAcrossEpochs);
+        let epochs = !planted(Defect::EmptyBatchAcrossEpochs);
         if let Some(empty) = &mut self.empty
             && (empty.epoch == header.leader_epoch || !epochs)
             && header.next_offset().since(empty.from) <= i64::from(i32::MAX)

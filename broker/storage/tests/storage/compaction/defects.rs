@@ -41,6 +41,6 @@ fn short_key_hash() {
 }
 
 #[test]
-fn hole_across_epochs() {
-    assert_caught(Defect::HoleAcrossEpochs, lives::<World>);
+fn empty_batch_across_epochs() {
+    assert_caught(Defect::EmptyBatchAcrossEpochs, lives::<World>);
 }
