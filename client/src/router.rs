@@ -41,7 +41,7 @@ pub(crate) enum Target {
     Any,
     /// The controller, or any broker if it is not known.
     Controller,
-    /// Only this broker, or any if it is not known. It needs the controller as well.
+    /// Only this broker, or any if it is not known. To answer, the broker needs the controller.
     Broker(BrokerId),
 }
 

@@ -76,7 +76,7 @@ static double broker_seconds(void) {
     return (double)(user + system) / (double)sysconf(_SC_CLK_TCK);
 }
 
-// What has been used until now.
+// The time that has been used until now.
 struct usage {
     long started;
     double broker, client;

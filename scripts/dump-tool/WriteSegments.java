@@ -27,7 +27,7 @@ import org.apache.kafka.common.utils.Time;
  * Starts one Kafka broker within this process, on free ports of the loopback address, has a few topics written
  * by Kafka's own producer, and stops it. The only argument is an empty folder for everything.
  *
- * What is written must be what `broker/storage/tests/storage/kafka_segments.rs` expects.
+ * The records must be those that `broker/storage/tests/storage/kafka_segments.rs` expects.
  */
 public final class WriteSegments {
     static final long START_MS = 1_700_000_000_000L;

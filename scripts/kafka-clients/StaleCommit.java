@@ -10,7 +10,7 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 
 /**
- * What Java's consumer does when a commit gets error 113. To be run by stale_proxy.py.
+ * Tests Java's consumer with commits that get error 113. To be run by stale_proxy.py.
  *
  * Arguments: the proxy, the topic.
  */

@@ -11,7 +11,7 @@ if ! command -v kcat >/dev/null; then
     export LD_LIBRARY_PATH
 fi
 
-# What steps.sh shows. -Z is for keys and values that are missing.
+# The format that steps.sh expects. -Z is for keys and values that are missing.
 shown=(-Z -u -q -f '%p\t%k\t%s\t%h\n')
 # By default this librdkafka doubles its pause after each lost connection, up to the ten seconds of a session.
 reconnect=(-X reconnect.backoff.max.ms=1000)

@@ -1,4 +1,4 @@
-"""What librdkafka does when a commit gets error 113. To be run by stale_proxy.py.
+"""Tests librdkafka with commits that get error 113. To be run by stale_proxy.py.
 
 Arguments: the proxy, the topic.
 """

@@ -277,7 +277,7 @@ public final class KafkaOracle {
         System.exit(checked > 0 && failed == 0 ? 0 : 1);
     }
 
-    /** What is wrong with a message of ours, or null. */
+    /** The fault in a message of ours, or null. */
     static String check(ApiKeys api, boolean isRequest, short version, byte[] bytes) {
         try {
             ByteBuffer buffer = ByteBuffer.wrap(bytes);

@@ -14,9 +14,9 @@ use super::registry::{Registry, amount};
 /// One log directory.
 #[derive(Debug)]
 pub struct DirectoryMetrics {
-    /// Of its disk.
+    /// The free space of its disk.
     pub free_bytes: Gauge,
-    /// Of its disk.
+    /// The size of its disk.
     pub size_bytes: Gauge,
     /// With less free space it rejects writes.
     pub free_bytes_min: Gauge,

@@ -5,7 +5,8 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 
 /// `FuturesUnordered` yields whenever it has polled all its futures, even if it has only one, and Tokio then wakes another
-/// worker thread. That would happen for each waiting request. So the set has one more future, which is never polled again.
+/// worker thread. That would happen for each waiting request. So the set also holds a future that never finishes or
+/// wakes: a poll then never reaches all of them.
 pub(super) struct FutureSet<T>(FuturesUnordered<BoxFuture<'static, T>>);
 
 impl<T: Send + 'static> FutureSet<T> {

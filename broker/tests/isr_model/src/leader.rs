@@ -51,8 +51,8 @@ impl Model {
         next(after, format_args!("{leader} gets the late report of {follower}"));
     }
 
-    /// Proposes any ISR from which members leave and which followers join that have caught up, also both in one
-    /// request. Members that may lack records leave an ISR of any size.
+    /// Proposes any combination of removing members and adding followers that have caught up.
+    /// Members that may lack records leave an ISR of any size.
     fn propose(&self, state: &State, leader: BrokerId, leadership: &Leadership, next: Next<'_>) {
         let free = state.requests.iter().position(Option::is_none);
         let Some(slot) = free.filter(|_| leadership.is_current && state.left.proposals > 0) else {

@@ -1,4 +1,4 @@
-//! A partition as events and errors of a group name it.
+//! A topic and partition in a group's events and errors.
 
 use std::fmt;
 
