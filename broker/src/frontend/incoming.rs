@@ -1,0 +1,109 @@
+//! A decoded request of either protocol, with the encoder of its response.
+
+use std::time::Duration;
+
+use thalweg_protocol::kafka::ApiKey;
+use thalweg_protocol::native::{Api, RequestHeader};
+
+use super::{EncodedResponse, native};
+use crate::api::{Failure, Request, Response};
+
+/// The protocols that this broker serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Frontend {
+    Native,
+    Kafka,
+}
+
+/// The kind of a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RequestKind {
+    Native(Api),
+    Kafka(ApiKey),
+}
+
+/// A received request.
+pub(crate) struct IncomingRequest {
+    /// `None` if it is unknown.
+    pub(crate) kind: Option<RequestKind>,
+    /// The version of a request in Kafka's protocol.
+    pub(crate) version: Option<i16>,
+    /// The name of the client's software, if the request contains it.
+    pub(crate) software: Option<String>,
+    /// How long the client waits for the response, if it says so.
+    pub(crate) timeout: Option<Duration>,
+    /// Whether it has to be complete before the next request of its connection begins.
+    pub(crate) is_exclusive: bool,
+    pub(crate) work: Work,
+}
+
+/// How to get the response to a request.
+pub(crate) enum Work {
+    /// Its handler carries it out.
+    Begin(Request, ResponseEncoder),
+    /// It cannot be carried out.
+    Refuse(Failure, ResponseEncoder),
+    /// The protocol alone determines the response.
+    Respond(EncodedResponse),
+}
+
+/// Encodes the response to one request.
+pub(crate) enum ResponseEncoder {
+    Native(RequestHeader),
+    Kafka(Box<dyn FnOnce(Result<Response, Failure>) -> EncodedResponse + Send>),
+}
+
+impl Frontend {
+    /// The protocol's name in the metrics (label `door`).
+    pub(crate) const fn label(self) -> &'static str {
+        match self {
+            Self::Native => "native",
+            Self::Kafka => "kafka",
+        }
+    }
+}
+
+impl RequestKind {
+    pub(crate) const COUNT: usize = Api::ALL.len() + ApiKey::ALL.len();
+
+    /// Its place among all kinds.
+    pub(crate) const fn index(self) -> usize {
+        match self {
+            Self::Native(api) => api as usize,
+            Self::Kafka(api) => Api::ALL.len() + api as usize,
+        }
+    }
+
+    /// Its name in the metrics.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Native(api) => api.name(),
+            Self::Kafka(api) => api.name(),
+        }
+    }
+
+    pub(crate) const fn frontend(self) -> Frontend {
+        match self {
+            Self::Native(_) => Frontend::Native,
+            Self::Kafka(_) => Frontend::Kafka,
+        }
+    }
+}
+
+impl ResponseEncoder {
+    pub(crate) fn encode(self, result: Result<Response, Failure>) -> EncodedResponse {
+        match self {
+            Self::Native(header) => native::encode(&header, result),
+            Self::Kafka(encode) => encode(result),
+        }
+    }
+
+    /// An encoder for an error in place of a response that is too large. Kafka's protocol has no errors for whole
+    /// requests.
+    pub(crate) fn for_error(&self) -> Option<Self> {
+        match self {
+            Self::Native(header) => Some(Self::Native(header.clone())),
+            Self::Kafka(_) => None,
+        }
+    }
+}
