@@ -135,6 +135,18 @@ impl ControllerService {
         self.liveness().tick(&self.image(), self.options.clock.now())
     }
 
+    /// Submits the requests. A request that fails is due again after a second.
+    pub(super) async fn submit_all(&self, requests: Vec<ControllerRequest>) {
+        for request in requests {
+            if let ControllerRequest::ChangeFence { broker, .. } = &request {
+                tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
+            }
+            if let Err(error) = self.metadata().submit(request, REQUEST_TIMEOUT).await {
+                tracing::warn!(%error, "cannot change the state of a broker");
+            }
+        }
+    }
+
     /// Whether this broker must copy the metadata: it neither keeps it alone, nor does Raft send it. Raft does not tell a
     /// former voter that it was replaced, but falls silent.
     pub fn is_observer(&self, image: &Image) -> bool {
@@ -352,7 +364,7 @@ impl ControllerService {
                 return Err(Refusal::LiveBroker { broker, addresses: known.addresses() });
             }
             Verdict::Dead if !known.fenced => {
-                submit_all(self, self.due()).await;
+                self.submit_all(self.due()).await;
             }
             Verdict::Dead | Verdict::Unknown => {}
         }
@@ -405,7 +417,7 @@ impl CallHandler for ControllerService {
             let Some(broker) = lost else { return };
             if self.is_controller() {
                 self.examine_lost(&broker).await;
-                submit_all(self, self.due()).await;
+                self.submit_all(self.due()).await;
             } else if broker.id == self.image().controller() {
                 self.examine_lost(&broker).await;
             }
@@ -444,18 +456,6 @@ impl ControllerLink for ControllerRoute {
 impl fmt::Debug for ControllerService {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ControllerService").field("options", &self.options).finish_non_exhaustive()
-    }
-}
-
-/// Submits the requests. A request that fails is due again after a second.
-pub(super) async fn submit_all(service: &ControllerService, requests: Vec<ControllerRequest>) {
-    for request in requests {
-        if let ControllerRequest::ChangeFence { broker, .. } = &request {
-            tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
-        }
-        if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
-            tracing::warn!(%error, "cannot change the state of a broker");
-        }
     }
 }
 

@@ -8,7 +8,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::controller::{ControllerService, submit_all};
+use super::controller::ControllerService;
 use crate::cluster::image::Image;
 use crate::cluster::liveness::HEARTBEAT_INTERVAL;
 
@@ -46,7 +46,7 @@ async fn fence_expired(service: &ControllerService) {
             _ = ticks.tick() => {
                 let due = service.due();
                 if !due.is_empty() {
-                    submitting.push(submit_all(service, due));
+                    submitting.push(service.submit_all(due));
                 }
             }
             Some(()) = submitting.next() => {}
