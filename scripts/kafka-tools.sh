@@ -26,7 +26,7 @@ trap 'exit 130' INT TERM
 
 "$thalweg" serve --data-dir "$work/data" --listen 127.0.0.1:0 --http off >"$work/broker.txt" 2>&1 &
 broker=$!
-until address=$(grep -om1 'listens on [^ ]*' "$work/broker.txt"); do
+until address=$(grep -som1 'listens on [^ ]*' "$work/broker.txt"); do
     kill -0 "$broker" 2>/dev/null || { echo "the broker ended:"; cat "$work/broker.txt"; exit 1; }
     sleep 0.05
 done
