@@ -163,6 +163,8 @@ pub struct Broker {
     /// Whether it is excluded from leading and from ISRs, because its heartbeats stopped or because it has not caught
     /// up yet.
     pub fenced: bool,
+    /// Whether this start was unfenced at any time, so that the controller has acted on the first report about its logs.
+    pub was_unfenced: bool,
     /// Whether it is shutting down: it gets no leaderships.
     pub stopping: bool,
     /// Directories that were older copies of their disks at registration. All replicas in them lost their eligibility.

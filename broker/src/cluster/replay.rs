@@ -147,6 +147,7 @@ impl Image {
             offline: record.offline.clone(),
             troubled: record.troubled.clone(),
             fenced: record.fenced,
+            was_unfenced: !record.fenced,
             stopping: record.stopping,
             older_copies: record.older_copies.clone(),
         };
@@ -155,8 +156,9 @@ impl Image {
     }
 
     fn change_fence(&mut self, record: &BrokerFenceChanged) -> Result<(), ReplayError> {
-        self.registered_mut("BrokerFenceChanged", record.broker, record.epoch)?.fenced =
-            record.fenced;
+        let known = self.registered_mut("BrokerFenceChanged", record.broker, record.epoch)?;
+        known.fenced = record.fenced;
+        known.was_unfenced |= !record.fenced;
         Ok(())
     }
 

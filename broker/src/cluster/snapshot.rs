@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::image::{Image, Topic};
 use super::record::{
-    BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered, ProducerIdsReserved, Record,
-    RequestsAnswered, TopicCreated, TopicsGone, VotersChanged, VotersChosen,
+    BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered,
+    ProducerIdsReserved, Record, RequestsAnswered, TopicCreated, TopicsGone, VotersChanged,
+    VotersChosen,
 };
 use super::voters::Voters;
 use thalweg_protocol::{BrokerId, ProducerId};
@@ -57,15 +58,15 @@ impl Image {
     fn broker_records(&self) -> Vec<Record> {
         let mut brokers: Vec<_> = self.brokers.values().collect();
         brokers.sort_by_key(|broker| broker.epoch);
-        let record = |broker: &Arc<super::image::Broker>| {
-            Record::from(BrokerRegistered {
+        let records = |broker: &Arc<super::image::Broker>| {
+            let registered = BrokerRegistered {
                 broker: broker.id,
                 epoch: broker.epoch,
                 endpoints: broker.endpoints.clone(),
                 rack: broker.rack.clone(),
                 release: broker.release.clone(),
                 directories: broker.directories.clone(),
-                fenced: broker.fenced,
+                fenced: !broker.was_unfenced,
                 incarnation: broker.incarnation,
                 metadata_version_max: broker.metadata_version_max,
                 marks: broker.marks.clone(),
@@ -73,9 +74,13 @@ impl Image {
                 troubled: broker.troubled.clone(),
                 stopping: broker.stopping,
                 older_copies: broker.older_copies.clone(),
-            })
+            };
+            let fenced =
+                BrokerFenceChanged { broker: broker.id, epoch: broker.epoch, fenced: true };
+            let fenced_again = (broker.fenced && broker.was_unfenced).then(|| fenced.into());
+            std::iter::once(Record::from(registered)).chain(fenced_again)
         };
-        brokers.into_iter().map(record).collect()
+        brokers.into_iter().flat_map(records).collect()
     }
 }
 

@@ -37,7 +37,8 @@ fields! {
 /// Fences or unfences a broker. Returns no records if nothing changes and there are no reports.
 ///
 /// A broker asks to be unfenced once its logs are open. It reports logs that were closed uncleanly, lack records, or
-/// contain batches of a leader epoch that the image does not know.
+/// contain batches of a leader epoch that the image does not know. Missing records count only the first time: a broker that
+/// got no response reports them again, although its replicas may have caught up or been elected since.
 pub(in crate::cluster) fn change_fence(
     image: &Image,
     broker: BrokerId,
@@ -60,7 +61,8 @@ pub(in crate::cluster) fn change_fence(
         |now, topic, draft| {
             let at = TopicPartition::new(topic.id, draft.entry().index);
             if let Some(report) = reports.get(&at) {
-                take_report(broker, report, draft);
+                let lacks_records = report.lacks_records && !known.was_unfenced;
+                take_report(broker, &ReplicaReport { lacks_records, ..**report }, draft);
             }
             if fenced {
                 draft.fence(broker);

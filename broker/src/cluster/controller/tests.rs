@@ -217,6 +217,14 @@ impl Cluster {
     }
 }
 
+/// The image after it was stored as a snapshot and read again.
+pub(super) fn restored(image: &Image) -> Image {
+    let records = image.to_records();
+    let mut copy = Image::default().with_entry(image.index(), image.term(), &records).unwrap();
+    copy.changed = image.changed();
+    copy
+}
+
 /// A broker's report of its replica of partition 0.
 pub(super) fn report(last_epoch: i32, log_end: i64) -> ReplicaReport {
     ReplicaReport {

@@ -179,6 +179,27 @@ fn lost_tail_is_compared_and_not_expelled() {
     cluster.check(2, &[2], &[]);
 }
 
+/// The response to a broker's first report was lost. By the time it repeated the report, the replica led. It was expelled for
+/// the records that it had lost before, and the partition had no replica left to elect.
+#[test]
+fn lost_records_count_once_for_each_start() {
+    for is_fenced_again in [false, true] {
+        let mut cluster = Cluster::with_partition(&[("durability", "replicated")]);
+        (1..=3).for_each(|broker| cluster.fence(broker));
+        (1..=3).for_each(|broker| power_cut(&mut cluster, broker));
+        let short = [ReplicaReport { lacks_records: true, ..report(0, 100) }];
+        cluster.unfence(3, &[report(0, 90)]);
+        cluster.unfence(2, &short);
+        cluster.check(2, &[2], &[]);
+        if is_fenced_again {
+            cluster.fence(2);
+        }
+        cluster.image = restored(&cluster.image);
+        cluster.unfence(2, &short);
+        cluster.check(2, &[2], &[]);
+    }
+}
+
 #[test]
 fn older_copy_of_a_disk_loses_its_places() {
     let mut cluster = Cluster::with_partition(&[]);

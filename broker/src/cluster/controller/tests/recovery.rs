@@ -81,10 +81,7 @@ fn recoveries_are_counted_in_snapshots_too() {
     let mut cluster = Cluster::with_partition(&[]);
     cluster.recover(2);
     cluster.recover(3);
-    let records = cluster.image.to_records();
-    let (index, term) = (cluster.image.index(), cluster.image.term());
-    let mut copy = Image::default().with_entry(index, term, &records).unwrap();
-    copy.changed = cluster.image.changed();
+    let copy = restored(&cluster.image);
     assert_eq!(copy, cluster.image);
     assert_eq!(copy.recovery(), 2);
 }
