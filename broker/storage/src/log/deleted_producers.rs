@@ -28,7 +28,8 @@ impl Log {
     ) -> Result<bool, LogError> {
         match self.write_snapshot(end, producers) {
             Ok(()) => {
-                self.remove_snapshots(|offset| offset < end);
+                // If they stay, the next deletion removes them.
+                drop(self.remove_snapshots(|offset| offset < end));
                 Ok(true)
             }
             Err(error) if is_full(&error) => Ok(false),
@@ -41,7 +42,7 @@ impl Log {
     /// The table in memory may have only later batches of them. If these are lost, those below `end` count. They are in the
     /// snapshot that the roll at `end` has left, or in an older one and the batches after it.
     pub(super) fn producers_below(&self, end: Offset) -> io::Result<ProducerTable> {
-        let snapshots = self.snapshot_offsets();
+        let snapshots = self.snapshot_offsets()?;
         let (older, later) = snapshots.split_at(snapshots.partition_point(|at| *at < end));
         // Earlier releases kept only the last snapshots. While appends wait, do not read a whole segment for them.
         let next = later.first().filter(|at| **at == end || later.len() >= SNAPSHOTS_KEPT);

@@ -126,7 +126,10 @@ impl Log {
 
     /// Closes the log for a clean stop: releases unused blocks, writes indexes and producers, and syncs everything.
     /// Afterwards the caller has to write the recovery point and then the clean mark, in this order.
+    ///
+    /// Writes nothing to a directory that is offline: after a failure, the state in memory may not match the files.
     pub fn close(mut self) -> Result<LogReader, LogError> {
+        self.shared.dir.check_online()?;
         let path = self.active.segment.log_path();
         let shared = Arc::clone(&self.shared);
         let _exclusive = shared.exchange();
@@ -175,7 +178,8 @@ impl Log {
     }
 
     fn remove_old_snapshots(&self) {
-        let snapshots = self.snapshot_offsets();
+        // Old snapshots do no harm.
+        let snapshots = self.snapshot_offsets().unwrap_or_default();
         let segments = self.shared.segments.load();
         let begins_segment = |offset: Offset| {
             let segment = segments.place_of(offset).and_then(|place| segments.get(place));
@@ -190,12 +194,19 @@ impl Log {
     }
 
     /// The offsets of the existing snapshots, in ascending order.
-    pub(crate) fn snapshot_offsets(&self) -> Vec<Offset> {
+    pub(crate) fn snapshot_offsets(&self) -> io::Result<Vec<Offset>> {
         let partition_dir = &self.shared.partition_dir;
-        let listed = partition_dir.fs.list(&partition_dir.path).unwrap_or_default();
+        let listed = partition_dir.fs.list(&partition_dir.path)?;
         let names = listed.iter().filter_map(|path| FileName::parse(path.file_name()?.to_str()?));
         let snapshots = names.filter(|name| name.kind == FileKind::Snapshot && !name.deleted);
-        snapshots.map(|name| name.offset).collect()
+        Ok(snapshots.map(|name| name.offset).collect())
+    }
+
+    /// Removes the snapshots at the offsets that `picks` selects.
+    pub(super) fn remove_snapshots(&self, picks: impl Fn(Offset) -> bool) -> io::Result<()> {
+        let mut picked = self.snapshot_offsets()?.into_iter().filter(|offset| picks(*offset));
+        let fs = &self.shared.partition_dir.fs;
+        picked.try_for_each(|offset| fs.remove(&self.path_of(offset, FileKind::Snapshot)))
     }
 
     pub(crate) fn path_of(&self, offset: Offset, kind: FileKind) -> PathBuf {

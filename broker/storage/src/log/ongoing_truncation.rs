@@ -11,7 +11,6 @@ use thalweg_protocol::{Offset, TimestampMs};
 
 use super::active_segment::ActiveSegment;
 use super::log::Log;
-use super::start_state::StartState;
 use super::truncation_plan::TruncationPlan;
 use crate::error::LogError;
 use crate::log_dir::LoweredPoints;
@@ -31,7 +30,7 @@ pub(super) struct OngoingTruncation<'a> {
     old_end: Offset,
     /// Segments to remove.
     obsolete: Vec<Arc<Segment>>,
-    /// The new active segment, once it exists.
+    /// The new active segment, once it exists. From then on there is no way back.
     active: Option<Arc<Segment>>,
     /// Producers of batches below the new end, if no segment stays: only a snapshot will contain them.
     producers: Option<ProducerTable>,
@@ -59,18 +58,21 @@ impl<'a> OngoingTruncation<'a> {
         }
     }
 
-    /// Creates the new active segment. Steps that can fail for lack of space come first, so that a full disk leaves the
-    /// log unchanged.
+    /// Creates the new active segment. If the disk is too full for that, the log stays unchanged.
     pub(super) fn open_new_end(&mut self) -> Result<(), LogError> {
         let (log, end) = (&mut *self.log, self.plan.end);
         let start_state = self.plan.start_state.as_ref();
-        let compaction_progress = start_state.map(StartState::compaction_progress);
-        let truncated = log.shared.compaction_progress().truncated(log.log_end(), end);
-        log.change_compaction_progress(compaction_progress.unwrap_or(truncated))?;
+        let progress = log.shared.compaction_progress();
+        let progress = match start_state {
+            // The offset of removed tombstones describes the old records for as long as they may survive.
+            Some(_) => CompactionProgress { cleaned_end: Offset::ZERO, ..progress },
+            None => progress.truncated(log.log_end(), end),
+        };
+        log.change_compaction_progress(progress)?;
         log.mark_truncation()?;
         let path = log.path_of(end, FileKind::Snapshot);
         if let Some(state) = start_state {
-            log.remove_snapshots(|offset| offset == end);
+            log.remove_wrong_snapshots(|offset| offset == end)?;
             // Before the segment exists: if the disk is full, a restart would take the gap before that segment for damage.
             let written = log.write_snapshot(end, &state.producers);
             written.map_err(|error| log.failed("write", &path, error))?;
@@ -78,10 +80,12 @@ impl<'a> OngoingTruncation<'a> {
         let created = create_at(log, &self.obsolete, end);
         if created.is_err() {
             // The log stays as it is, and may get other batches below this offset.
-            log.remove_snapshots(|offset| offset > self.old_end);
+            log.remove_wrong_snapshots(|offset| offset > self.old_end)?;
         }
         self.active = Some(created?);
-        log.remove_snapshots(|offset| offset > end || (start_state.is_some() && offset < end));
+        log.remove_wrong_snapshots(|offset| {
+            offset > end || (start_state.is_some() && offset < end)
+        })?;
         if start_state.is_none() && self.plan.is_emptying() {
             let producers = log.producers_below(end);
             self.producers = Some(producers.map_err(|error| log.failed("read", &path, error))?);
@@ -99,15 +103,10 @@ impl<'a> OngoingTruncation<'a> {
         if self.plan.starts_over {
             // A power loss may keep any of the old segments. Without the oldest ones, but with later ones, the log would seem
             // to have deleted records that it only lacks.
-            let (shared, before) = (&self.log.shared, self.log.log_start());
-            let write = |start| shared.dir.write_log_starts([(shared.partition, start)]);
+            let shared = &self.log.shared;
             // At most the old end: only there the producers that are still known are the right ones.
-            if let Err(error) = write(self.plan.end.min(self.old_end)) {
-                // The log stays as it is, for example because the disk is full.
-                drop(write(before));
-                shared.ends.publish(self.old_end);
-                return Err(error.into());
-            }
+            let log_start = self.plan.end.min(self.old_end);
+            shared.dir.write_log_starts([(shared.partition, log_start)])?;
         }
         Ok(())
     }
@@ -116,7 +115,7 @@ impl<'a> OngoingTruncation<'a> {
     pub(super) fn exchange(&mut self) -> Result<(), LogError> {
         self.retire_obsolete()?;
         let log = &mut *self.log;
-        let active = self.active.take().expect("the truncation before has made it");
+        let active = self.active.clone().expect("an earlier step has created it");
         let mut list = log.shared.segments.load().as_slice().to_vec();
         list.truncate(self.plan.kept);
         list.extend(self.plan.sealed.iter().map(|sealed| Arc::new(sealed.seal())));
@@ -169,6 +168,14 @@ impl<'a> OngoingTruncation<'a> {
         Ok(())
     }
 
+    /// Handles a step that has failed. Once the new segment exists, files and memory no longer agree, and only the recovery
+    /// of the next start can repair that. So the directory goes offline, even if it is merely full.
+    pub(super) fn abandon(&self, error: &LogError) {
+        if self.active.is_some() {
+            self.log.shared.dir.fail(&format!("a truncation was interrupted: {error}"));
+        }
+    }
+
     /// Removes the truncated records from epochs and producers, then deletes the retired files.
     pub(super) fn forget(&mut self, now: TimestampMs) -> Result<(), LogError> {
         let (log, end) = (&mut *self.log, self.plan.end);
@@ -180,7 +187,7 @@ impl<'a> OngoingTruncation<'a> {
         } else {
             let log_start = log.log_start();
             log.change_epochs(|epochs| epochs.truncate_to(end) | epochs.trim_below(log_start));
-            let known = log.producers.below(end);
+            let known = self.producers.take().unwrap_or_else(|| log.producers.below(end));
             if log.producers.truncate_to(end) == AfterTruncation::Rebuild {
                 let folder = log.shared.partition_dir.path.clone();
                 let loaded = log.load_producers(now);
@@ -228,7 +235,10 @@ impl Log {
     }
 
     /// Records after the new end were never compacted; a restart must not assume that they were.
-    fn change_compaction_progress(&self, to: CompactionProgress) -> Result<(), LogError> {
+    pub(super) fn change_compaction_progress(
+        &self,
+        to: CompactionProgress,
+    ) -> Result<(), LogError> {
         let shared = &self.shared;
         if shared.compaction_progress() != to {
             let (format, content) = to.encode();
@@ -239,10 +249,11 @@ impl Log {
         Ok(())
     }
 
-    pub(super) fn remove_snapshots(&self, is_wrong: impl Fn(Offset) -> bool) {
-        for offset in self.snapshot_offsets().into_iter().filter(|offset| is_wrong(*offset)) {
-            drop(self.shared.partition_dir.fs.remove(&self.path_of(offset, FileKind::Snapshot)));
-        }
+    /// Removes snapshots that describe other batches than the log will have. If one stayed, a later start could load it.
+    fn remove_wrong_snapshots(&self, is_wrong: impl Fn(Offset) -> bool) -> Result<(), LogError> {
+        let folder = &self.shared.partition_dir.path;
+        self.remove_snapshots(is_wrong)
+            .map_err(|error| self.failed("remove snapshots in", folder, error))
     }
 
     /// Creates the [`TRUNCATION_FILE`], unless a truncation that failed has left it.

@@ -139,7 +139,11 @@ impl Log {
         let path = self.active.segment.log_path();
         // The next file first: if the disk is full, nothing has changed yet.
         let next = self.create_segment(base_offset)?;
-        self.active.finish().map_err(|error| self.failed("close", &path, error))?;
+        if let Err(error) = self.active.finish() {
+            // Even on a full disk: the next file would hide any records that were still appended to this one.
+            self.shared.dir.fail(&format!("cannot close {}: {error}", path.display()));
+        }
+        self.shared.dir.check_online()?;
         let mut list = self.shared.segments.load().as_slice().to_vec();
         list.push(Arc::clone(&next));
         self.shared.segments.store(Arc::new(Segments::new(list)));

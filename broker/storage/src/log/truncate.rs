@@ -88,9 +88,14 @@ impl Log {
         if let Some(state) = &mut start_state {
             state.producers.raise_discarded_end(self.producers.discarded_end());
         }
+        let progress = start_state.as_ref().map(StartState::compaction_progress);
         let plan =
             TruncationPlan { starts_over: true, start_state, ..TruncationPlan::emptying(at) };
         self.carry_out(plan, now)?;
+        // Only now that the old records are gone: with this offset they would pass for a copy that lacks no tombstone.
+        if let Some(progress) = progress {
+            self.change_compaction_progress(progress)?;
+        }
         let folder = self.shared.partition_dir.path.clone();
         // There may be no append for hours, and until then the replica counts by its synced end.
         self.reader().sync().map_err(|error| self.failed("sync", &folder, error))?;
@@ -121,8 +126,11 @@ fn carry_out(ongoing: Vec<OngoingTruncation<'_>>, now: TimestampMs) -> Vec<Resul
     for_each_ok(&mut ongoing, OngoingTruncation::exchange);
     for_each_ok(&mut ongoing, OngoingTruncation::sync_exchange);
     for_each_ok(&mut ongoing, |truncation| truncation.forget(now));
-    for shared in &shared {
-        shared.ends.end_truncation();
+    for (truncation, done) in &ongoing {
+        if let Err(error) = done {
+            truncation.abandon(error);
+        }
+        truncation.log.shared.ends.end_truncation();
     }
     drop(exclusive);
     ongoing.into_iter().map(|(_, done)| done).collect()

@@ -64,6 +64,11 @@ impl LogDir {
         self.pass(self.gate.closed(), OFFLINE)
     }
 
+    /// Refuses if the directory is offline. Unlike the other checks, this leaves the mark of a clean stop.
+    pub(crate) fn check_online(&self) -> Result<(), DirRefusal> {
+        self.refusal_of(OFFLINE).map_or(Ok(()), Err)
+    }
+
     #[cold]
     fn pass(&self, closed: u8, refused: u8) -> Result<(), DirRefusal> {
         if closed & refused != 0

@@ -79,6 +79,14 @@ impl LogDir {
         self.high_watermarks.update(&self.writer(), || rows)
     }
 
+    /// Lowers high watermarks durably, before their logs are truncated.
+    pub fn lower_high_watermarks(
+        &self,
+        marks: impl IntoIterator<Item = (TopicPartition, Offset)>,
+    ) -> Result<(), CheckpointError> {
+        self.high_watermarks.lower(&self.writer(), marks)
+    }
+
     /// Writes the times of last appends if they changed. The given values replace all values of a partition.
     pub fn write_last_appends(
         &self,

@@ -98,6 +98,12 @@ impl LogReader {
         Offset::new(self.shared.log_start.load(Ordering::Acquire))
     }
 
+    /// The log start for the directory's checkpoint; call it under the checkpoint's lock. `None` during a truncation, which
+    /// writes the new log start before it publishes it.
+    pub fn log_start_to_checkpoint(&self) -> Option<Offset> {
+        (!self.shared.ends.is_truncating()).then(|| self.log_start())
+    }
+
     /// The offset after the last record.
     pub fn log_end(&self) -> Offset {
         self.shared.ends.log_end()

@@ -29,7 +29,7 @@ impl Log {
         let (mut from, mut removed) = (None, false);
         let discarded_end = self.producers.discarded_end();
         self.producers = ProducerTable::new();
-        for offset in self.snapshot_offsets().into_iter().rev() {
+        for offset in self.snapshot_offsets()?.into_iter().rev() {
             if offset <= log_end
                 && let Some(table) = self.read_snapshot(offset)
             {
@@ -38,7 +38,7 @@ impl Log {
                 break;
             }
             removed = true;
-            drop(fs.remove(&self.path_of(offset, FileKind::Snapshot)));
+            fs.remove(&self.path_of(offset, FileKind::Snapshot))?;
         }
         if removed {
             fs.sync_folder(&self.shared.partition_dir.path)?;

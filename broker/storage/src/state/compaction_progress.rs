@@ -51,17 +51,25 @@ impl CompactionProgress {
         }
     }
 
-    /// Loads the progress of a log that ends at `log_end`. If the file contains larger offsets, it is corrected,
-    /// because later records may get these offsets.
+    /// Loads the progress of a log that ends at `log_end`, and corrects the file if necessary. A cleaned end above the log
+    /// end is lowered, because later records may get these offsets.
     pub(crate) fn load(fs: &dyn FileSystem, folder: &Path, log_end: Offset) -> io::Result<Self> {
         let path = folder.join(COMPACTION_FILE);
-        let read = checkpoint::read(fs, &path, &FORMAT).ok().flatten();
-        let found = read.and_then(|read| Self::decode(&read.content)).unwrap_or(Self::NOTHING);
-        let within = Self { cleaned_end: found.cleaned_end.min(log_end), ..found };
-        if within != found && within.save(fs, folder).is_err() {
-            // Without space for a new file, delete the old one.
-            fs.remove(&path)?;
-            fs.sync_folder(folder)?;
+        let found = match checkpoint::read(fs, &path, &FORMAT) {
+            Ok(None) => Some(Self::NOTHING),
+            Ok(Some(read)) => Self::decode(&read.content),
+            Err(_) => None,
+        };
+        let within = match found {
+            Some(found) => Self { cleaned_end: found.cleaned_end.min(log_end), ..found },
+            // The file cannot be read, so any tombstone may have been removed.
+            None => Self { removed_tombstones_end: log_end, ..Self::NOTHING },
+        };
+        if Some(within) != found && within.save(fs, folder).is_err() {
+            // Without space for a new file, empty the old one. It then counts as damaged.
+            let file = fs.open(&path)?;
+            file.set_length(0)?;
+            file.sync()?;
         }
         Ok(within)
     }

@@ -100,6 +100,10 @@ impl LogEnds {
         *truncations = Truncations { steps: truncations.steps + 1, is_truncating: false };
     }
 
+    pub(crate) fn is_truncating(&self) -> bool {
+        self.truncations().is_truncating
+    }
+
     fn truncations(&self) -> MutexGuard<'_, Truncations> {
         // Replaced as a whole, so a panic cannot leave it inconsistent.
         self.truncations.lock().unwrap_or_else(PoisonError::into_inner)

@@ -86,6 +86,12 @@ impl SimDisk {
         self.state().plan.failing_removals += 1;
     }
 
+    /// Refuses the next change of a file's length for lack of space. A copy-on-write file system needs space even to shorten a
+    /// file.
+    pub fn refuse_length(&self) {
+        self.state().plan.refuses_next_length = true;
+    }
+
     /// Makes files unmappable from now on, as on some network file systems.
     pub fn forbid_maps(&self) {
         self.state().plan.cannot_map = true;

@@ -151,6 +151,10 @@ impl File for SimFile {
 
     fn set_length(&self, bytes: u64) -> io::Result<()> {
         let mut state = self.open.running()?;
+        if std::mem::take(&mut state.plan.refuses_next_length) {
+            state.stats.refused_as_full += 1;
+            return Err(io::ErrorKind::StorageFull.into());
+        }
         state.content(self.open.node)?.set_length(in_memory(bytes)?);
         Ok(())
     }

@@ -15,6 +15,7 @@ pub(super) struct Plan {
     pub(super) crash_at_write: Option<u64>,
     pub(super) failing_lists: u64,
     pub(super) failing_removals: u64,
+    pub(super) refuses_next_length: bool,
     pub(super) cannot_map: bool,
     pub(super) during_sync: Option<Hook>,
     pub(super) during_write: Option<Hook>,
@@ -31,6 +32,7 @@ impl fmt::Debug for Plan {
             .field("crash_at_write", &self.crash_at_write)
             .field("failing_lists", &self.failing_lists)
             .field("failing_removals", &self.failing_removals)
+            .field("refuses_next_length", &self.refuses_next_length)
             .field("cannot_map", &self.cannot_map)
             .finish_non_exhaustive()
     }

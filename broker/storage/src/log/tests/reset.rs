@@ -1,7 +1,6 @@
 //! Starting over: nothing of the dropped log may reappear, not even after a restart.
 
 use std::panic::catch_unwind;
-use std::sync::atomic::{AtomicI32, Ordering};
 
 use super::*;
 use crate::defects::{Defect, plant};
@@ -216,32 +215,6 @@ fn start_over_adopts_producers_of_leader() {
     let refused = follower.log().start_over(offset(15), &damaged, NOW).unwrap_err();
     assert!(matches!(refused, LogError::StartState { .. }), "{refused}");
     assert_eq!(follower.ends()[2], 21, "the log is as it was");
-}
-
-/// The disk becomes full before any of the writes. Otherwise the next append would follow the wrong record.
-#[test]
-fn full_disk_leaves_log_unchanged_that_should_start_over() {
-    let mut refused = 0;
-    for writes in 0..20 {
-        let mut it = Fixture::of_three_segments();
-        let (disk, left) = (it.disk.clone(), AtomicI32::new(writes));
-        it.disk.during_write(move || {
-            if left.fetch_sub(1, Ordering::Relaxed) == 0 {
-                disk.set_capacity(Some(0));
-            }
-        });
-        let reset = it.log().reset(offset(3), NOW);
-        it.disk.clear_hook();
-        it.disk.set_capacity(None);
-        it.dir.check_space();
-        let end = if reset.is_ok() { 3 } else { 18 };
-        assert_eq!(it.ends()[2], end, "full after {writes} writes: {reset:?}");
-        if reset.is_err() {
-            refused += 1;
-            assert_eq!(it.produce(18).unwrap().base_offset, offset(18));
-        }
-    }
-    assert!((1..20).contains(&refused), "vacuous: {refused}");
 }
 
 /// A later release may have added a file to each segment before a downgrade.
