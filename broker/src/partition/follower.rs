@@ -137,11 +137,14 @@ impl Partition {
         let mut guard = self.lock_log()?;
         self.check_follows(epoch)?;
         self.step(&Input::StartingOver { at }, |_| {})?;
-        self.lower_high_watermark(at)?;
-        let reset = self.open(&mut guard)?.start_over(at, state, now);
+        let reset = self.lower_high_watermark().and_then(|()| {
+            let log = self.open(&mut guard)?;
+            log.start_over(at, state, now).map_err(|error| self.log_failed(error))
+        });
+        // Even after an error, because the high watermark may be below the log start now.
         self.step(&Input::Truncated { log: self.log_state() }, |_| {})?;
         drop(guard);
-        reset.map_err(|error| self.log_failed(error))?;
+        reset?;
         Ok(self.position())
     }
 
@@ -172,13 +175,9 @@ impl Partition {
         }
     }
 
-    /// Lowers the checkpoint of the high watermark to the current value if it is above `to`.
-    fn lower_high_watermark(&self, to: Offset) -> Result<(), PartitionError> {
-        if self.dir().high_watermark(self.at()).is_none_or(|noted| noted <= to) {
-            return Ok(());
-        }
-        let row = std::iter::once_with(|| (self.at(), self.high_watermark()));
-        let written = self.dir().write_high_watermarks(row);
+    /// Lowers the checkpoint of the high watermark to the current value.
+    fn lower_high_watermark(&self) -> Result<(), PartitionError> {
+        let written = self.dir().lower_high_watermarks([(self.at(), self.high_watermark())]);
         written.map_err(|error| PartitionError::Checkpoint { name: self.to_string(), error })
     }
 }

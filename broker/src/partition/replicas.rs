@@ -52,7 +52,10 @@ impl Partition {
             {
                 // An electable replica has all committed records, and nothing else was deleted.
                 check = HistoryCheck::StartOver { at: log_start };
-            } else if position.is_damaged || self.count(follower, position, now)? {
+            } else if position.is_damaged
+                || self.copied_another_log(position)
+                || self.count(follower, position, now)?
+            {
                 check = HistoryCheck::StartOver { at: log_start };
             }
         }
@@ -113,6 +116,12 @@ impl Partition {
         // Check this after the step, because from then on tombstones are kept for the follower. A concurrent compaction has
         // either recorded before the step which tombstones it removes, or will see that it must keep them.
         Ok(has_returned && self.lacks_tombstones(position))
+    }
+
+    /// Whether the follower was still copying a log from which more tombstones were removed than from this one. It knows that
+    /// log's offset of removed tombstones, so `lacks_tombstones` would not notice if it missed some of this log.
+    fn copied_another_log(&self, position: &ReplicaPosition) -> bool {
+        position.removed_tombstones_end > position.log_end.max(self.reader.removed_tombstones_end())
     }
 
     /// Whether tombstones were removed that the follower has not copied yet.

@@ -18,8 +18,8 @@ use self::node::{NOW, Node, leadership};
 use super::effect::Effect;
 use super::{
     Deletion, Durability, Elsewhere, Growth, GrowthListener, HistoryCheck, Leadership, OffsetQuery,
-    Outcome, PartitionError, Placement, ReadRequest, RemovalReason, Settings, Table,
-    delete_as_leaders,
+    Outcome, PartitionError, Placement, ReadRequest, RemovalReason, ReplicaPosition, Settings,
+    Table, delete_as_leaders,
 };
 
 /// Broker 1 leads in epoch 1, broker 2 follows; both are in sync.
@@ -164,6 +164,60 @@ fn follower_that_shares_only_deleted_records_copies_all() {
     assert_eq!((follower.partition.reader().log_start(), follower.log_end()), (Offset::ZERO, 1));
     follower.lead(3, &[2]);
     follower.append(1).expect("it knows the producer");
+}
+
+#[test]
+fn high_watermark_stays_in_the_log_if_its_checkpoint_cannot_be_lowered() {
+    for starts_over in [false, true] {
+        let (former, follower) = pair(Durability::Replicated);
+        (0..6).for_each(|sequence| drop(former.append(sequence).unwrap()));
+        follower.fetch(&former);
+        follower.fetch(&former);
+        former.partition.delete_below(None).unwrap();
+        follower.fetch(&former);
+        let (partition, epoch) = (&follower.partition, LeaderEpoch::new(1));
+        partition.dir().write_high_watermarks([(partition.at(), Offset::new(6))]).unwrap();
+        follower.disk.fail_write(1);
+        let dropped = if starts_over {
+            partition.start_over(epoch, Offset::ZERO, &bytes::Bytes::new(), NOW)
+        } else {
+            partition.truncate_to(epoch, EpochEnd { epoch, end: Offset::ZERO }, NOW)
+        };
+        dropped.expect_err("vacuous");
+        assert_eq!((partition.reader().log_start().get(), follower.high_watermark()), (6, 6));
+    }
+}
+
+/// After the failed write, the checkpoint's row in memory was low enough, so the second attempt truncated without a write.
+#[test]
+fn truncation_waits_until_the_high_watermark_is_lowered_on_disk() {
+    let (leader, follower) = diverged(Durability::Replicated);
+    let (partition, disk) = (&follower.partition, &follower.disk);
+    partition.dir().write_high_watermarks([(partition.at(), Offset::new(3))]).unwrap();
+    let stored = || disk.durable_bytes("/data/high-watermark.checkpoint".as_ref()).unwrap();
+    let before = stored();
+    disk.set_capacity(Some(0));
+    let leaders = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::new(1) };
+    partition.truncate_to(LeaderEpoch::new(2), leaders, NOW).expect_err("vacuous");
+    disk.set_capacity(None);
+    follower.fetch(&leader);
+    assert_eq!(follower.log_end(), 1);
+    assert_ne!(stored(), before);
+}
+
+/// This leader still has the records that the other one had deleted. The follower could copy one, miss its tombstone while it
+/// is away, and yet claim to lack none.
+#[test]
+fn copy_of_a_log_with_more_removed_tombstones_starts_over() {
+    let (leader, follower) = (Node::new(1, Durability::Synced), Node::new(2, Durability::Synced));
+    leader.lead(1, &[1]);
+    leader.append(0).unwrap();
+    follower.follow(&leader, 1);
+    let removed_tombstones_end = Offset::new(50);
+    let position = ReplicaPosition { removed_tombstones_end, ..follower.partition.position() };
+    let check = leader.partition.follower_fetched(follower.me, &position, leader.now());
+    assert_eq!(check.unwrap(), HistoryCheck::StartOver { at: Offset::ZERO });
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
 }
 
 #[test]

@@ -67,25 +67,20 @@ impl<'a> Step<'a> {
         Ok(Self { partition, log, to })
     }
 
-    /// Whether the checkpointed high watermark is above the new log end, so that a restart would treat truncated records as
-    /// committed.
-    fn is_noted_higher(&self) -> bool {
-        let noted = self.partition.dir().high_watermark(self.partition.at());
-        noted.is_some_and(|noted| noted > self.to)
-    }
-
     /// Starts the log over if the new end is below the log start, because then no record is shared.
     fn start_over(&mut self, now: TimestampMs) -> Option<Result<(), LogError>> {
         let log = self.log.as_mut().filter(|log| self.to < log.log_start())?;
         Some(log.reset(self.to, now))
     }
 
-    fn end(self, truncated: Result<(), LogError>) -> Answer {
+    /// Tells the replica where its log ends. Call it even after an error, because the high watermark may be below the log
+    /// start now.
+    fn end(self, truncated: Result<(), PartitionError>) -> Answer {
         let Self { partition, log, .. } = self;
         let state = partition.log_state();
         partition.step(&Input::Truncated { log: state }, |_| {})?;
         drop(log);
-        truncated.map_err(|error| partition.log_failed(error))?;
+        truncated?;
         // The truncation has ended a sync that was under way, and this replica joins the ISR only with a synced log.
         if state.ends.synced_end < state.ends.log_end {
             partition.directory.flusher().dirty(partition);
@@ -94,31 +89,25 @@ impl<'a> Step<'a> {
     }
 }
 
-/// Writes the high watermarks, once for each directory. If that fails, its logs are not truncated.
+/// Lowers the checkpoints of the high watermarks, with one write for each directory. If that fails, its logs are not truncated.
 fn lower_high_watermarks(
     steps: &mut Vec<(usize, Step<'_>)>,
     answers: &mut BTreeMap<usize, Answer>,
 ) {
     let mut directories = BTreeMap::new();
-    for (_, step) in steps.iter().filter(|(_, step)| step.is_noted_higher()) {
-        let (_, lowered) = directories
-            .entry(step.partition.dir().directory_id())
-            .or_insert_with(|| (Arc::clone(step.partition.dir()), Vec::new()));
-        lowered.push(Arc::clone(step.partition));
+    for (_, Step { partition, .. }) in &*steps {
+        let (_, rows) = directories
+            .entry(partition.dir().directory_id())
+            .or_insert_with(|| (Arc::clone(partition.dir()), Vec::new()));
+        rows.push((partition.at(), partition.high_watermark()));
     }
-    for (id, (dir, lowered)) in directories {
-        // Read them under the checkpoint's lock.
-        let rows = lowered.iter().map(|partition| (partition.at(), partition.high_watermark()));
-        let Err(error) = dir.write_high_watermarks(rows) else { continue };
-        let reason = error.to_string();
-        steps.retain(|(place, step)| {
-            let stays = step.partition.dir().directory_id() != id;
-            if !stays {
-                let (name, reason) = (step.partition.to_string(), reason.clone());
-                answers.insert(*place, Err(PartitionError::Offline { name, reason }));
-            }
-            stays
-        });
+    for (id, (dir, rows)) in directories {
+        let Err(error) = dir.lower_high_watermarks(rows) else { continue };
+        let is_in_dir = |(_, step): &mut (_, Step<'_>)| step.partition.dir().directory_id() == id;
+        for (place, step) in steps.extract_if(.., is_in_dir) {
+            let (name, reason) = (step.partition.to_string(), error.to_string());
+            answers.insert(place, step.end(Err(PartitionError::Offline { name, reason })));
+        }
     }
 }
 
@@ -131,7 +120,8 @@ fn truncate(mut steps: Vec<Step<'_>>, now: TimestampMs) -> Vec<Answer> {
     let steps = steps.into_iter().zip(started_over);
     let end = |(step, done): (Step<'_>, Option<_>)| {
         let truncated = || truncated.next().expect("one answer for each log").map(drop);
-        step.end(done.unwrap_or_else(truncated))
+        let done = done.unwrap_or_else(truncated).map_err(|error| step.partition.log_failed(error));
+        step.end(done)
     };
     steps.map(end).collect()
 }
