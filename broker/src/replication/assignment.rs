@@ -184,7 +184,11 @@ impl Assignment {
         });
         for (wanted, opened) in wanted.iter().zip(opened) {
             match opened {
-                Ok(()) => self.take_role(wanted),
+                Ok(()) => {
+                    // An earlier attempt may have failed. The log must not be replaced now that it is in use.
+                    self.lost_groups.remove(&wanted.at);
+                    self.take_role(wanted);
+                }
                 Err(reason) if self.gives_up(wanted) => self.give_up(wanted, &reason),
                 Err(reason) => self.offline(wanted, reason),
             }
