@@ -1,6 +1,8 @@
 //! The expected state of a partition: the records that were committed, acknowledged, deleted and lost.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
+use std::ops::Range;
 
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId};
 
@@ -8,10 +10,20 @@ use crate::invariants::{CheckResult, ensure};
 use crate::messages::Address;
 use crate::records::{Record, records_of};
 
-/// Whether `records` still include those that were lost when this epoch started. Some of them may have been deleted.
-fn has_lost_records((epoch, start): (LeaderEpoch, usize), records: &[Option<Record>]) -> bool {
-    let first = records.iter().skip(start).flatten().next();
-    first.is_some_and(|record| record.epoch < epoch)
+/// The records that an unclean election has lost: those of some epochs, from an offset on.
+#[derive(Clone, Debug)]
+struct Loss {
+    /// Ends with the epoch that the election started.
+    epochs: Range<LeaderEpoch>,
+    start: usize,
+}
+
+impl Loss {
+    /// Whether `records` still include the lost ones. Some of them may have been deleted.
+    fn is_in(&self, records: &[Option<Record>]) -> bool {
+        let first = records.iter().skip(self.start).flatten().next();
+        first.is_some_and(|record| self.epochs.contains(&record.epoch))
+    }
 }
 
 #[derive(Debug, Default)]
@@ -25,8 +37,8 @@ pub struct ExpectedLog {
     /// Records below this offset were acknowledged, or committed before an acknowledged one.
     pub acknowledged: usize,
     pub leaders: BTreeMap<LeaderEpoch, Address>,
-    /// The epochs whose leader was elected uncleanly, with the offsets at which they start.
-    unclean: Vec<(LeaderEpoch, usize)>,
+    /// The losses of unclean elections. The last one is the earliest loss of the last election.
+    losses: Vec<Loss>,
     /// Records below this offset were deleted on purpose.
     pub deleted: usize,
     /// The topic acknowledges unsynced records, or has committed nothing since it became `synced`.
@@ -44,7 +56,7 @@ impl ExpectedLog {
             let offset = self.committed.len();
             let Some(record) = record else {
                 // After an unclean election the replica may have deleted records that no check had read.
-                if self.unclean.is_empty() {
+                if self.losses.is_empty() {
                     return Err(format!(
                         "lacks the record at offset {offset}, which no other replica has committed"
                     ));
@@ -83,18 +95,20 @@ impl ExpectedLog {
             return Ok(());
         }
         let is_older = |record: &&Option<Record>| record.is_none_or(|it| it.epoch < epoch);
-        let start = records.iter().take_while(is_older).count();
+        let epoch_start = records.iter().take_while(is_older).count();
+        // The new leader may hold records that an earlier election had lost. Then those that replaced them are lost instead.
+        let returned: Vec<Loss> = self.losses.extract_if(.., |loss| loss.is_in(records)).collect();
+        self.losses.push(Loss { epochs: LeaderEpoch::UNCHECKED..epoch, start: epoch_start });
+        let returned = returned.iter().filter(|loss| loss.start < epoch_start);
+        let replaced = returned.map(|loss| Loss { epochs: loss.epochs.end..epoch, ..*loss });
+        let mut replaced: Vec<Loss> = replaced.collect();
+        replaced.sort_by_key(|loss| Reverse(loss.start));
+        self.losses.extend(replaced);
+        let start = self.last_loss().unwrap();
         ensure(start >= self.synced_end, || {
-            format!(
-                "epoch {epoch} starts at {start} and loses synced records up to {}",
-                self.synced_end
-            )
+            format!("epoch {epoch} loses the synced records from {start} to {}", self.synced_end)
         })?;
         self.unsynced_end = self.unsynced_end.min(start);
-        // The new leader may hold records that an earlier unclean election had lost.
-        let lost_before = std::mem::take(&mut self.unclean).into_iter();
-        self.unclean = lost_before.filter(|it| !has_lost_records(*it, records)).collect();
-        self.unclean.push((epoch, start));
         for lost in self.committed.drain(start.min(self.committed.len())..) {
             self.offsets.remove(&lost.number);
         }
@@ -107,22 +121,22 @@ impl ExpectedLog {
 
     /// The last epoch whose leader was elected uncleanly.
     pub fn last_unclean(&self) -> LeaderEpoch {
-        self.unclean.last().map_or(LeaderEpoch::UNCHECKED, |(epoch, _)| *epoch)
+        self.losses.last().map_or(LeaderEpoch::UNCHECKED, |loss| loss.epochs.end)
     }
 
     /// The offset from which the last unclean election lost records.
     pub fn last_loss(&self) -> Option<usize> {
-        self.unclean.last().map(|(_, start)| *start)
+        self.losses.last().map(|loss| loss.start)
     }
 
     pub fn is_lost(&self, offset: usize, record: &Record) -> bool {
-        self.unclean.iter().any(|(epoch, start)| offset >= *start && record.epoch < *epoch)
+        self.losses.iter().any(|loss| offset >= loss.start && loss.epochs.contains(&record.epoch))
     }
 
     /// The offset from which `records` include lost ones.
     pub fn lost_start(&self, records: &[Option<Record>]) -> usize {
-        let there = self.unclean.iter().filter(|it| has_lost_records(**it, records));
-        there.map(|(_, start)| *start).min().unwrap_or(usize::MAX)
+        let there = self.losses.iter().filter(|loss| loss.is_in(records));
+        there.map(|loss| loss.start).min().unwrap_or(usize::MAX)
     }
 
     pub fn acknowledge(&mut self, batch: &bytes::Bytes, base_offset: Offset) -> CheckResult {

@@ -216,6 +216,12 @@ impl Machine {
         })
     }
 
+    /// Whether a fault waits for a disk that nothing writes to, because the broker's last replica was removed.
+    pub fn is_armed_in_vain(&self) -> bool {
+        let replicas = self.process.as_ref().and_then(|process| process.replicas.as_ref());
+        self.armed.is_some() && replicas.is_some_and(|it| it.table.online().is_empty())
+    }
+
     /// Advances the process's clocks to `now`.
     pub fn set_now(&self, now: Duration) {
         if let Some(process) = &self.process {

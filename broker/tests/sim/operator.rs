@@ -37,7 +37,8 @@ impl World {
     pub fn operate(&mut self) -> CheckResult {
         self.add(self.now + Duration::from_secs(1), Event::Operate);
         for index in 0..self.machines.len() {
-            if self.machines[index].has_failed() {
+            // A restart also moves an armed fault to another machine.
+            if self.machines[index].has_failed() || self.machines[index].is_armed_in_vain() {
                 let downtime = self.choose_downtime();
                 self.kill(index, downtime);
             }
