@@ -133,9 +133,13 @@ impl ExpectedLog {
         self.losses.iter().any(|loss| offset >= loss.start && loss.epochs.contains(&record.epoch))
     }
 
-    /// The offset from which `records` include lost ones.
-    pub fn lost_start(&self, records: &[Option<Record>]) -> usize {
-        let there = self.losses.iter().filter(|loss| loss.is_in(records));
+    /// The offset from which `records` may include lost ones. A replica that has deleted all of them shows no epoch, so it is
+    /// trusted only if it leads in `leads_in` and that epoch follows the loss.
+    pub fn lost_start(&self, records: &[Option<Record>], leads_in: Option<LeaderEpoch>) -> usize {
+        let may_hide = |loss: &Loss| {
+            leads_in < Some(loss.epochs.end) && records.iter().skip(loss.start).all(Option::is_none)
+        };
+        let there = self.losses.iter().filter(|loss| loss.is_in(records) || may_hide(loss));
         there.map(|loss| loss.start).min().unwrap_or(usize::MAX)
     }
 

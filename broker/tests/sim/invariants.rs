@@ -161,8 +161,8 @@ impl Invariants {
                 observed.counted_end
             )
         })?;
-        let committed =
-            committed.min(observed.records.len()).min(expected.lost_start(&observed.records));
+        let lost_start = expected.lost_start(&observed.records, entry.map(|it| it.leader_epoch));
+        let committed = committed.min(observed.records.len()).min(lost_start);
         expected.commit(&observed.records[..committed])?;
         let is_replicated = partition.durability() == Durability::Replicated;
         let was_replicated = std::mem::replace(&mut observed.was_replicated, is_replicated);
