@@ -167,7 +167,7 @@ fn follower_that_shares_only_deleted_records_copies_all() {
 }
 
 #[test]
-fn high_watermark_stays_in_the_log_if_its_checkpoint_cannot_be_lowered() {
+fn failed_checkpoint_leaves_the_high_watermark_in_the_log() {
     for starts_over in [false, true] {
         let (former, follower) = pair(Durability::Replicated);
         (0..6).for_each(|sequence| drop(former.append(sequence).unwrap()));
