@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicPartition};
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
 use thalweg_storage::{Log, LogDir, RecoveryReport};
 
 use self::changes::Changes;
@@ -310,6 +310,11 @@ impl Assignment {
         for entry in &topic.partitions {
             let at = TopicPartition::new(topic.id, entry.index);
             let Ok(partition) = self.options.table.get(at) else { continue };
+            // A replica that is about to be removed, or whose disk hung, may still lead an earlier epoch. With another
+            // durability it could commit records that the next leader need not have.
+            if partition.leads_in(LeaderEpoch::FIRST) && !partition.leads_in(entry.leader_epoch) {
+                partition.resign();
+            }
             if let Err(error) = partition.alter(self.settings(topic)) {
                 tracing::error!(%partition, %error, "cannot apply the new settings");
             }

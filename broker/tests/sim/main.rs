@@ -93,7 +93,7 @@ fn random_histories_lose_nothing() {
 /// Histories that are rare, and that the code or the invariants once got wrong. Each fault of the code also has a unit test.
 #[test]
 fn rare_histories_lose_nothing() {
-    for seed in [12_823, 19_715, 42_239, 43_452, 49_516, 55_508, 66_823, 95_792] {
+    for seed in [12_823, 19_715, 42_239, 43_452, 49_516, 55_508, 66_823, 95_792, 123_792] {
         run(seed);
     }
 }

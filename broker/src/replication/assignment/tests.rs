@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use thalweg_protocol::batch::{BatchBuilder, Compression, Scratch};
-use thalweg_protocol::{ClusterId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
+use thalweg_protocol::{ClusterId, Offset, PartitionIndex, TimestampMs};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{CheckedBatch, LogDirOptions, OpenFiles, Owner};
@@ -13,9 +13,9 @@ use crate::base::ManualClock;
 use crate::cluster::{
     BrokerRemoved, ControllerResponse, METADATA_VERSION, NewTopic, Partition as PartitionEntry,
     PartitionChanged, Record, RegisteredDirectory, Registration, RemovedBroker,
-    Replica as ReplicaEntry, Rules, Term, TopicSelector,
+    Replica as ReplicaEntry, Rules, Term, TopicChange, TopicSelector,
 };
-use crate::partition::{NoPeers, SteppedDirectory};
+use crate::partition::{Accepted, NoPeers, Outcome, SteppedDirectory};
 use crate::replication::LogReports;
 
 const ME: BrokerId = BrokerId::new(1);
@@ -121,6 +121,12 @@ impl World {
 
     /// Appends a record to a partition that is led here, and closes it.
     fn append_and_close(&self, at: TopicPartition) {
+        self.append(at);
+        self.table().get(at).unwrap().close().unwrap();
+    }
+
+    /// Appends a record with `acks=all` to a partition that is led here.
+    fn append(&self, at: TopicPartition) -> Accepted {
         let partition = self.table().get(at).unwrap();
         let mut builder = BatchBuilder::new(Compression::None, 1024);
         builder.try_append(TimestampMs::new(1_000_000), None, Some(b"event"), &[]).unwrap();
@@ -128,8 +134,7 @@ impl World {
         let now = TimestampMs::new(1_000_000);
         let header = partition.check(&bytes, now, &mut Scratch::new()).unwrap();
         let batch = CheckedBatch::new(header, bytes);
-        partition.append(&batch, LeaderEpoch::UNCHECKED, false, now).unwrap();
-        partition.close().unwrap();
+        partition.append(&batch, LeaderEpoch::UNCHECKED, true, now).unwrap()
     }
 
     /// Commits another entry of the partition, in a new epoch.
@@ -396,6 +401,36 @@ fn replica_that_moves_away_leaves_no_folder() {
     world.move_to(at, ME, DirectoryId::NONE);
     world.apply();
     assert!(world.table().get(at).unwrap().leads_in(LeaderEpoch::FIRST), "it has come back");
+}
+
+/// One image moved the replica away and made its topic `replicated`. The former leader applied the setting first, and
+/// acknowledged unsynced records that the next leader need not have.
+#[test]
+fn former_leader_commits_nothing_by_new_settings() {
+    let mut world = World::new();
+    let at = world.create("events");
+    world.apply();
+    let mut commit = world.append(at).commit.expect("it waits for the sync");
+    let other = DirectoryId::from_bytes([9; 16]);
+    world.register(OTHER, other);
+    world.move_to(at, OTHER, other);
+    let configs = vec![("durability".to_owned(), Some("replicated".to_owned()).into())];
+    let change = TopicChange { name: "events".to_owned(), configs, ..TopicChange::default() };
+    world.submit(&ControllerRequest::AlterTopics { changes: vec![change], validate_only: false });
+    world.apply();
+    assert_ne!(commit.try_recv().unwrap(), Outcome::Committed);
+}
+
+#[test]
+fn log_that_opens_after_all_is_not_replaced() {
+    let mut world = World::new();
+    let at = world.create("events");
+    world.apply();
+    world.restart();
+    world.assignment().lost_groups.insert(at);
+    let image = Arc::clone(&world.image);
+    assert_eq!(world.assignment().apply(&image), []);
+    assert!(world.table().get(at).is_ok());
 }
 
 #[test]
