@@ -20,8 +20,7 @@ impl Table {
         let living = || held.iter().filter(|partition| !partition.is_deleted());
         let marks = || living().map(|partition| partition.recovery_mark());
         let highs = living().map(|partition| (partition.at(), partition.high_watermark()));
-        let starts =
-            living().filter_map(|it| Some((it.at(), it.reader().log_start_to_checkpoint()?)));
+        let starts = living().filter_map(|partition| partition.log_start_row());
         let written = dir
             .write_recovery_points(marks)
             .and_then(|()| dir.write_log_starts(starts))

@@ -37,7 +37,7 @@ pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, 
         // Filter under the checkpoint's lock, under which a deleted topic removes its rows. Otherwise a removed row could be
         // written again.
         let living = here().filter(|it| !it.partition.is_deleted());
-        let starts = living.map(|it| (it.partition.at(), it.partition.reader().log_start()));
+        let starts = living.filter_map(|it| it.partition.log_start_row());
         let Err(error) = dir.write_log_starts(starts) else { continue };
         for (deletion, done) in deletions.iter().zip(&mut done) {
             if deletion.partition.dir().directory_id() == id && done.is_ok() {

@@ -194,7 +194,7 @@ impl Partition {
         let log_start = self.reader.log_start();
         // Read the log start under the checkpoint's lock. Otherwise the later of two concurrent deletions could write the
         // older value.
-        let starts = std::iter::once_with(|| (self.at, self.reader.log_start()));
+        let starts = std::iter::once(self).filter_map(Self::log_start_row);
         self.dir()
             .write_log_starts(starts)
             .map_err(|error| PartitionError::Checkpoint { name: self.to_string(), error })?;
@@ -239,6 +239,12 @@ impl Partition {
             synced_end: self.reader.synced_end(),
             log_end: self.reader.log_end(),
         }
+    }
+
+    /// Its row in the checkpoint of log starts; call it under the checkpoint's lock. `None` during a truncation, which may
+    /// have written a newer row already.
+    pub(super) fn log_start_row(&self) -> Option<(TopicPartition, Offset)> {
+        Some((self.at, self.reader.log_start_to_checkpoint()?))
     }
 
     /// The time of the last append to each segment; empty if the log is closed or poisoned.
