@@ -232,6 +232,11 @@ impl Partition {
         Ok(())
     }
 
+    /// Commits only synced records from now on, before the other settings [change](Self::alter). Does not wait for a disk.
+    pub fn require_syncs(&self) -> Result<(), PartitionError> {
+        self.step(&Input::DurabilityChanged(Durability::Synced), |_| {})
+    }
+
     /// The recovery point: a restart can rely on all records below it.
     pub fn recovery_mark(&self) -> RecoveryMark {
         RecoveryMark {

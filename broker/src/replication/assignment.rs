@@ -30,7 +30,7 @@ use crate::cluster::{ControllerRequest, Image, Topic};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
 use crate::partition::{
-    Directory, FollowerEvents, Following, IsrRequests, Leadership, Member, Partition,
+    Directory, Durability, FollowerEvents, Following, IsrRequests, Leadership, Member, Partition,
     PartitionError, Parts, Replica, Settings, Table,
 };
 
@@ -113,6 +113,9 @@ impl Assignment {
         let plan = Plan::between(&self.done, image, me, pending, |at| self.local(at));
         for wanted in plan.lead.iter().chain(&plan.serve).chain(&plan.open) {
             self.count_changes(wanted);
+        }
+        for topic in &plan.alter {
+            self.require_syncs(topic);
         }
         for wanted in plan.lead.iter().chain(&plan.follow) {
             self.take_role(wanted);
@@ -304,6 +307,22 @@ impl Assignment {
         };
         metrics.joined.increment(missing(&entry.isr, &before.isr));
         metrics.left.increment(missing(&before.isr, &entry.isr));
+    }
+
+    /// Applies `synced` before the roles of the same image, so that a new leader does not commit by the old setting.
+    fn require_syncs(&self, topic: &Topic) {
+        if self.settings(topic).durability != Durability::Synced {
+            return;
+        }
+        for entry in &topic.partitions {
+            let at = TopicPartition::new(topic.id, entry.index);
+            let Ok(partition) = self.options.table.get(at) else { continue };
+            if partition.durability() != Durability::Synced
+                && let Err(error) = partition.require_syncs()
+            {
+                tracing::error!(%partition, %error, "cannot apply the new durability");
+            }
+        }
     }
 
     fn alter(&mut self, topic: &Arc<Topic>) {

@@ -111,6 +111,12 @@ impl World {
         self.submit(&ControllerRequest::DeleteTopics { topics });
     }
 
+    fn set_durability(&mut self, name: &str, durability: &str) {
+        let configs = vec![("durability".to_owned(), Some(durability.to_owned()).into())];
+        let changes = vec![TopicChange { name: name.to_owned(), configs, ..Default::default() }];
+        self.submit(&ControllerRequest::AlterTopics { changes, validate_only: false });
+    }
+
     fn move_to(&mut self, at: TopicPartition, broker: BrokerId, directory: DirectoryId) {
         let mut moved = PartitionEntry::clone(self.image.partition(at).unwrap());
         moved.replicas = vec![ReplicaEntry { broker, directory }];
@@ -414,11 +420,25 @@ fn former_leader_commits_nothing_by_new_settings() {
     let other = DirectoryId::from_bytes([9; 16]);
     world.register(OTHER, other);
     world.move_to(at, OTHER, other);
-    let configs = vec![("durability".to_owned(), Some("replicated".to_owned()).into())];
-    let change = TopicChange { name: "events".to_owned(), configs, ..TopicChange::default() };
-    world.submit(&ControllerRequest::AlterTopics { changes: vec![change], validate_only: false });
+    world.set_durability("events", "replicated");
     world.apply();
     assert_ne!(commit.try_recv().unwrap(), Outcome::Committed);
+}
+
+/// One image makes the topic `synced` and elects this broker, which accepts records before the other settings apply.
+#[test]
+fn new_leader_commits_nothing_by_old_settings() {
+    let mut world = World::new();
+    let at = world.create("events");
+    world.set_durability("events", "replicated");
+    world.apply();
+    world.set_durability("events", "synced");
+    world.change(at, PartitionEntry::clone(world.image.partition(at).unwrap()));
+    let image = Arc::clone(&world.image);
+    world.assignment().take_roles(&image);
+    let accepted = world.append(at);
+    assert_eq!(world.table().get(at).unwrap().high_watermark(), Offset::ZERO);
+    assert!(accepted.commit.expect("it waits for the sync").try_recv().is_err());
 }
 
 #[test]
