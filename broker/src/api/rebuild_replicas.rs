@@ -41,7 +41,7 @@ pub(super) async fn answer(
     if lost.is_empty() {
         return Ok(Rebuilding { replicas: 0, without_copy: 0 });
     }
-    let order = ControllerRequest::Rebuild { broker, partitions: lost, accept_loss: false };
+    let order = ControllerRequest::Rebuild { broker, partitions: lost };
     let partitions = match services.metadata.submit(order, context.timeout).await? {
         ControllerResponse::Rebuilding { partitions } => partitions,
         _ => Vec::new(),

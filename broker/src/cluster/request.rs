@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
 
 use super::controller::{
@@ -111,8 +111,6 @@ variants! {
             broker: BrokerId,
             /// The partitions. An empty list means all in directories that the broker no longer has.
             partitions: Vec<TopicPartition>,
-            /// Whether the only replica of an internal partition begins empty. Otherwise it is refused.
-            accept_loss: bool,
         } = 13,
         /// Makes the broker that the voters have elected the controller.
         TakeControl {
@@ -131,6 +129,12 @@ variants! {
             /// Whether to do so although records are lost of which no other broker has a complete copy.
             accept_loss: bool,
         } = 16,
+        /// Like `Rebuild`, but the only replica of an internal partition begins empty, and its records are lost.
+        ReplaceLost {
+            broker: BrokerId,
+            /// The partitions, each with a leader epoch in which its replica was lost.
+            partitions: Vec<(TopicPartition, LeaderEpoch)>,
+        } = 17,
     }
 
     /// The result of a request. Lists are in the order of the request.
@@ -228,13 +232,7 @@ impl ControllerRequest {
                     controller::change_isr(image, *leader, *broker_epoch, changes)?;
                 Ok((records, ControllerResponse::Each { results }))
             }
-            Self::ReserveProducerIds { broker } => {
-                let (mut records, block) = controller::reserve(image, *broker)?;
-                if planted(Defect::ProducerIdTwice) {
-                    records.clear();
-                }
-                Ok((records, ControllerResponse::ProducerIds { block }))
-            }
+            Self::ReserveProducerIds { broker } => reserve_producer_ids(image, *broker),
             Self::Elect { partitions, leader, unclean } => {
                 let (records, leaders) = controller::elect(image, partitions, *leader, *unclean);
                 Ok((records, ControllerResponse::Elected { leaders }))
@@ -244,9 +242,12 @@ impl ControllerRequest {
                 let changed = ControllerChanged { controller: *broker }.into();
                 Ok(done(if is_known { Vec::new() } else { vec![changed] }))
             }
-            Self::Rebuild { broker, partitions, accept_loss } => {
-                let (records, partitions) =
-                    controller::rebuild(image, *broker, partitions, *accept_loss)?;
+            Self::Rebuild { broker, partitions } => {
+                let (records, partitions) = controller::rebuild(image, *broker, partitions)?;
+                Ok((records, ControllerResponse::Rebuilding { partitions }))
+            }
+            Self::ReplaceLost { broker, partitions } => {
+                let (records, partitions) = controller::replace_lost(image, *broker, partitions)?;
                 Ok((records, ControllerResponse::Rebuilding { partitions }))
             }
             Self::ChooseVoters { brokers, accept_single } => {
@@ -290,6 +291,17 @@ fn alter_topics(
         plan.each(changes, |now, change| Ok((controller::alter(now, change, rules)?, ())))?;
     let records = if validate_only { Vec::new() } else { plan.into_records() };
     Ok((records, ControllerResponse::Each { results }))
+}
+
+fn reserve_producer_ids(
+    image: &Image,
+    broker: BrokerId,
+) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
+    let (mut records, block) = controller::reserve(image, broker)?;
+    if planted(Defect::ProducerIdTwice) {
+        records.clear();
+    }
+    Ok((records, ControllerResponse::ProducerIds { block }))
 }
 
 fn remove_broker(

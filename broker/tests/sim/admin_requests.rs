@@ -126,8 +126,7 @@ impl World {
         let image = controller.core.image();
         let broker = broker_of(index);
         let entry = image.partition(at).filter(|entry| entry.replica(broker).is_some());
-        let request =
-            ControllerRequest::Rebuild { broker, partitions: vec![at], accept_loss: false };
+        let request = ControllerRequest::Rebuild { broker, partitions: vec![at] };
         entry.is_some_and(|entry| entry.leader != broker) && controller.change(&request).is_ok()
     }
 }

@@ -78,11 +78,7 @@ impl World {
             self.machines[index].may_lack_replicas = false;
             return Ok(());
         }
-        let response = controller.change(&ControllerRequest::Rebuild {
-            broker,
-            partitions,
-            accept_loss: false,
-        });
+        let response = controller.change(&ControllerRequest::Rebuild { broker, partitions });
         self.history.log(Node::Broker(index), || format!("rebuild: {response:?}"));
         self.check_node(Node::Broker(self.controller))
     }

@@ -48,6 +48,6 @@ pub(super) use plan::Plan;
 pub(super) use producer_ids::reserve;
 pub(super) use registration::{is_older_copy, register};
 pub(super) use removal::remove_broker;
-pub(super) use replicas::{elect, rebuild};
+pub(super) use replicas::{elect, rebuild, replace_lost};
 pub(super) use topics::{alter, create, delete};
 pub(super) use voters::choose_voters;

@@ -131,9 +131,9 @@ pub enum Refusal {
         /// The directory in the request.
         found: DirectoryId,
     },
-    /// The leader epoch has changed since the broker created the folder of its replica.
+    /// The report of a new or lost replica names an earlier leader epoch.
     #[error(
-        "partition {partition}: broker {broker} has created its replica in leader epoch {found}, the current one is {current}"
+        "partition {partition}: broker {broker} reports on its replica in leader epoch {found}, the current one is {current}"
     )]
     StaleReplica {
         partition: TopicPartition,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::{BrokerId, DirectoryId, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
 
 use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
@@ -117,15 +117,11 @@ pub(super) fn await_syncs(plan: &mut Plan, topic: TopicId) -> Result<(), Refusal
 }
 
 /// Orders a broker to create the folders of lost replicas again and to copy them from their leaders. An empty list
-/// means all replicas in directories that the broker no longer has.
-///
-/// A replica without another copy is refused, unless it belongs to an internal topic, which cannot be deleted, and the
-/// operator accepts the loss. Then it begins empty.
+/// means all replicas in directories that the broker no longer has. A replica without another copy is refused.
 pub(in crate::cluster) fn rebuild(
     image: &Image,
     broker: BrokerId,
     partitions: &[TopicPartition],
-    accept_loss: bool,
 ) -> Result<(Vec<Record>, Each<TopicPartition>), Refusal> {
     let known = image.broker(broker).ok_or(Refusal::UnknownBroker { broker })?;
     let is_lost = |partition: &Partition| {
@@ -135,8 +131,25 @@ pub(in crate::cluster) fn rebuild(
     let lost = lost.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
     let asked = if partitions.is_empty() { lost.collect() } else { partitions.to_vec() };
     let mut plan = Plan::on(image);
-    let results =
-        plan.each(&asked, |now, at| Ok((rebuild_one(now, broker, *at, accept_loss)?, *at)))?;
+    let results = plan.each(&asked, |now, at| Ok((rebuild_one(now, broker, *at, false)?, *at)))?;
+    Ok((plan.into_records(), results))
+}
+
+/// Like [`rebuild`], for replicas whose loss the operator accepts. The only replica of an internal topic, which cannot be
+/// deleted, begins empty. Each replacement begins an epoch, so a late copy of the request cannot delete the new log.
+pub(in crate::cluster) fn replace_lost(
+    image: &Image,
+    broker: BrokerId,
+    partitions: &[(TopicPartition, LeaderEpoch)],
+) -> Result<(Vec<Record>, Each<TopicPartition>), Refusal> {
+    let mut plan = Plan::on(image);
+    let results = plan.each(partitions, |now, &(partition, found)| {
+        let current = find(now, partition)?.1.leader_epoch;
+        if found != current {
+            return Err(Refusal::StaleReplica { partition, broker, found, current });
+        }
+        Ok((rebuild_one(now, broker, partition, true)?, partition))
+    })?;
     Ok((plan.into_records(), results))
 }
 

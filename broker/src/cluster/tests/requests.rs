@@ -77,11 +77,7 @@ impl Requests {
             }
             22 => match self.rng.u8(0..3) {
                 0 => ControllerRequest::StopBroker { broker, broker_epoch },
-                1 => ControllerRequest::Rebuild {
-                    broker,
-                    partitions: Vec::new(),
-                    accept_loss: false,
-                },
+                1 => ControllerRequest::Rebuild { broker, partitions: Vec::new() },
                 _ => {
                     let directory = self.directory(broker);
                     ControllerRequest::RegisterDirectory { broker, broker_epoch, directory }

@@ -4,7 +4,7 @@
 //! Only the controller may order a new folder. A replica with others is then copied from its leader; a single one begins
 //! empty. An old folder that is still there is set aside.
 
-use thalweg_protocol::BrokerId;
+use thalweg_protocol::{BrokerId, TopicPartition};
 
 use super::Assignment;
 use super::plan::Wanted;
@@ -37,9 +37,10 @@ impl Assignment {
 
     /// The request for new replicas instead of the lost ones.
     pub(super) fn to_replace(&self) -> Option<ControllerRequest> {
-        let partitions: Vec<_> = self.lost_groups.iter().copied().collect();
+        let lost = |at: &TopicPartition| Some((*at, self.done.partition(*at)?.leader_epoch));
+        let partitions: Vec<_> = self.lost_groups.iter().filter_map(lost).collect();
         let broker = self.options.broker;
         let is_needed = !partitions.is_empty();
-        is_needed.then_some(ControllerRequest::Rebuild { broker, partitions, accept_loss: true })
+        is_needed.then_some(ControllerRequest::ReplaceLost { broker, partitions })
     }
 }

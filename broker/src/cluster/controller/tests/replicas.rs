@@ -147,11 +147,7 @@ fn offsets_topic_grows_with_the_cluster() {
 fn rebuild_leaves_the_last_replica_alone() {
     let mut cluster = Cluster::with_partition(&[]);
     let rebuild = |cluster: &mut Cluster, broker: i32| {
-        let request = ControllerRequest::Rebuild {
-            broker: id(broker),
-            partitions: vec![at(0)],
-            accept_loss: false,
-        };
+        let request = ControllerRequest::Rebuild { broker: id(broker), partitions: vec![at(0)] };
         match cluster.submit(&request).unwrap() {
             ControllerResponse::Rebuilding { mut partitions } => partitions.pop().unwrap(),
             other => panic!("{other:?}"),
@@ -171,13 +167,26 @@ fn rebuild_leaves_the_last_replica_alone() {
 }
 
 #[test]
+fn late_request_leaves_the_new_replica_alone() {
+    let mut cluster = Cluster::of(1);
+    cluster.create(NewTopic { internal: true, ..new_topic(OFFSETS_TOPIC, 1, 1) });
+    let partitions = vec![(at(0), cluster.partition(0).leader_epoch)];
+    let request = ControllerRequest::ReplaceLost { broker: id(1), partitions };
+    let mut replace = || match cluster.submit(&request).unwrap() {
+        ControllerResponse::Rebuilding { mut partitions } => partitions.pop().unwrap(),
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(replace(), Ok(at(0)));
+    assert!(matches!(replace(), Err(Refusal::StaleReplica { .. })));
+}
+
+#[test]
 fn rebuild_of_a_replaced_disk() {
     let mut cluster = Cluster::with_partition(&[]);
     let directories = vec![RegisteredDirectory::new(directory(9))];
     cluster.register(Registration { directories, ..registration(3) });
     cluster.unfence(3, &[]);
-    let request =
-        ControllerRequest::Rebuild { broker: id(3), partitions: Vec::new(), accept_loss: false };
+    let request = ControllerRequest::Rebuild { broker: id(3), partitions: Vec::new() };
     let rebuilding = cluster.submit(&request).unwrap();
     assert_eq!(rebuilding, ControllerResponse::Rebuilding { partitions: vec![Ok(at(0))] });
     assert_eq!(cluster.partition(0).replica(id(3)).unwrap().directory, DirectoryId::NONE);
