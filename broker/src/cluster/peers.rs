@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode};
 
 use super::controller::RegisteredDirectory;
 use super::entry_id::{LastEntry, MetadataIndex};
@@ -140,6 +140,8 @@ pub enum ClusterReply {
     Noted,
     /// Whether the directory is an older copy.
     OlderCopy(bool),
+    /// The registration has an older copy of a disk. The caller must repeat it with this epoch of the registered start.
+    ConfirmOlderCopy(BrokerEpoch),
 }
 
 /// Why the controller did not execute a call.

@@ -135,6 +135,12 @@ variants! {
             /// The partitions, each with a leader epoch in which its replica was lost.
             partitions: Vec<(TopicPartition, LeaderEpoch)>,
         } = 17,
+        /// Like `Register`, after the controller has asked the broker to confirm that a disk is an older copy.
+        RegisterOlderCopy {
+            registration: Registration,
+            /// The epoch of the start that it replaces, from the controller's reply.
+            former: BrokerEpoch,
+        } = 18,
     }
 
     /// The result of a request. Lists are in the order of the request.
@@ -192,7 +198,7 @@ impl ControllerRequest {
     ) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
         let done = |records| (records, ControllerResponse::Done);
         match self {
-            Self::Register { registration } => {
+            Self::Register { registration } | Self::RegisterOlderCopy { registration, .. } => {
                 let (records, broker, epoch) = controller::register(image, registration, rules)?;
                 Ok((records, ControllerResponse::Registered { broker, epoch }))
             }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
-use thalweg_protocol::{BrokerId, ErrorCode};
+use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
 use tokio::sync::watch;
 
 use super::heartbeats::BrokerStatus;
@@ -270,18 +270,23 @@ impl ControllerService {
             }
         };
         let result = match &request {
-            ControllerRequest::Register { registration } => match self.admit(registration).await {
-                Ok(_registering) => {
-                    let result = self.options.metadata.submit_as(id, request, timeout).await;
-                    result.inspect_err(|error| {
-                        tracing::warn!(%error, "refused the registration of a broker");
-                    })
+            ControllerRequest::Register { registration }
+            | ControllerRequest::RegisterOlderCopy { registration, .. } => {
+                let _registering = match self.admit(registration).await {
+                    Ok(registering) => registering,
+                    Err(failure) => {
+                        tracing::warn!(%failure, "refused the registration of a broker");
+                        return ClusterReply::Failed(failure);
+                    }
+                };
+                if let Some(former) = self.to_confirm(&request) {
+                    return ClusterReply::ConfirmOlderCopy(former);
                 }
-                Err(failure) => {
-                    tracing::warn!(%failure, "refused the registration of a broker");
-                    return ClusterReply::Failed(failure);
-                }
-            },
+                let result = self.options.metadata.submit_as(id, request, timeout).await;
+                result.inspect_err(|error| {
+                    tracing::warn!(%error, "refused the registration of a broker");
+                })
+            }
             ControllerRequest::ChangeFence { broker, fenced: false, .. } => {
                 let broker = *broker;
                 let result = self.options.metadata.submit_as(id, request, timeout).await;
@@ -352,6 +357,24 @@ impl ControllerService {
             return Err(Failure { code: ErrorCode::TimedOut, message });
         }
         Ok(registering)
+    }
+
+    /// The epoch that a registration with an older copy of a disk must name, unless it does so already.
+    ///
+    /// A dead start's registration may arrive after its successor's. It lacks the successor's mark, so intact disks would
+    /// count as older copies. Only a process that still runs can repeat the successor's epoch.
+    fn to_confirm(&self, request: &ControllerRequest) -> Option<BrokerEpoch> {
+        let (registration, named) = match request {
+            ControllerRequest::Register { registration } => (registration, None),
+            ControllerRequest::RegisterOlderCopy { registration, former } => {
+                (registration, Some(*former))
+            }
+            _ => return None,
+        };
+        let image = self.image();
+        let former = former_start(&image, registration)?;
+        let is_older = registration.directories.iter().any(|it| is_older_copy(former, it));
+        (is_older && named != Some(former.epoch)).then_some(former.epoch)
     }
 
     /// Refuses to remove a broker that answers. It may be fenced only because it is starting. One that has just died is fenced

@@ -162,9 +162,9 @@ async fn register(
 ) -> Result<(BrokerId, BrokerEpoch), JoinError> {
     let (broker, incarnation) = (registration.broker, registration.incarnation);
     let id = RequestId { broker, incarnation, sequence: 0 };
-    let request = ControllerRequest::Register { registration }.encode(version);
+    let mut request = ControllerRequest::Register { registration: registration.clone() };
     loop {
-        let call = ClusterCall::Submit { id, request: request.clone() };
+        let call = ClusterCall::Submit { id, request: request.encode(version) };
         let problem = match options.controller.call(call, REGISTER_TIMEOUT).await {
             Ok(ClusterReply::Submitted { result: Ok(response), .. }) => {
                 return registered(response);
@@ -177,6 +177,11 @@ async fn register(
                     return Err(JoinError::Rejected(failure));
                 }
                 failure.message
+            }
+            Ok(ClusterReply::ConfirmOlderCopy(former)) => {
+                let registration = registration.clone();
+                request = ControllerRequest::RegisterOlderCopy { registration, former };
+                "a disk of this broker is an older copy; registering it as such".to_owned()
             }
             Ok(_) => "none of the brokers that responded is the controller".to_owned(),
             Err(error) => {

@@ -186,6 +186,10 @@ impl ClusterReply {
                 writer.u8(11);
                 is_older.encode(&mut writer);
             }
+            Self::ConfirmOlderCopy(former) => {
+                writer.u8(12);
+                Field::encode(former, &mut writer);
+            }
         }
         writer.into_bytes()
     }
@@ -229,6 +233,7 @@ impl ClusterReply {
             9 => Self::WithoutCluster(<BlankBroker as Field>::decode(&mut reader, "plan")?),
             10 => Self::Noted,
             11 => Self::OlderCopy(bool::decode(&mut reader, "whether it is an older copy")?),
+            12 => Self::ConfirmOlderCopy(Field::decode(&mut reader, "broker epoch")?),
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -262,6 +267,8 @@ fn decode_failure(reader: &mut Reader) -> Result<Failure, DecodeError> {
 
 #[cfg(test)]
 mod tests {
+    use thalweg_protocol::BrokerEpoch;
+
     use super::*;
     use crate::cluster::entry_id::{EntryId, Term};
     use crate::cluster::image::Endpoint;
@@ -338,6 +345,7 @@ mod tests {
             ClusterReply::Election(true),
             ClusterReply::Noted,
             ClusterReply::OlderCopy(true),
+            ClusterReply::ConfirmOlderCopy(BrokerEpoch::new(7)),
             ClusterReply::WithoutCluster(BlankBroker::Waits {
                 list: vec![("broker-1.example:9092".to_owned(), Some(7))],
             }),

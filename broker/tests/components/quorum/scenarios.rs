@@ -6,7 +6,7 @@ use thalweg_broker::cluster::{
     ClusterCall, ClusterReply, ControllerRequest, Heartbeat, METADATA_VERSION, MetadataLog,
     RequestId,
 };
-use thalweg_protocol::{BrokerId, Retry};
+use thalweg_protocol::{BrokerEpoch, BrokerId, Retry};
 use thalweg_storage::defects::{Defect, plant};
 
 use super::process::{blank_disk, open_copy, registration};
@@ -154,4 +154,46 @@ fn start_that_overtakes_the_last_one_may_try_again() {
         }
     }
     panic!("vacuous: the registrations never overlapped");
+}
+
+/// The registration of a start arrives when the next start has registered, and both have died.
+#[test]
+fn late_registration_makes_no_disk_an_older_copy() {
+    let mut world = World::new(1);
+    world.converge().unwrap();
+    let mut register = |start, marks: &[u64], former| register(&mut world, start, marks, former);
+    register(2, &[1, 2], None).unwrap();
+    let second = register(1, &[1], None).expect_err("it has to be confirmed");
+    register(3, &[2, 3], None).unwrap();
+    let third = register(1, &[1], Some(second)).expect_err("the confirmation is late, too");
+    register(4, &[1, 4], Some(third)).expect("a running process starts from an older copy");
+}
+
+/// Registers a start of a fourth broker. Fails with the epoch that the controller wants to have confirmed.
+fn register(
+    world: &mut World,
+    incarnation: u64,
+    marks: &[u64],
+    former: Option<BrokerEpoch>,
+) -> Result<(), BrokerEpoch> {
+    let broker = BrokerId::new(4);
+    let mut registration = registration(broker, incarnation);
+    registration.directories[0].marks = marks.to_vec();
+    let request = match former {
+        None => ControllerRequest::Register { registration },
+        Some(former) => ControllerRequest::RegisterOlderCopy { registration, former },
+    };
+    let id = RequestId { broker, incarnation, sequence: 0 };
+    // Repeat it like a broker, in case the controller changes.
+    for _ in 0..20 {
+        let call = ClusterCall::Submit { id, request: request.encode(METADATA_VERSION) };
+        let reply = world.call_from_outside(world.image().controller(), call);
+        world.pass(Duration::from_secs(1)).unwrap();
+        match reply.try_recv() {
+            Ok(ClusterReply::Submitted { result: Ok(_), .. }) => return Ok(()),
+            Ok(ClusterReply::ConfirmOlderCopy(former)) => return Err(former),
+            _ => {}
+        }
+    }
+    panic!("start {incarnation} got no answer");
 }
