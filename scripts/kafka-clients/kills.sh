@@ -66,19 +66,9 @@ kill_broker() {
         # These two have no idempotent producer.
         [[ $client = kafka-go || $client = rskafka ]] || check "store all once and in order" stored_in_order
         [ "$client" = rskafka ] ||
-            check "go on within $(recovery_limit) s $(cat "$folder/killed-late" 2>/dev/null)" [ ! -e "$folder/killed-late" ]
+            check "go on within $session_timeout s $(cat "$folder/killed-late" 2>/dev/null)" [ ! -e "$folder/killed-late" ]
     done
     kill "${members[@]}" 2>/dev/null
-}
-
-# The seconds from a restart until the client's group has read and committed again.
-recovery_limit() {
-    case $client in
-        # While the broker is away these two may drop their member ids: kafka-go after a failed heartbeat, kafkajs when it knows
-        # no broker. The new member has to wait for the session of the old one, which begins anew with the restart.
-        kafka-go | kafkajs) echo $((session_timeout + 5)) ;;
-        *) echo "$session_timeout" ;;
-    esac
 }
 
 # time_recovery <round>: notes the time that the client's group needs after the restart, and whether that is too long.
@@ -89,7 +79,7 @@ time_recovery() {
     wait_for 30 goes_on "$1" "$sent"
     elapsed_ms=$(($(now_ms) - restarted_ms))
     echo "$elapsed_ms" >>"$folder/killed-times"
-    [ "$elapsed_ms" -le $(($(recovery_limit) * 1000)) ] || echo "($elapsed_ms ms after kill $1)" >>"$folder/killed-late"
+    [ "$elapsed_ms" -le $((session_timeout * 1000)) ] || echo "($elapsed_ms ms after kill $1)" >>"$folder/killed-late"
 }
 
 # goes_on <round> <count>: the group has read records of this round from every partition, and committed more than so many.

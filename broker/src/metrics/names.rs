@@ -312,7 +312,7 @@ metrics! {
     SHARD_LOAD_SECONDS = Gauge, "thalweg_group_shard_load_seconds", Seconds, [],
         "Duration of the last load of a partition of `__consumer_offsets`.";
     FENCED_MEMBERS = Counter, "thalweg_group_fenced_members_total", Count, [],
-        "Members that were removed: their session expired, or they did not release a partition in time.";
+        "Members that were removed: their session expired, their client joined anew, or they did not release a partition in time.";
     GROUPS = Gauge, "thalweg_groups", Count, [], "Groups whose coordinator this broker is.";
     GROUP_LEFT_OUT = Gauge, "thalweg_group_series_left_out", Count, [],
         "Groups and partitions of groups without series, because there are too many.";

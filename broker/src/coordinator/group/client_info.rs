@@ -1,6 +1,6 @@
 //! The client of a member, for both kinds of groups.
 
-/// The client of a member. Only shown in descriptions.
+/// The client of a member. Descriptions show it, and classic groups recognise a replaced member by it.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct ClientInfo {
     /// The client's name, from its handshake.

@@ -630,6 +630,71 @@ fn group_continues_after_a_reload_in_each_state() {
     assert_eq!(decode(&tester.sync(&follower, part).assignment).1, [0, 1]);
 }
 
+/// As kafka-go and kafkajs do while the broker is away.
+#[test]
+fn client_that_dropped_its_id_continues_within_a_session() {
+    for dropped in [1, 2] {
+        let mut tester = Tester::new();
+        let (leader, _) = tester.two(join("a"), join("b"));
+        tester.reload();
+        let successor = tester.begin_join(join("c"));
+        tester.begin_join(if dropped == 1 { rejoin(&leader) } else { join("d") });
+        tester.wait(6_666);
+        assert!(tester.completed.is_empty());
+        tester.wait(1);
+        assert_eq!(tester.joined(successor).generation.get(), leader.generation.get() + 1);
+    }
+}
+
+#[test]
+fn absent_static_member_is_not_replaced_by_a_new_one() {
+    let mut tester = Tester::new();
+    let (leader, _) = tester.two(join("a"), static_join("b", "i"));
+    tester.reload();
+    tester.begin_join(join("c"));
+    tester.begin_join(rejoin(&leader));
+    tester.wait(9_999);
+    assert!(tester.completed.is_empty());
+}
+
+#[test]
+fn member_without_a_clear_successor_keeps_its_session() {
+    type Case = fn(&mut Tester, &Joined) -> JoinGroup;
+    fn from(name: &str, host: &str) -> JoinGroup {
+        JoinGroup { client: ClientInfo { name: name.into(), host: host.into() }, ..join("c") }
+    }
+    let cases: [(&str, Case); 4] = [
+        ("another name", |_, _| from("other", "")),
+        ("another address", |_, _| from("", "other")),
+        ("a static member joins", |_, _| static_join("c", "instance")),
+        ("it has reconnected", |tester, follower| {
+            tester.beat(follower).unwrap();
+            join("c")
+        }),
+    ];
+    for (name, case) in cases {
+        let mut tester = Tester::new();
+        let (leader, follower) = tester.two(join("a"), join("b"));
+        tester.reload();
+        let new = case(&mut tester, &follower);
+        tester.begin_join(new);
+        tester.begin_join(rejoin(&leader));
+        tester.wait(9_999);
+        assert_eq!(tester.join(rejoin(&follower)).member, "b", "{name}");
+    }
+}
+
+#[test]
+fn one_new_member_replaces_neither_of_two_absent_ones() {
+    let mut tester = Tester::new();
+    let (leader, follower) = tester.two(join("a"), join("b"));
+    tester.reload();
+    tester.begin_join(join("c"));
+    tester.wait(9_999);
+    tester.begin_join(rejoin(&follower));
+    assert_eq!(tester.join(rejoin(&leader)).members.len(), 3);
+}
+
 /// After a crash between two batches of one round, some members have an assignment that nobody knows.
 #[test]
 pub fn half_of_an_assignment_is_replaced() {

@@ -14,9 +14,11 @@ use crate::coordinator::group::round::Round;
 use crate::coordinator::group::sessions::Fenced;
 use crate::coordinator::group::state::{Group, Groups};
 
+const REPLACED: &str = "its client has joined as a new member since the coordinator started";
+
 impl Groups {
-    /// Removes classic members whose session has expired, or that do not fetch their assignment in time. Marks groups
-    /// whose rebalance no longer waits.
+    /// Removes classic members whose session has expired, that were replaced, or that do not fetch their assignment in
+    /// time. Marks groups whose rebalance no longer waits.
     pub(in crate::coordinator::group) fn expire_classic(
         &mut self,
         context: &GroupContext<'_>,
@@ -30,8 +32,10 @@ impl Groups {
                 self.dirty.insert(Arc::clone(name));
             }
             let must_have_synced = classic.sync_until.is_some_and(|until| until <= now);
+            let replaced = classic.replaced(now);
             for (id, member) in &classic.members {
-                if let Some(reason) = classic.overdue(id, member, must_have_synced, now) {
+                let overdue = classic.overdue(id, member, must_have_synced, now);
+                if let Some(reason) = overdue.or(replaced.contains(id).then_some(REPLACED)) {
                     fenced.push(Fenced { group: Arc::clone(name), member: Arc::clone(id), reason });
                 }
             }
@@ -86,7 +90,10 @@ impl Groups {
         }
         let Some(group) = self.groups.get_mut(name) else { return };
         let classic = &mut group.classic;
-        classic.members.values_mut().for_each(|member| member.touch(context.now));
+        for member in classic.members.values_mut() {
+            member.touch(context.now);
+            member.is_absent = true;
+        }
         if classic.is_rebalancing() && !classic.members.is_empty() {
             classic.rebalance = Some(Rebalance::new(context.now));
         }

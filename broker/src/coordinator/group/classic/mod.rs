@@ -24,6 +24,7 @@ mod expiry;
 mod join;
 mod membership;
 mod rebalance;
+mod replaced;
 mod replay;
 mod request;
 mod reserved;

@@ -36,6 +36,8 @@ pub(in crate::coordinator::group) struct ClassicMember {
     pub(super) deadline: Monotonic,
     /// The time of its last request.
     pub(super) last_heartbeat: Monotonic,
+    /// Whether it has sent no request since the group was loaded.
+    pub(super) is_absent: bool,
     /// Its pending request for its assignment.
     pub(super) syncing: Option<PendingId>,
     /// Whether it has joined this generation but not fetched its assignment.
@@ -91,6 +93,7 @@ impl ClassicMember {
     /// Extends its session.
     pub(in crate::coordinator::group) fn touch(&mut self, now: Monotonic) {
         self.last_heartbeat = now;
+        self.is_absent = false;
         self.deadline = now.plus(self.session_timeout());
     }
 
