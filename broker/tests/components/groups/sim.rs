@@ -469,7 +469,8 @@ fn subscription(rng: &mut Rng) -> Subscription {
     match rng.u32(..6) {
         0 => Subscription { names: vec!["t-0".to_owned()], pattern: None },
         1 => Subscription { names: vec!["t-1".to_owned(), "t-2".to_owned()], pattern: None },
-        _ => Subscription { names: Vec::new(), pattern: Some("t-.*".to_owned()) },
+        // Each reload compiles the pattern. With `.`, which matches all of Unicode, that would double the time of a history.
+        _ => Subscription { names: Vec::new(), pattern: Some("t-[0-9]+".to_owned()) },
     }
 }
 
