@@ -4,6 +4,7 @@
 #   scripts/kafka-suite.sh                     all tests that need a broker
 #   TESTS='0030 0081' scripts/kafka-suite.sh   these alone
 #   scripts/kafka-suite.sh --quick             ten short ones, as in CI; needs a C compiler only
+#   scripts/kafka-suite.sh --build-quick       only builds these ten
 #   TEST_CONSUMER_GROUP_PROTOCOL=consumer scripts/kafka-suite.sh    with the consumer groups of KIP-848
 #
 # scripts/kafka-suite/expected.txt lists the tests that fail, each with its reason. Any other failure fails the run (exit 1),
@@ -15,9 +16,10 @@ source scripts/kafka-suite/build.sh
 source scripts/kafka-suite/brokers.sh
 source scripts/kafka-suite/tests.sh
 
-if [ "${1:-}" = --quick ]; then
+if [[ ${1:-} = --quick || ${1:-} = --build-quick ]]; then
     TESTS='0001 0003 0005 0008 0012 0013 0022 0031 0034 0130'
     build_tests $TESTS
+    [ "$1" = --quick ] || exit 0
 else
     build_all_tests
 fi
