@@ -98,7 +98,9 @@ async fn power_cut_moves_leadership_to_others() {
     let lost_its_place = |it: &DescribedPartition| it.isr.is_empty() && it.leader.get() < 0;
     partition_until(&client, &topic, "without an in-sync replica", lost_its_place).await;
     cluster.start_broker(3);
-    partition_until(&client, &topic, "led by the other", |it| it.leader.get() == 3).await;
+    // Broker 3 leads only until the preferred leader has caught up. The order of the ISR shows which one was elected.
+    let both = partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
+    assert_eq!(both.isr, [3, 2].map(BrokerId::new));
     assert_eq!(first_value(&client, &topic).await, b"kept");
 }
 
