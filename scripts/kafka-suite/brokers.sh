@@ -22,7 +22,7 @@ start_brokers() {
 
 # await_address <output of a broker> <its process>: sets $address.
 await_address() {
-    until address=$(grep -om1 '127\.0\.0\.1:[0-9]*' "$1"); do
+    until address=$(grep -som1 '127\.0\.0\.1:[0-9]*' "$1"); do
         kill -0 "$2" 2>/dev/null || { echo "the broker ended:"; cat "$1"; exit 1; }
         sleep 0.05
     done
