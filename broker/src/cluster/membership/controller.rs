@@ -362,7 +362,8 @@ impl ControllerService {
     /// The epoch that a registration with an older copy of a disk must name, unless it does so already.
     ///
     /// A dead start's registration may arrive after its successor's. It lacks the successor's mark, so intact disks would
-    /// count as older copies. Only a process that still runs can repeat the successor's epoch.
+    /// count as older copies. Only a process that still runs can repeat the successor's epoch. A successor whose
+    /// registration has timed out and is committed later is not seen here.
     fn to_confirm(&self, request: &ControllerRequest) -> Option<BrokerEpoch> {
         let (registration, named) = match request {
             ControllerRequest::Register { registration } => (registration, None),

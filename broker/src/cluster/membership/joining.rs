@@ -181,7 +181,10 @@ async fn register(
             Ok(ClusterReply::ConfirmOlderCopy(former)) => {
                 let registration = registration.clone();
                 request = ControllerRequest::RegisterOlderCopy { registration, former };
-                "a disk of this broker is an older copy; registering it as such".to_owned()
+                tracing::warn!("a disk of this broker is an older copy; registering it as such");
+                attempts.succeeded();
+                tokio::time::sleep(PAUSE).await;
+                continue;
             }
             Ok(_) => "none of the brokers that responded is the controller".to_owned(),
             Err(error) => {
