@@ -14,8 +14,8 @@ use crate::coordinator::group::record::Name;
 
 impl Classic {
     /// The members that have a successor, and have been absent for two thirds of a session since the group was loaded. That
-    /// is the time of two heartbeats, and leaves a third for the rebalance. A member that only reconnects slowly is removed,
-    /// too, and joins again.
+    /// allows at least two heartbeats at the recommended interval, and leaves a third for the rebalance. A member that only
+    /// reconnects slowly is removed, too, and joins again.
     ///
     /// Several members may have the same name and address. If fewer have joined than are absent, some may be alive, and all
     /// keep their sessions.
