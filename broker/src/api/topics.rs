@@ -152,14 +152,11 @@ pub(super) async fn delete(
     context: Context,
 ) -> Result<Deleted, Failure> {
     let deadline = Instant::now() + context.timeout;
-    let mut image_applied = services.table.watch_image_applied();
     let image = services.metadata.image();
     let topics: Vec<_> = request.topics.iter().map(|topic| identify(&image, topic)).collect();
     let results = services.metadata.delete_topics(request.topics, context.timeout).await?;
-    // Wait until this broker has applied the deletion. Otherwise it could still acknowledge records after the response, and
-    // delete them. The topics are deleted even if this takes too long.
-    let index = services.metadata.image().index().get();
-    drop(timeout_at(deadline, image_applied.wait_for(|done| *done >= index)).await);
+    // Otherwise this broker could still acknowledge records after the response, and delete them.
+    wait_until_applied(&services, deadline).await;
     let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
         if let Ok(id) = &result {
             topic.id = *id;
@@ -221,6 +218,8 @@ pub(super) async fn alter(
         return Ok(Outcomes { topics });
     }
     if !validate_only {
+        // Otherwise this broker could treat the client's next batch by the old settings.
+        wait_until_applied(&services, deadline).await;
         for ((name, result), likely_seconds) in names.iter().zip(&results).zip(&likely_seconds) {
             if result.is_ok() {
                 warn_of_seconds(name, likely_seconds);
@@ -259,6 +258,14 @@ fn no_space(services: &Services) -> Option<Failure> {
 fn outcomes<T>(names: Vec<String>, results: Vec<Result<T, Refusal>>) -> Outcomes {
     let outcome = |result: Result<T, Refusal>| result.map(drop).map_err(Failure::from);
     Outcomes { topics: names.into_iter().zip(results.into_iter().map(outcome)).collect() }
+}
+
+/// Waits until this broker has applied the current image to its partitions. A committed change holds even if that takes too
+/// long, so the deadline is no error.
+async fn wait_until_applied(services: &Services, deadline: Instant) {
+    let index = services.metadata.image().index().get();
+    let mut image_applied = services.table.watch_image_applied();
+    drop(timeout_at(deadline, image_applied.wait_for(|done| *done >= index)).await);
 }
 
 /// Waits until the leader of every partition has its log, or is known to be offline, so that a client may use the topic
