@@ -96,10 +96,10 @@ pub struct Partition {
     figures: PartitionMetrics,
 }
 
-/// `<topic>-<partition>`.
+/// `<topic>:<partition>`.
 impl fmt::Display for Partition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.topic, self.at.partition)
+        write!(f, "{}:{}", self.topic, self.at.partition)
     }
 }
 

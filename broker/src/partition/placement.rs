@@ -7,7 +7,7 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 /// A partition on other brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Elsewhere {
-    /// `<topic>-<partition>`, for messages.
+    /// `<topic>:<partition>`, for messages.
     pub name: String,
     /// Its leader; [`BrokerId::NONE`] if it has none.
     pub leader: BrokerId,

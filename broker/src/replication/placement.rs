@@ -9,7 +9,7 @@ impl Placement for MetadataHandle {
     fn find(&self, at: TopicPartition) -> Option<Elsewhere> {
         let image = self.image();
         let (topic, entry) = (image.topic(at.topic)?, image.partition(at)?);
-        let name = format!("{}-{}", topic.name, at.partition);
+        let name = format!("{}:{}", topic.name, at.partition);
         Some(Elsewhere { name, leader: entry.leader, epoch: entry.leader_epoch })
     }
 }

@@ -239,7 +239,7 @@ async fn damaged_batches_are_refused_with_a_reason() {
         let partition = answer.unwrap().topics.remove(0).partitions.remove(0);
         let error: ApiError = partition.error.unwrap();
         assert_eq!(error.code, expected, "{error}");
-        assert!(error.message.contains("checked-0"), "{error}");
+        assert!(error.message.contains("checked:0"), "{error}");
     }
     let described = client.admin().describe_topic("checked").await.unwrap();
     assert_eq!(described.partitions[0].log_end.get(), 0);
@@ -365,7 +365,7 @@ async fn old_repetition_is_a_duplicate() {
     }
     assert_eq!(errors.len(), 1, "{errors:?}");
     assert_eq!(errors[0].code, ErrorCode::DuplicateSequence);
-    assert!(errors[0].message.starts_with("events-0: stored already"), "{}", errors[0]);
+    assert!(errors[0].message.starts_with("events:0: stored already"), "{}", errors[0]);
 }
 
 /// With the same next epoch, the batches of each process would be treated as duplicates of the other's.

@@ -166,7 +166,7 @@ async fn skip_damage_loads_the_remaining_groups() {
     let named = async {
         loop {
             let ready = http(&fixture, "/readyz").await;
-            if ready.contains("groups of __consumer_offsets-0") {
+            if ready.contains("groups of __consumer_offsets:0") {
                 return ready;
             }
         }

@@ -44,7 +44,7 @@ async fn committed(fixture: &Fixture) -> Vec<i64> {
 
 /// `/readyz` and clients say what is lost and what to do.
 async fn assert_reported(fixture: &Fixture) {
-    let part = "groups of __consumer_offsets-0";
+    let part = "groups of __consumer_offsets:0";
     within(async { while !http(fixture, "/readyz").await.contains(part) {} }).await;
     let ready = http(fixture, "/readyz").await;
     assert!(ready.contains("groups.skip_damage") && ready.starts_with("HTTP/1.1 200"), "{ready}");

@@ -207,7 +207,7 @@ impl Member<'_> {
                         "as the group has committed nothing there"
                     };
                     console.note(&format!(
-                        "group {group}: reads {}/{} from offset {}, {why}",
+                        "group {group}: reads {}:{} from offset {}, {why}",
                         one.topic, one.partition, one.offset
                     ));
                 }

@@ -125,8 +125,8 @@ impl GroupContext<'_> {
         self.topics.name_of(id).map_or_else(|| id.to_string(), str::to_owned)
     }
 
-    /// `<topic>-<partition>`, for messages.
+    /// `<topic>:<partition>`, for messages.
     pub(super) fn name_of_partition(&self, at: TopicPartition) -> String {
-        format!("{}-{}", self.name_of_topic(at.topic), at.partition)
+        format!("{}:{}", self.name_of_topic(at.topic), at.partition)
     }
 }

@@ -39,9 +39,9 @@ impl Wanted {
         Some(Self { topic, entry, at, directory, unfit, is_only_copy })
     }
 
-    /// `<topic>-<partition>`, the name in messages.
+    /// `<topic>:<partition>`, the name in messages.
     pub(super) fn name(&self) -> String {
-        format!("{}-{}", self.topic.name, self.entry.index)
+        format!("{}:{}", self.topic.name, self.entry.index)
     }
 }
 

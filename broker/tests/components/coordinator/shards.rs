@@ -122,7 +122,7 @@ fn repeated_panics_disable_the_shard() {
     let error = shard.committed().unwrap_err();
     assert!(error.to_string().contains("panicked too often"), "{error}");
     let reasons = shard.readiness.reasons();
-    assert!(reasons[0].0.contains("__consumer_offsets-0"), "{reasons:?}");
+    assert!(reasons[0].0.contains("__consumer_offsets:0"), "{reasons:?}");
     let listing = shard.list();
     let (missing, why) = &listing.missing[0];
     assert_eq!((missing.get(), why.code()), (0, ErrorCode::Internal), "{listing:?}");

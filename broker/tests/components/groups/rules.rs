@@ -332,13 +332,13 @@ fn invalid_commits_are_refused() {
     let refused = |tester: &mut Tester, p, offset| tester.commit("", -1, p, offset).unwrap_err();
     let beyond = refused(&mut tester, at(t, 0), 1_001);
     assert!(matches!(beyond, GroupError::OffsetBeyondEnd { .. }));
-    assert_eq!(beyond.to_string(), "t-0: offset 1001 is beyond the end of the log, 1000");
+    assert_eq!(beyond.to_string(), "t:0: offset 1001 is beyond the end of the log, 1000");
     let negative = refused(&mut tester, at(t, 0), -1);
     assert!(matches!(negative, GroupError::InvalidRequest { .. }));
-    assert_eq!(negative.to_string(), "group \"g\": t-0: offset -1 is below 0");
+    assert_eq!(negative.to_string(), "group \"g\": t:0: offset -1 is below 0");
     let unknown = refused(&mut tester, at(t, 1), 0);
     assert!(matches!(unknown, GroupError::UnknownPartition { .. }));
-    assert_eq!(unknown.to_string(), "t-1: the topic has no such partition");
+    assert_eq!(unknown.to_string(), "t:1: the topic has no such partition");
     let nothing = at(TopicId::NONE, 0);
     assert!(matches!(refused(&mut tester, nothing, 0), GroupError::UnknownTopic { .. }));
     assert_eq!(tester.groups.count(), 0, "a refused commit leaves no group behind");

@@ -15,6 +15,6 @@ pub struct GroupPartition {
 
 impl fmt::Display for GroupPartition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.topic, self.partition)
+        write!(f, "{}:{}", self.topic, self.partition)
     }
 }
