@@ -56,8 +56,8 @@ pub use controller::recover as plan_recovery;
 pub use controller::{
     BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, IsrMember, NewTopic,
     OFFSETS_TOPIC, ProducerIdBlock, Refusal, RegisteredDirectory, Registration, RemovalReason,
-    ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, VoterSelection, directory_for,
-    first_producer_id, is_healthy, stored_defaults,
+    ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, UpgradeTimer, VoterSelection,
+    check_upgrade, directory_for, first_producer_id, is_healthy, plan_new_cluster, stored_defaults,
 };
 pub use delta::Delta;
 pub use entry_id::{EntryId, LastEntry, MetadataIndex, Term};
@@ -95,9 +95,9 @@ pub use raft::{
 pub use record::{
     AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved,
     ClusterCreated, ClusterRecovered, ControllerChanged, DirectoryAssigned, DirectoryRegistered,
-    LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, PartitionChanged, PartitionsAdded,
-    ProducerIdsReserved, Record, RequestsAnswered, TopicConfigChanged, TopicCreated, TopicDeleted,
-    TopicsGone, VotersChanged, VotersChosen,
+    LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE,
+    PartitionChanged, PartitionsAdded, ProducerIdsReserved, QUORUM_SINCE, Record, RequestsAnswered,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
 };
 pub use record_error::RecordError;
 pub use replay_error::ReplayError;

@@ -23,14 +23,18 @@ use super::request_id::AnsweredRequest;
 use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for single brokers; 2
-/// supports several, 3 a quorum of voters.
-pub const METADATA_VERSION: u16 = 3;
+/// supports several, 3 a quorum of voters, 4 the handling of sick brokers and damaged replicas.
+pub const METADATA_VERSION: u16 = 4;
 
 /// The first version for several brokers.
 pub(super) const SEVERAL_BROKERS_SINCE: u16 = 2;
 
 /// The first version in which a quorum can keep the metadata.
-pub(super) const QUORUM_SINCE: u16 = 3;
+pub const QUORUM_SINCE: u16 = 3;
+
+/// The first version for the handling of sick brokers and damaged replicas. While the cluster's version is lower, a broker
+/// of an earlier release may join or return, and must be able to read all that is stored or sent.
+pub const OPERATIONS_SINCE: u16 = 4;
 
 /// The minimum size of an encoded record: kind, version and length.
 pub(super) const RECORD_BYTES_MIN: usize = 8;
@@ -49,6 +53,13 @@ macro_rules! kinds {
             pub const fn name(&self) -> &'static str {
                 match self {
                     $(Self::$name(_) => stringify!($name),)*
+                }
+            }
+
+            /// The first metadata version that has this kind.
+            pub(super) const fn since(&self) -> u16 {
+                match self {
+                    $(Self::$name(_) => $first,)*
                 }
             }
 
@@ -97,7 +108,7 @@ macro_rules! kinds {
 }
 
 /// Chooses the encoding for a metadata version: the newest of `forms` that is not above it. A kind that was added later
-/// uses its first form, which older releases reject.
+/// uses its first form, which older releases reject; `Plan::add` refuses to plan such a record.
 fn form(forms: &[u16], version: u16) -> u16 {
     let known = forms.iter().copied().filter(|form| *form <= version).max();
     known.or(forms.first().copied()).unwrap_or(version)
@@ -112,11 +123,11 @@ kinds! {
     DirectoryRegistered = 4, versions [1];
     /// A broker has restarted and leads the same partitions again, in a new epoch.
     LeaderEpochsRaised = 5, versions [1];
-    TopicCreated = 6, versions [1, 2];
-    PartitionsAdded = 7, versions [1, 2];
+    TopicCreated = 6, versions [1, 2, 4];
+    PartitionsAdded = 7, versions [1, 2, 4];
     TopicConfigChanged = 8, versions [1];
     TopicDeleted = 9, versions [1];
-    PartitionChanged = 10, versions [1, 2];
+    PartitionChanged = 10, versions [1, 2, 4];
     /// A broker has created the folders of replicas.
     DirectoryAssigned = 11, versions [1];
     ProducerIdsReserved = 12, versions [1];

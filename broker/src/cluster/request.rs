@@ -141,6 +141,10 @@ variants! {
             /// The epoch of the start that it replaces, from the controller's reply.
             former: BrokerEpoch,
         } = 18,
+        /// Raises the metadata version. Sent only if all brokers support that version.
+        Upgrade {
+            version: u16,
+        } = 22,
     }
 
     /// The result of a request. Lists are in the order of the request.
@@ -259,6 +263,7 @@ impl ControllerRequest {
             Self::ChooseVoters { brokers, accept_single } => {
                 controller::choose_voters(image, brokers, *accept_single).map(done)
             }
+            Self::Upgrade { version } => controller::upgrade(image, *version).map(done),
             Self::RemoveBroker { broker, accept_loss } => {
                 remove_broker(image, *broker, *accept_loss)
             }

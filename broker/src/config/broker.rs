@@ -66,9 +66,18 @@ settings! {
         /// `thalweg cluster voters --set auto`. Later starts ignore it.
         voters: Vec<Voter> = Vec::new(),
             Allowed::Form("a list of voters such as \"1@broker-1.example:9092\"");
+        /// The time for which all brokers must have run a release with a higher metadata version before the controller
+        /// raises the cluster's. Until then any broker can be downgraded. With "never", only `thalweg cluster upgrade`
+        /// raises the version.
+        upgrade_delay_ms: Option<Millis> = Some(Millis::hours(24)),
+            Allowed::Form("a time (such as 1500 or 12h), or \"never\"");
+        /// The metadata version of a cluster that this broker forms; with a lower version, brokers of an earlier release
+        /// can join. Not set: the highest version that all brokers of `join` support. Later starts ignore it.
+        initial_metadata_version: Option<u16> = None, Allowed::Count(3, 4);
         /// Partitions of a new topic, unless its creator chooses.
         default_partitions: u32 = 1, Allowed::Count(1, 10_000);
-        /// Replicas of a new topic, unless its creator chooses. 1 means one on each broker, but at most three.
+        /// Replicas of a new topic, unless its creator chooses. The value 1 stands for "automatic": as many replicas as
+        /// the cluster has brokers, but at most three. In a cluster, only its creator can give a topic a single replica.
         default_replication_factor: u32 = 1, Allowed::Count(1, 100);
         /// Whether a Kafka client creates a topic by using it. Thalweg's own clients never do.
         auto_create_topics: bool = true, Allowed::Form("true or false");
@@ -93,6 +102,9 @@ settings! {
         topic_defaults: TopicOverrides,
         /// Warnings about valid values that are probably mistakes, with their sources. Logged at the start.
         warnings: Vec<String>,
+        /// The name of the release that the broker reports to the cluster, if the program knows more than the version of
+        /// this library, such as its commit.
+        release: Option<String>,
     }
 }
 
@@ -262,6 +274,31 @@ impl Value for Option<BrokerId> {
 
     fn format_value(&self) -> String {
         self.map(|id| id.to_string()).unwrap_or_default()
+    }
+}
+
+impl Value for Option<u16> {
+    fn read(raw: &Raw) -> Option<Self> {
+        if raw.text() == Some("") { Some(None) } else { u16::read(raw).map(Some) }
+    }
+
+    fn format_value(&self) -> String {
+        self.map(|number| number.to_string()).unwrap_or_default()
+    }
+
+    fn number(&self) -> Option<u64> {
+        self.map(u64::from)
+    }
+}
+
+/// A delay that may be endless.
+impl Value for Option<Millis> {
+    fn read(raw: &Raw) -> Option<Self> {
+        if raw.text() == Some("never") { Some(None) } else { Millis::read(raw).map(Some) }
+    }
+
+    fn format_value(&self) -> String {
+        self.as_ref().map_or_else(|| "\"never\"".to_owned(), Millis::format_value)
     }
 }
 

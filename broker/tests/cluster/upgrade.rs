@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use thalweg_broker::cluster::METADATA_VERSION;
+use thalweg_broker::cluster::QUORUM_SINCE;
 
 use crate::support::{Cluster, copy_folder, in_sync, publish, read, voters_until};
 
@@ -18,7 +18,7 @@ async fn cluster_without_voters_gets_three() {
         copy_folder(&golden.join(number.to_string()), &cluster.config(number).data_dirs[0]);
         cluster.start_broker(number);
         // Until the last broker is upgraded, it must be able to read every entry.
-        let expected = if number < 3 { 2 } else { METADATA_VERSION };
+        let expected = if number < 3 { 2 } else { QUORUM_SINCE };
         assert_eq!(cluster.image(number).metadata_version(), expected);
     }
     let client = cluster.client();

@@ -8,6 +8,7 @@ mod configs;
 mod election;
 mod isr;
 mod manual_placement;
+mod new_cluster;
 mod partition_draft;
 mod placement;
 mod plan;
@@ -22,12 +23,14 @@ mod rules;
 mod tests;
 mod topic_requests;
 mod topics;
+mod versions;
 mod voters;
 
 pub use brokers::{CreatedReplica, ReplicaReport};
 pub use configs::stored_defaults;
 pub use election::is_healthy;
 pub use isr::{IsrChange, IsrMember, RemovalReason};
+pub use new_cluster::plan_new_cluster;
 pub use placement::directory_for;
 pub use producer_ids::{ProducerIdBlock, first_producer_id};
 pub use recovery::recover;
@@ -38,6 +41,7 @@ pub use rules::Rules;
 pub use topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
+pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;
 
 pub(super) use brokers::{
@@ -50,4 +54,5 @@ pub(super) use registration::{is_older_copy, register};
 pub(super) use removal::remove_broker;
 pub(super) use replicas::{elect, rebuild, replace_lost};
 pub(super) use topics::{alter, create, delete};
+pub(super) use versions::upgrade;
 pub(super) use voters::choose_voters;

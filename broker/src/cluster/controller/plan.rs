@@ -23,8 +23,16 @@ impl Plan {
         &self.image
     }
 
-    /// Adds records to the plan and applies them to its image.
+    /// Adds records to the plan and applies them to its image. Refuses a kind of record that the metadata version lacks,
+    /// because that record would stop the brokers of an earlier release.
     pub(in crate::cluster) fn add(&mut self, records: Vec<Record>) -> Result<(), Refusal> {
+        let mut version = self.image.metadata_version();
+        for record in &records {
+            version = record.version_after(version);
+            if record.since() > version {
+                return Err(Refusal::NotUpgraded { found: version, needed: record.since() });
+            }
+        }
         if !records.is_empty() {
             let (index, term) = (self.image.index(), self.image.term());
             self.image = self.image.with_entry(index, term, &records)?;

@@ -101,6 +101,16 @@ pub enum Refusal {
         "broker {broker} runs release {release}, which does not support this: upgrade it first"
     )]
     OldBroker { broker: BrokerId, release: String },
+    /// The request needs records or calls of a higher metadata version.
+    #[error(
+        "this needs metadata version {needed}, but the cluster has version {found}: once all brokers run this release, raise it with `thalweg cluster upgrade`; no broker can be downgraded after that"
+    )]
+    NotUpgraded { found: u16, needed: u16 },
+    /// The metadata version is raised only while all brokers run.
+    #[error(
+        "broker {broker} is fenced or stopping, and could not return with an earlier release: start it, or if it never comes back, run `thalweg cluster remove {broker}`"
+    )]
+    UpgradeWithout { broker: BrokerId },
     /// The brokers cannot be voters together.
     #[error("{reason}")]
     Voters { reason: String },
@@ -259,6 +269,7 @@ impl Refusal {
             | Self::UnknownBroker { .. }
             | Self::LiveBroker { .. }
             | Self::RemovedBroker { .. }
+            | Self::UpgradeWithout { .. }
             | Self::Voters { .. }
             | Self::BrokerEpoch { .. }
             | Self::UnknownDirectory { .. }
@@ -269,7 +280,9 @@ impl Refusal {
             | Self::LastReplica { .. }
             | Self::Leaderless { .. }
             | Self::Election { .. } => ErrorCode::InvalidRequest,
-            Self::OldRelease { .. } | Self::OldBroker { .. } => ErrorCode::UnsupportedVersion,
+            Self::OldRelease { .. } | Self::OldBroker { .. } | Self::NotUpgraded { .. } => {
+                ErrorCode::UnsupportedVersion
+            }
             Self::NoBroker { .. } => ErrorCode::LeaderNotAvailable,
             Self::Forwarded { code, .. } => *code,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,

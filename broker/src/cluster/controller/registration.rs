@@ -1,19 +1,14 @@
 //! Registers starting brokers: each start gets a new epoch, and its replicas remain electable or not.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId};
 use thalweg_storage::defects::{Defect, planted};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Refusal, Rules, configs, election, producer_ids};
+use super::{Refusal, Rules, configs, election, producer_ids, versions};
 use crate::cluster::field::fields;
 use crate::cluster::image::{Broker, Endpoint, Image, Topic};
-use crate::cluster::record::{
-    BrokerRegistered, ClusterCreated, ControllerChanged, LeaderEpochsRaised, METADATA_VERSION,
-    MetadataVersionRaised, Record, TopicConfigChanged,
-};
+use crate::cluster::record::{BrokerRegistered, ClusterCreated, LeaderEpochsRaised, Record};
 
 /// The number of the first broker if none was configured.
 const FIRST_BROKER: BrokerId = BrokerId::new(1);
@@ -77,13 +72,13 @@ pub(in crate::cluster) fn register(
     }
     let mut plan = Plan::on(image);
     if image.is_empty() {
-        let metadata_version = asked.metadata_version_max.clamp(1, METADATA_VERSION);
+        let metadata_version = asked.metadata_version_max.min(rules.metadata_version_first).max(1);
         let created =
             ClusterCreated { cluster: asked.cluster, metadata_version, controller: broker };
         plan.add(vec![created.into()])?;
         plan.add(producer_ids::begin_with(rules.producer_id_first).into_iter().collect())?;
     } else {
-        plan.add(raise_version(image, broker, asked, rules))?;
+        plan.add(versions::raise_to_quorum(image, broker, asked.metadata_version_max, rules))?;
     }
     let is_alone = image.brokers().all(|other| other.id == broker);
     let epoch = BrokerEpoch::new(image.broker_epoch_last.get() + 1);
@@ -148,50 +143,6 @@ fn check(image: &Image, broker: BrokerId, asked: &Registration) -> Result<(), Re
         return Err(Refusal::OldRelease { broker, release: asked.release.clone(), found, needed });
     }
     Ok(())
-}
-
-/// Raises the version of the records once every broker supports a newer one. Version 1 stored neither a controller nor
-/// `min.insync.replicas`.
-fn raise_version(
-    image: &Image,
-    broker: BrokerId,
-    asked: &Registration,
-    rules: &Rules,
-) -> Vec<Record> {
-    let others = image.brokers().filter(|other| other.id != broker);
-    let supported = others.map(|other| other.metadata_version_max).min();
-    let version =
-        supported.unwrap_or(u16::MAX).min(asked.metadata_version_max).min(METADATA_VERSION);
-    if version <= image.metadata_version() {
-        return Vec::new();
-    }
-    let mut records = vec![MetadataVersionRaised { version }.into()];
-    if image.metadata_version() == 1 {
-        records.push(ControllerChanged { controller: broker }.into());
-        records.extend(image.topics().filter_map(|topic| {
-            let changes = configs::missing(topic, rules)?;
-            Some(TopicConfigChanged { topic: topic.id, changes }.into())
-        }));
-    }
-    records
-}
-
-/// Raises the version of the records to `needed`, or refuses a request that needs it while a broker does not support it. The
-/// broker `leaving`, if any, does not count.
-pub(super) fn require_version(
-    plan: &mut Plan,
-    needed: u16,
-    leaving: BrokerId,
-) -> Result<(), Refusal> {
-    let image = plan.image();
-    if image.metadata_version() >= needed {
-        return Ok(());
-    }
-    let is_old = |one: &&Arc<Broker>| one.id != leaving && one.metadata_version_max < needed;
-    if let Some(old) = image.brokers().find(is_old) {
-        return Err(Refusal::OldBroker { broker: old.id, release: old.release.clone() });
-    }
-    plan.add(vec![MetadataVersionRaised { version: needed }.into()])
 }
 
 fn registered(

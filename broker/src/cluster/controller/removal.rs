@@ -5,7 +5,7 @@ use thalweg_protocol::{BrokerId, TopicPartition};
 use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
 use super::plan::Plan;
-use super::registration::require_version;
+use super::versions::require_version;
 use super::{Refusal, election, replicas};
 use crate::cluster::field::fields;
 use crate::cluster::image::{Image, Partition, RemovedBroker, Replica};

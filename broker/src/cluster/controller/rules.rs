@@ -2,6 +2,7 @@
 
 use thalweg_protocol::ProducerId;
 
+use crate::cluster::record::METADATA_VERSION;
 use crate::config::{BrokerConfig, TopicOverrides};
 
 /// The maximum number of partitions of one topic.
@@ -28,6 +29,8 @@ pub struct Rules {
     pub topic_defaults: TopicOverrides,
     /// The first producer id if the cluster is new.
     pub producer_id_first: ProducerId,
+    /// The metadata version if the cluster is new.
+    pub metadata_version_first: u16,
 }
 
 impl Rules {
@@ -45,6 +48,7 @@ impl Rules {
             frame_bytes_max: limits.frame_bytes_max.bytes(),
             topic_defaults: config.topic_defaults.clone(),
             producer_id_first: ProducerId::new(0),
+            metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
         }
     }
 

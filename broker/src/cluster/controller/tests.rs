@@ -3,10 +3,12 @@
 mod brokers;
 mod elections;
 mod isr;
+mod new_cluster;
 mod recovery;
 mod removal;
 mod replicas;
 mod topics;
+mod versions;
 mod voters;
 
 use std::sync::Arc;

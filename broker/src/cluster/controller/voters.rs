@@ -23,7 +23,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId};
 
 use super::Refusal;
 use super::plan::Plan;
-use super::registration::require_version;
+use super::versions::require_version;
 use crate::base::Monotonic;
 use crate::cluster::image::{Broker, Image};
 use crate::cluster::record::{QUORUM_SINCE, Record, VotersChosen};

@@ -76,7 +76,8 @@ fn uncommented_sample_equals_the_defaults() {
     assert!(fields > 30, "{shown}");
     for name in shown.split([' ', '{', ',']).filter_map(|word| word.strip_suffix(':')) {
         let sections = ["limits", "storage", "groups", "log", "metrics", "topic_defaults"];
-        let others = ["address", "advertised", "protocol", "host", "port", "entries", "warnings"];
+        let others =
+            ["address", "advertised", "protocol", "host", "port", "entries", "warnings", "release"];
         if others.contains(&name) {
             continue;
         }

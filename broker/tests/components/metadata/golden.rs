@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 use thalweg_broker::cluster::{
-    ControllerCore, ControllerRequest, Image, METADATA_VERSION, MetadataIndex, MetadataLog, Record,
-    RegisteredDirectory, Registration, RequestId, Rules, Term,
+    ControllerCore, ControllerRequest, Image, METADATA_VERSION, MetadataIndex, MetadataLog,
+    QUORUM_SINCE, Record, RegisteredDirectory, Registration, RequestId, Rules, Term,
 };
 use thalweg_protocol::TimestampMs;
 use thalweg_storage::fs::OsFileSystem;
@@ -116,7 +116,7 @@ fn first_start_upgrades_the_records() {
         let request = ControllerRequest::Register { registration };
         core.execute(id, &request, TimestampMs::new(0)).unwrap();
         let image = core.image();
-        assert_eq!((image.metadata_version(), image.controller()), (METADATA_VERSION, BROKER));
+        assert_eq!((image.metadata_version(), image.controller()), (QUORUM_SINCE, BROKER));
         let configs = &image.topic_named("events").unwrap().configs;
         assert_eq!(configs.get("min.insync.replicas").unwrap(), "1");
         drop(core);

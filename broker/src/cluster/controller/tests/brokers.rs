@@ -6,7 +6,7 @@ use super::*;
 use crate::cluster::controller::first_producer_id;
 use crate::cluster::entry_id::{MetadataIndex, Term};
 use crate::cluster::image::{Configs, PartitionEpoch, Replica};
-use crate::cluster::record::{BrokerRegistered, ClusterCreated, TopicCreated};
+use crate::cluster::record::{BrokerRegistered, ClusterCreated, QUORUM_SINCE, TopicCreated};
 
 fn refused(cluster: &mut Cluster, registration: Registration) -> Refusal {
     cluster.submit(&ControllerRequest::Register { registration }).unwrap_err()
@@ -255,7 +255,7 @@ fn first_start_of_this_release_raises_the_version() {
     let mut cluster = version_1();
     cluster.register(registration(1));
     let image = &cluster.image;
-    assert_eq!((image.metadata_version(), image.controller()), (METADATA_VERSION, id(1)));
+    assert_eq!((image.metadata_version(), image.controller()), (QUORUM_SINCE, id(1)));
     let configs = &image.topic_named("t").unwrap().configs;
     assert_eq!(configs.get("min.insync.replicas").unwrap(), "1");
     cluster.check(1, &[1], &[]);

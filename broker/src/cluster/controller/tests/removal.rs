@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cluster::controller::{BrokerRemoval, OFFSETS_TOPIC};
+use crate::cluster::record::QUORUM_SINCE;
 
 impl Cluster {
     fn remove(&mut self, broker: i32, accept_loss: bool) -> Result<BrokerRemoval, Refusal> {
@@ -195,7 +196,7 @@ fn removal_of_the_last_old_broker_raises_the_version() {
     assert_eq!(cluster.image.metadata_version(), 2);
     cluster.fence(2);
     cluster.remove(2, false).unwrap();
-    assert_eq!(cluster.image.metadata_version(), METADATA_VERSION);
+    assert_eq!(cluster.image.metadata_version(), QUORUM_SINCE);
 }
 
 #[test]
