@@ -31,7 +31,7 @@ const INSTALL: &str = "Have your shell load it each time it starts:\n\n  \
 
 /// A log broker that you can trust: publish and subscribe, durably.
 #[derive(Debug, Parser)]
-#[command(name = "thalweg", version, propagate_version = true, max_term_width = 100)]
+#[command(name = "thalweg", version = env!("RELEASE"), propagate_version = true, max_term_width = 100)]
 pub(crate) struct Cli {
     /// Print results as tables for people, or as JSON, one document per line
     #[arg(

@@ -169,7 +169,9 @@ impl ServeArgs {
         for (key, value) in defaults.into_iter().flatten() {
             sources = sources.default_for("--join", key, value);
         }
-        BrokerConfig::load(&sources).map_err(|errors| Failure::usage(errors.to_string()))
+        let config =
+            BrokerConfig::load(&sources).map_err(|errors| Failure::usage(errors.to_string()))?;
+        Ok(BrokerConfig { release: Some(env!("RELEASE").to_owned()), ..config })
     }
 
     fn sources(&self, file: Option<&Path>) -> Result<Sources, Failure> {
@@ -274,7 +276,7 @@ impl Ready {
         console.note(&format!(
             "thalweg {}, broker {}, listens on {listen}\n  data     {}\n  metrics  {http}\n  \
              cluster  {}\n  add one  {}\n  stop with Ctrl-C",
-            env!("CARGO_PKG_VERSION"),
+            env!("RELEASE"),
             self.broker.unwrap_or_default(),
             folders.join(", "),
             self.cluster,

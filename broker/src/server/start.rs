@@ -17,6 +17,7 @@ mod removal;
 mod sockets;
 mod standing;
 mod supervision;
+mod upgrade;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -104,6 +105,7 @@ impl Broker {
         show_controller(&lease, &parts.listening.metrics);
         parts.follow_recoveries();
         parts.retire_if_removed();
+        parts.upgrade_after_delay();
         let assignment = parts.assign()?;
         let followers = parts.serve_followers();
         let maintenance = parts.maintain()?;

@@ -2,6 +2,11 @@
 
 use thalweg_protocol::native::{Api, ApiRange};
 
+/// The requests without which two brokers do not accept each other. Earlier releases demand version 0 of each. This list never
+/// grows: a later request is optional, and is sent only once the metadata version shows that all brokers know it.
+const REQUIRED: [Api; 5] =
+    [Api::ReplicaFetch, Api::ReplicaSynced, Api::ClusterCall, Api::Probe, Api::ReplicaRead];
+
 /// The highest version of each request between brokers that both sides speak.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Versions(Vec<(Api, u16)>);
@@ -24,10 +29,18 @@ impl Versions {
     /// The highest common versions of this release and one that supports `theirs`.
     pub(super) fn common(theirs: &[ApiRange]) -> Result<Self, NoCommonVersion> {
         let between_brokers = Api::ALL.iter().copied().filter(|api| api.is_between_brokers());
-        between_brokers
-            .map(|api| Ok((api, common(api, theirs)?)))
-            .collect::<Result<_, _>>()
-            .map(Self)
+        Self::of_requests(between_brokers, theirs)
+    }
+
+    fn of_requests(
+        apis: impl Iterator<Item = Api>,
+        theirs: &[ApiRange],
+    ) -> Result<Self, NoCommonVersion> {
+        let version = |api| match common(api, theirs) {
+            Ok(version) => Some(Ok((api, version))),
+            Err(error) => REQUIRED.contains(&api).then_some(Err(error)),
+        };
+        apis.filter_map(version).collect::<Result<_, _>>().map(Self)
     }
 
     /// The version for requests of kind `api`.
@@ -65,6 +78,16 @@ mod tests {
         let newer = ranges(|range| range.version_max += 3);
         let versions = Versions::common(&newer).unwrap();
         assert_eq!(versions.of(Api::ClusterCall), Api::ClusterCall.range().version_max);
+    }
+
+    #[test]
+    fn earlier_release_may_lack_a_later_request() {
+        let first_release =
+            REQUIRED.map(|api| ApiRange { api: api.number(), version_min: 0, version_max: 0 });
+        assert!(Versions::common(&first_release).is_ok());
+        let with_later = REQUIRED.into_iter().chain([Api::Voters]);
+        let versions = Versions::of_requests(with_later, &first_release);
+        assert_eq!(versions, Ok(Versions(REQUIRED.map(|api| (api, 0)).into())));
     }
 
     #[test]

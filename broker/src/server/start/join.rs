@@ -327,13 +327,14 @@ impl Joining<'_> {
     }
 
     fn registration(&self, cluster: ClusterId, broker: BrokerId) -> Registration {
+        let release = self.listening.config.release.as_deref();
         Registration {
             cluster,
             broker,
             incarnation: self.listening.brokers.incarnation(),
             endpoints: endpoints(&self.listening.sockets),
             rack: self.listening.config.rack.clone(),
-            release: env!("CARGO_PKG_VERSION").to_owned(),
+            release: release.unwrap_or(env!("CARGO_PKG_VERSION")).to_owned(),
             metadata_version_max: METADATA_VERSION,
             directories: self.online().map(|dir| registered(dir)).collect(),
         }

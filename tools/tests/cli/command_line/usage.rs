@@ -38,7 +38,8 @@ fn help_and_version_are_no_errors() {
         let ran = run(thalweg().args(command).arg("--help"), b"").good();
         assert!(ran.stdout.contains("Usage: thalweg"), "{ran:?}");
     }
-    assert!(run(thalweg().arg("--version"), b"").good().stdout.starts_with("thalweg "));
+    let version = run(thalweg().arg("--version"), b"").good().stdout;
+    assert_eq!(version, concat!("thalweg ", env!("RELEASE"), "\n"));
 }
 
 #[test]
