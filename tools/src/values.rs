@@ -142,6 +142,18 @@ pub(crate) fn age(age: Duration) -> String {
     }
 }
 
+/// Names partitions as `events:0, events:1`. Of a long list, the first ones are named and the others counted.
+pub(crate) fn partitions<'a>(all: impl IntoIterator<Item = (&'a str, i32)>) -> String {
+    const NAMED_MAX: usize = 10;
+    let mut all = all.into_iter();
+    let named = all.by_ref().take(NAMED_MAX);
+    let mut names: Vec<_> = named.map(|(topic, index)| format!("{topic}:{index}")).collect();
+    if let more @ 1.. = all.count() {
+        names.push(format!("{more} more"));
+    }
+    names.join(", ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,5 +1,7 @@
 //! `thalweg cluster remove`: removes a broker that never comes back.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, BrokerRemoval, LastCopy, LeaderChoice};
@@ -8,10 +10,7 @@ use super::elect::{Chosen, end};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
-use crate::values::count;
-
-/// Maximum number of partitions that a message names; it counts the others.
-const NAMED_MAX: usize = 10;
+use crate::values::{self, count};
 
 /// Options of `thalweg cluster remove`.
 #[derive(Debug, Args)]
@@ -35,7 +34,7 @@ struct Outcome<'a> {
     lost: Vec<Loss<'a>>,
 }
 
-/// A partition that has lost records.
+/// A partition that may have lost records.
 #[derive(Serialize)]
 struct Loss<'a> {
     topic: &'a str,
@@ -80,17 +79,16 @@ async fn elect_other(admin: &Admin, copy: &LastCopy) -> Result<Option<BrokerId>,
 
 /// Names the partitions that would lose records, and the ways out.
 fn refusal(broker: BrokerId, copies: &[LastCopy]) -> String {
-    let named = copies.iter().take(NAMED_MAX);
-    let mut names: Vec<_> = named.map(|it| format!("{}:{}", it.topic, it.partition)).collect();
-    if let Some(more @ 1..) = copies.len().checked_sub(NAMED_MAX) {
-        names.push(format!("{more} more"));
-    }
     format!(
-        "nothing was changed: no other broker has all records of {}\n  hint: start broker {broker} again, and let other \
+        "nothing was changed: no other broker is known to have all records of {}\n  hint: start broker {broker} again, and let other \
          brokers copy them (`thalweg topic alter TOPIC --replication-factor 3`). Only if its disks are lost: --force \
          gives up what the others lack",
-        names.join(", ")
+        names(copies)
     )
+}
+
+fn names<'a>(copies: impl IntoIterator<Item = &'a LastCopy>) -> String {
+    values::partitions(copies.into_iter().map(|it| (it.topic.as_str(), it.partition.get())))
 }
 
 fn show(
@@ -104,8 +102,8 @@ fn show(
         let lost = lost.iter().map(loss).collect();
         return console.json(&Outcome { broker: broker.get(), replaced, not_replaced, lost });
     }
-    for (copy, leader) in lost {
-        console.line(&told(copy, *leader))?;
+    for line in consequences(broker, lost) {
+        console.line(&line)?;
     }
     console.line(&match replaced {
         0 => format!("broker {broker} is removed"),
@@ -128,22 +126,40 @@ fn loss((copy, leader): &(LastCopy, Option<BrokerId>)) -> Loss<'_> {
     Loss { topic: &copy.topic, partition, leader }
 }
 
-/// Says what a partition has lost.
-fn told(copy: &LastCopy, leader: Option<BrokerId>) -> String {
+/// Says how the partitions continue. Without the removed broker, nobody can tell whether another copy lacks records.
+fn consequences(removed: BrokerId, lost: &[(LastCopy, Option<BrokerId>)]) -> Vec<String> {
+    let mut continued: BTreeMap<BrokerId, Vec<&LastCopy>> = BTreeMap::new();
+    let (mut empty, mut lines) = (Vec::new(), Vec::new());
+    for (copy, leader) in lost {
+        match leader {
+            Some(leader) => continued.entry(*leader).or_default().push(copy),
+            None if copy.others.is_empty() => empty.push(copy),
+            None => lines.push(leaderless(copy)),
+        }
+    }
+    lines.extend(continued.into_iter().map(|(leader, copies)| {
+        format!(
+            "continued with the copy of broker {leader}, which is complete unless broker {removed} alone had the last \
+             records: {}",
+            names(copies)
+        )
+    }));
+    if !empty.is_empty() {
+        lines.push(format!(
+            "empty now, because broker {removed} had the only copy: {}",
+            names(empty)
+        ));
+    }
+    lines
+}
+
+fn leaderless(copy: &LastCopy) -> String {
     let at = format!("{}:{}", copy.topic, copy.partition);
     let others: Vec<String> = copy.others.iter().map(ToString::to_string).collect();
-    match leader {
-        Some(leader) => {
-            format!(
-                "{at} continues with the copy of broker {leader}; records that it lacked are lost"
-            )
-        }
-        None if others.is_empty() => format!("{at} begins empty: all its records are lost"),
-        None => format!(
-            "{at} has no leader: start one of its brokers, {}, then `thalweg cluster elect {at} --unclean`",
-            others.join(", ")
-        ),
-    }
+    format!(
+        "{at} has no leader: start one of its brokers, {}, then `thalweg cluster elect {at} --unclean`",
+        others.join(", ")
+    )
 }
 
 #[cfg(test)]
@@ -171,13 +187,19 @@ mod tests {
     }
 
     #[test]
-    fn losses_are_told() {
-        let told =
-            |others: &[i32], leader: Option<i32>| told(&copy(4, others), leader.map(BrokerId::new));
-        assert_eq!(told(&[], None), "events:4 begins empty: all its records are lost");
-        assert!(told(&[1, 2], Some(2)).contains("copy of broker 2"));
-        assert!(
-            told(&[1, 2], None).contains("its brokers, 1, 2, then `thalweg cluster elect events:4")
-        );
+    fn only_certain_losses_are_called_losses() {
+        let two = Some(BrokerId::new(2));
+        let lost = [
+            (copy(0, &[2]), two),
+            (copy(1, &[]), None),
+            (copy(2, &[2]), two),
+            (copy(4, &[1, 2]), None),
+        ];
+        let lines = consequences(BrokerId::new(3), &lost);
+        let [leaderless, continued, empty] = lines.as_slice() else { panic!("{lines:?}") };
+        assert!(leaderless.contains("its brokers, 1, 2, then `thalweg cluster elect events:4"));
+        assert!(continued.contains("copy of broker 2, which is complete unless broker 3 alone"));
+        assert!(continued.ends_with(": events:0, events:2"), "{continued}");
+        assert_eq!(empty, "empty now, because broker 3 had the only copy: events:1");
     }
 }

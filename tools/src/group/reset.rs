@@ -46,7 +46,7 @@ pub(crate) struct ResetArgs {
     #[arg(long, alias = "yes", conflicts_with = "dry_run")]
     execute: bool,
     /// Only show the changes, which is the default
-    #[arg(long)]
+    #[arg(long, visible_alias = "validate")]
     dry_run: bool,
     /// Write the present offsets to this file, from which --from-file can restore them; - is standard output
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]

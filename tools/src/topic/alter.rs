@@ -32,7 +32,7 @@ pub(crate) struct AlterArgs {
     #[arg(long = "reset", value_name = "KEY")]
     resets: Vec<String>,
     /// Only check whether the change is possible
-    #[arg(long)]
+    #[arg(long, visible_alias = "dry-run")]
     validate: bool,
     #[command(flatten)]
     connect: Connect,

@@ -35,7 +35,7 @@ pub(crate) struct ApplyArgs {
     #[arg(value_hint = ValueHint::FilePath)]
     file: PathBuf,
     /// Only show what would change
-    #[arg(long)]
+    #[arg(long, visible_alias = "validate")]
     dry_run: bool,
     /// Do not ask for confirmation; needed in scripts
     #[arg(short, long, conflicts_with = "dry_run")]

@@ -22,7 +22,7 @@ pub(crate) enum TopicCommand {
     List(ListArgs),
     /// Show partitions with their offsets and sizes, and settings
     Describe(DescribeArgs),
-    /// Add partitions, change settings
+    /// Add partitions, change settings or the number of replicas
     Alter(AlterArgs),
     /// Create and change topics to match a file; shows the differences first, and never deletes a topic
     Apply(ApplyArgs),

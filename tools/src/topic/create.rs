@@ -31,7 +31,7 @@ pub(crate) struct CreateArgs {
     #[arg(long)]
     if_not_exists: bool,
     /// Only check whether the topics could be created
-    #[arg(long)]
+    #[arg(long, visible_alias = "dry-run")]
     validate: bool,
     #[command(flatten)]
     connect: Connect,

@@ -29,6 +29,7 @@ fn apply_changes_topics_to_match_the_file() {
 
     let apply = |more: &[&str]| broker.run(&[&["topic", "apply", file], more].concat());
     let planned = apply(&["--dry-run"]).good();
+    assert_eq!(apply(&["--validate"]).good().stdout, planned.stdout);
     assert!(planned.stdout.contains("1 to create, 1 to change, 0 as"), "{planned:?}");
     for text in ["nothing was changed", "new records of a key in topic events may go to another"] {
         assert!(planned.stderr.contains(text), "{planned:?}");

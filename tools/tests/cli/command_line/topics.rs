@@ -97,6 +97,7 @@ fn topic_without_disk_space_is_refused() {
 fn validating_changes_nothing() {
     let (_folder, broker) = broker();
     broker.run(&["topic", "create", "events", "--validate"]).good();
+    broker.run(&["topic", "create", "events", "--dry-run"]).good();
     assert_eq!(
         broker.run(&["topic", "list", "--output", "json"]).good().json(),
         serde_json::json!([])
