@@ -18,5 +18,7 @@ pub mod replication;
 mod server;
 mod transport;
 
-pub use server::{Broker, CopiedMetadata, RecoverError, SecretError, StartError, StoppedBroker};
+pub use server::{
+    Broker, CopiedMetadata, NewCluster, RecoverError, SecretError, StartError, StoppedBroker,
+};
 pub use transport::PeerError;

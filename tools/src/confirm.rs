@@ -29,6 +29,11 @@ pub(crate) fn ask(console: &Console, question: &str) -> Result<(), Failure> {
     Err(Failure::failed("nothing was done"))
 }
 
+/// Asks a yes-or-no question if there is a terminal. Scripts continue without an answer.
+pub(crate) fn ask_people(console: &Console, question: &str) -> Result<(), Failure> {
+    if can_ask(console) { ask(console, question) } else { Ok(()) }
+}
+
 fn can_ask(console: &Console) -> bool {
     console.errors_are_terminal() && io::IsTerminal::is_terminal(&io::stdin())
 }

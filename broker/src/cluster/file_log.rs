@@ -31,6 +31,7 @@ use super::log_folder::{self, Extension, io, rename_temporary, write_temporary};
 use super::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,
 };
+use super::record::Record;
 use super::stored::{self, Effect, Entry, FORMAT, LOG_HEAD_BYTES};
 
 #[derive(Clone, Debug)]
@@ -87,6 +88,20 @@ impl FileMetadataLog {
     /// The time of the last proposal. `None` after a snapshot, which contains no times.
     pub fn last_time(&self) -> Option<TimestampMs> {
         self.recent.last_time()
+    }
+
+    /// Replaces all metadata, in one step, with the image to which `records` lead from the empty image. Index and term do not
+    /// fall, but no copy of the former log can follow this log.
+    pub fn start_over(&mut self, records: &[Record]) -> Result<(), MetadataLogError> {
+        self.check_alive()?;
+        let (index, term) = (self.image.index().next(), self.image.term());
+        let image = Image::default().with_entry(index, term, records);
+        let image = image.map_err(|source| MetadataLogError::Replay { index, source })?;
+        let last = EntryId { index, term, checksum: 0 };
+        self.replace_files(index, &stored::encode_snapshot(&image, last))?;
+        self.recent = RecentEntries::after(last);
+        self.publish(image);
+        Ok(())
     }
 
     fn publish(&mut self, image: Image) {

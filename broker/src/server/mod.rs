@@ -31,5 +31,5 @@ mod start;
 mod stop;
 
 pub use peers::SecretError;
-pub use recover::{CopiedMetadata, RecoverError, StoppedBroker};
+pub use recover::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
 pub use start::{Broker, StartError};

@@ -1,12 +1,12 @@
 //! Recovers a cluster that has lost the majority of its voters, from the data folder of a stopped broker: describes its copy of
-//! the metadata, makes this broker the controller, or sets the metadata aside.
+//! the metadata, makes this broker the controller, or sets the metadata aside. Also makes a new cluster of a copy of the folder.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{BrokerId, ClusterId, DirectoryId, TimestampMs};
+use thalweg_protocol::{BrokerId, ClusterId, DirectoryId, PartitionIndex, TimestampMs, TopicName};
 use thalweg_storage::fs::OsFileSystem;
 use thalweg_storage::{LogDir, LogDirOptions, OpenDirError, OpenFiles, Owner};
 
@@ -14,8 +14,8 @@ use super::peers::{ClusterSecret, SecretError, ask_others};
 use crate::base::{Clock, SystemClock};
 use crate::cluster::{
     ControllerView, FileMetadataLog, FileMetadataLogOptions, Image, MetadataLog, MetadataLogError,
-    Partition, Proposal, Refusal, VoterId, Voters, forget_vote, has_vote, plan_recovery,
-    take_over_entries,
+    Partition, Proposal, Refusal, VoterId, Voters, forget_vote, has_vote, plan_new_cluster,
+    plan_recovery, take_over_entries,
 };
 use crate::transport::PeerError;
 
@@ -108,6 +108,9 @@ pub enum RecoverError {
          changed. Start this broker, or start the one that was recovered first"
     )]
     StillNeeded { broker: BrokerId },
+    /// A further data folder is none of this broker's.
+    #[error("{} is no data folder of broker {broker}: nothing was changed; name the folders of one broker", dir.display())]
+    OthersFolder { dir: PathBuf, broker: BrokerId },
     #[error("cannot put {} aside: {source}", folder.display())]
     PutAside { folder: PathBuf, source: io::Error },
 }
@@ -133,6 +136,15 @@ pub struct CopiedMetadata {
     pub others: Vec<(BrokerId, String)>,
 }
 
+/// Describes the parts that a new cluster lacks, compared with the original.
+#[derive(Clone, Debug)]
+pub struct NewCluster {
+    /// The partitions of which the broker had no replica, by topic. They begin empty.
+    pub emptied: Vec<(TopicName, PartitionIndex)>,
+    /// The number of partitions in data folders that were not named. They are offline.
+    pub offline: usize,
+}
+
 /// Locks the data folder of a stopped broker, so that nobody can start it.
 #[derive(Debug)]
 pub struct StoppedBroker {
@@ -146,7 +158,7 @@ impl StoppedBroker {
     /// Opens the first data folder of a broker. `secret_file` contains the secret that the brokers share, if they have one.
     pub fn open(data_dir: &Path, secret_file: Option<&Path>) -> Result<Self, RecoverError> {
         let dir = data_dir.to_owned();
-        if !dir.join("meta.properties").exists() {
+        if !is_data_folder(&dir) {
             return Err(RecoverError::NoBroker { dir });
         }
         let folder = dir.join(METADATA_FOLDER);
@@ -154,10 +166,7 @@ impl StoppedBroker {
             return Err(RecoverError::NoMetadata { dir });
         }
         let secret = secret_file.map(ClusterSecret::read).transpose()?.unwrap_or_default();
-        let owner = Owner { node: BrokerId::NONE, cluster: None };
-        let options =
-            LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(16) };
-        let opened = LogDir::open(Arc::new(OsFileSystem), data_dir, &owner, options)?;
+        let opened = lock(data_dir)?;
         let options = FileMetadataLogOptions { folder, snapshot_log_bytes: u64::MAX };
         let log = FileMetadataLog::open(Arc::new(OsFileSystem), options)?;
         if log.image().is_empty() {
@@ -215,6 +224,48 @@ impl StoppedBroker {
         Ok(self.dir.set_recovery(self.log.image().recovery())?)
     }
 
+    /// Makes this copy of a broker the only broker of a cluster with a new id. Contacts no other broker. `further_dirs` are the
+    /// broker's data folders after the first.
+    ///
+    /// The folders get the new id before the metadata does. After an interruption the two differ, so the broker does not
+    /// start until this is repeated.
+    pub fn form_new_cluster(
+        &mut self,
+        further_dirs: &[PathBuf],
+    ) -> Result<NewCluster, RecoverError> {
+        let mut dirs = vec![Arc::clone(&self.dir)];
+        for path in further_dirs {
+            dirs.push(self.lock_further(path)?);
+        }
+        let folder = self.dir.path().join(METADATA_FOLDER);
+        take_over_entries(self.dir.fs(), &folder, &mut self.log)?;
+        let (image, cluster) = (self.log.image(), ClusterId::random());
+        let records = plan_new_cluster(&image, self.broker, cluster)?;
+        for dir in &dirs {
+            dir.move_to_cluster(cluster)?;
+        }
+        forget_vote(self.dir.fs().as_ref(), &folder)?;
+        self.log.start_over(&records)?;
+        let emptied = image.partitions().filter(|(_, it)| it.replica(self.broker).is_none());
+        let is_named =
+            |id| id == DirectoryId::NONE || dirs.iter().any(|it| it.directory_id() == id);
+        let replicas = image.partitions().filter_map(|(_, it)| it.replica(self.broker));
+        Ok(NewCluster {
+            emptied: emptied.map(|(topic, it)| (topic.name.clone(), it.index)).collect(),
+            offline: replicas.filter(|replica| !is_named(replica.directory)).count(),
+        })
+    }
+
+    /// Locks another data folder of this broker.
+    fn lock_further(&self, path: &Path) -> Result<Arc<LogDir>, RecoverError> {
+        let image = self.log.image();
+        let is_own = |dir: &Arc<LogDir>| {
+            image.broker(self.broker).is_some_and(|it| it.directories.contains(&dir.directory_id()))
+        };
+        let dir = is_data_folder(path).then(|| lock(path)).transpose()?.filter(is_own);
+        dir.ok_or_else(|| RecoverError::OthersFolder { dir: path.to_owned(), broker: self.broker })
+    }
+
     /// Sets the metadata aside, so that the broker copies it again when it joins. Returns the new path.
     pub async fn forget_metadata(self) -> Result<PathBuf, RecoverError> {
         let image = self.log.image();
@@ -236,6 +287,18 @@ impl StoppedBroker {
         renamed.map_err(|source| RecoverError::PutAside { folder, source })?;
         Ok(aside)
     }
+}
+
+/// Whether a broker has used the folder. Opening another folder would make it a data folder.
+fn is_data_folder(path: &Path) -> bool {
+    path.join("meta.properties").exists()
+}
+
+fn lock(path: &Path) -> Result<Arc<LogDir>, OpenDirError> {
+    let owner = Owner { node: BrokerId::NONE, cluster: None };
+    let options =
+        LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(16) };
+    LogDir::open(Arc::new(OsFileSystem), path, &owner, options)
 }
 
 /// Refuses the recovery if the voters in `running` can elect a controller, alone or once `stopped` is started.

@@ -1,29 +1,47 @@
-//! `thalweg cluster recover`: inspects the metadata copy of a stopped broker, and can make that broker the controller.
+//! `thalweg cluster recover`: inspects the metadata copy of a stopped broker, and can make that broker the controller of
+//! its cluster, or of a new cluster.
 
 use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_broker::{CopiedMetadata, RecoverError, StoppedBroker};
+use thalweg_broker::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
 use thalweg_client::TimestampMs;
 
+use crate::confirm::ask_people;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::timestamp;
-use crate::values::grouped;
+use crate::values::{self, count, grouped};
+
+const KEEPS_ID: &str = "warning: --unsafe-alone keeps the cluster's id. If the other brokers still run anywhere, they stop as soon \
+    as this broker reaches them, and do not start again. For a backup, or another copy of a cluster that still exists, use \
+    --new-cluster instead";
+
+const LEAVES_CLUSTER: &str =
+    "With --new-cluster this folder can never join its former cluster again. Is it a copy?";
 
 /// Options of `thalweg cluster recover`.
 #[derive(Debug, Args)]
 #[command(after_help = "Without an option it only shows how far the metadata goes.\n\
     When a majority of the voters is lost for good: compare the remaining brokers, each stopped, and use --unsafe-alone on \
-    the one whose metadata goes furthest.")]
+    the one whose metadata goes furthest.\n\
+    To start a backup or a snapshot of a broker's disks beside the original cluster, use --new-cluster.")]
+#[expect(clippy::struct_excessive_bools, reason = "each is an option")]
 pub(crate) struct RecoverArgs {
-    /// The first data folder of the stopped broker
-    #[arg(long, value_name = "FOLDER")]
-    data_dir: PathBuf,
-    /// Continue with this broker alone; changes that are missing in its copy of the metadata are lost
+    /// The first data folder of the stopped broker; with --new-cluster, repeat the option for its other folders
+    #[arg(long = "data-dir", value_name = "FOLDER", required = true)]
+    data_dirs: Vec<PathBuf>,
+    /// Continue with this broker alone; changes that are missing in its copy of the metadata are lost, and the
+    /// cluster's other brokers stop if they still run
     #[arg(long)]
     unsafe_alone: bool,
+    /// Make a copy of a broker's folders a cluster of its own, with a new id, which never disturbs the original
+    #[arg(long, conflicts_with = "forget_metadata")]
+    new_cluster: bool,
+    /// Do not ask for confirmation on a terminal
+    #[arg(short, long)]
+    yes: bool,
     /// Move the metadata out of the way, for a broker that did not take part when the cluster was recovered
     #[arg(long, conflicts_with = "unsafe_alone")]
     forget_metadata: bool,
@@ -46,30 +64,87 @@ struct Shown {
     recovered: bool,
     /// The folder to which the metadata was moved.
     forgotten: Option<PathBuf>,
+    /// The cluster that the folder has left for a new cluster.
+    former_cluster: Option<String>,
+    /// The number of partitions that begin empty in the new cluster.
+    partitions_emptied: usize,
 }
 
 impl RecoverArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let failed = |error: RecoverError| Failure::failed(error.to_string());
+        let Some((first, further)) = self.data_dirs.split_first() else {
+            return Err(Failure::usage("name the broker's data folder with --data-dir"));
+        };
+        if !further.is_empty() && !self.new_cluster {
+            return Err(Failure::usage("only --new-cluster takes several folders: name the first"));
+        }
         let secret = self.cluster_secret_file.as_deref();
-        let mut stopped = StoppedBroker::open(&self.data_dir, secret).map_err(failed)?;
+        let mut stopped = StoppedBroker::open(first, secret)?;
+        if self.new_cluster {
+            self.confirm(console, LEAVES_CLUSTER)?;
+            return form_new_cluster(&mut stopped, further, console);
+        }
         let mut found = stopped.describe();
         let losses = losses(&found);
         if self.unsafe_alone {
-            stopped.recover_alone().await.map_err(failed)?;
+            if !found.keeps_metadata_alone {
+                console.note(KEEPS_ID);
+                self.confirm(console, "Is the majority of the voters lost for good?")?;
+            }
+            stopped.recover_alone().await?;
             found = stopped.describe();
         }
-        let forgotten = if self.forget_metadata {
-            Some(stopped.forget_metadata().await.map_err(failed)?)
-        } else {
-            None
-        };
+        let forgotten =
+            if self.forget_metadata { Some(stopped.forget_metadata().await?) } else { None };
         let shown = Shown::of(&found, self.unsafe_alone, forgotten);
         if console.is_json() {
             return console.json(&shown);
         }
         Ok(console.line(&text(&found, &shown, &losses))?)
     }
+
+    fn confirm(&self, console: &Console, question: &str) -> Result<(), Failure> {
+        if self.yes { Ok(()) } else { ask_people(console, question) }
+    }
+}
+
+impl From<RecoverError> for Failure {
+    fn from(error: RecoverError) -> Self {
+        Self::failed(error.to_string())
+    }
+}
+
+fn form_new_cluster(
+    stopped: &mut StoppedBroker,
+    further_dirs: &[PathBuf],
+    console: &mut Console,
+) -> Result<(), Failure> {
+    let former = stopped.describe().cluster;
+    let NewCluster { emptied, offline } = stopped.form_new_cluster(further_dirs)?;
+    let found = stopped.describe();
+    if offline > 0 {
+        console.note(&format!(
+            "warning: other data folders of this broker hold {}, offline until you repeat the command with --data-dir for \
+             each folder",
+            count(offline, "partition")
+        ));
+    }
+    if console.is_json() {
+        let (former_cluster, partitions_emptied) = (Some(former.to_string()), emptied.len());
+        let shown = Shown { former_cluster, partitions_emptied, ..Shown::of(&found, true, None) };
+        return console.json(&shown);
+    }
+    console.line(&head(&found))?;
+    if !emptied.is_empty() {
+        let names =
+            values::partitions(emptied.iter().map(|(topic, it)| (topic.as_str(), it.get())));
+        console.line(&format!("empty, because this broker had no replica: {names}"))?;
+    }
+    Ok(console.line(&format!(
+        "\nBroker {} has left cluster {former}, and is alone in a new cluster; each partition has one replica.\n\
+         Start it without `join` and `cluster_id`, at an address that the former cluster does not use.",
+        found.broker
+    ))?)
 }
 
 impl Shown {
@@ -86,6 +161,8 @@ impl Shown {
             partitions_with_controller_only: found.partitions_with_controller_only,
             recovered,
             forgotten,
+            former_cluster: None,
+            partitions_emptied: 0,
         }
     }
 }
@@ -103,15 +180,19 @@ fn losses(found: &CopiedMetadata) -> String {
     )
 }
 
-fn text(found: &CopiedMetadata, shown: &Shown, losses: &str) -> String {
+fn head(found: &CopiedMetadata) -> String {
     let CopiedMetadata { cluster, broker, controller, .. } = found;
     let time = found.last_time.map(|at| format!(" ({})", timestamp::print(at))).unwrap_or_default();
     let (entry, topics) = (grouped(found.last_entry), grouped(found.topics));
     let partitions = grouped(found.partitions);
-    let head = format!(
+    format!(
         "cluster {cluster}   broker {broker}   controller {controller}\n\
          metadata up to entry {entry}{time}: {topics} topics, {partitions} partitions"
-    );
+    )
+}
+
+fn text(found: &CopiedMetadata, shown: &Shown, losses: &str) -> String {
+    let (head, broker) = (head(found), found.broker);
     let others: Vec<&str> = found.others.iter().map(|(_, address)| address.as_str()).collect();
     let next = if let Some(aside) = &shown.forgotten {
         format!(
@@ -130,7 +211,7 @@ fn text(found: &CopiedMetadata, shown: &Shown, losses: &str) -> String {
     } else {
         format!(
             "{losses}\n\nIf a majority of the voters will not come back, the broker whose metadata goes furthest takes over with \
-             --unsafe-alone"
+             --unsafe-alone. If this folder is a copy and the original cluster still exists, use --new-cluster"
         )
     };
     format!("{head}\n\n{next}")

@@ -15,6 +15,7 @@
 //! - `power_cut`: The same as `leaders` when one broker loses power, or all do.
 //! - `removal`: A broker that was removed while it was isolated stops when it reaches the others.
 //! - `forming`: New brokers with the same `join` list form a cluster, but not while one of them is missing.
+//! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `failover`: Writes continue after each of these faults; prints how soon.
 //!
 //! `N` is the number of faults in `chaos`, `leaders` and `failover`, and `MINUTES` the length of `chaos`. `SEED` determines
@@ -34,6 +35,7 @@ mod brokers;
 mod chaos;
 mod commands;
 mod controller;
+mod copy;
 mod damage;
 mod described;
 mod failover;

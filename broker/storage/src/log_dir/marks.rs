@@ -73,6 +73,14 @@ impl LogDir {
         self.change_properties(|it| Properties { claimed_by: Some(cluster), ..it })
     }
 
+    /// Gives the directory to a new cluster, which knows nothing of the former cluster's recoveries and addresses.
+    pub fn move_to_cluster(&self, cluster: ClusterId) -> Result<(), OpenDirError> {
+        self.change_properties(|mut properties| {
+            properties.identity.cluster = Some(cluster);
+            Properties { recovery: 0, claimed_by: None, ..properties }
+        })
+    }
+
     /// Replaces `meta.properties` durably. As with every checkpoint, the reserve provides space on a full disk, and a
     /// failure changes the directory's state.
     pub(super) fn change_properties(

@@ -2,6 +2,7 @@
 //! the broker is running, killed and restarted.
 
 mod documents;
+mod questions;
 mod tables;
 mod terminal;
 mod typing;
