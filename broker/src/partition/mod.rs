@@ -44,6 +44,7 @@ mod primitives;
 mod read;
 mod reader;
 mod recompression;
+mod repair_state;
 mod replica;
 mod replicas;
 mod role;

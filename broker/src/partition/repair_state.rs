@@ -1,0 +1,13 @@
+//! What the attempts to repair a replica's damage have shown so far.
+
+use thalweg_storage::BadRange;
+
+#[derive(Debug, Default)]
+pub(super) struct RepairState {
+    /// Damaged ranges that every other replica lacks too. Only for these are readers told where to continue.
+    pub(super) lost: Vec<BadRange>,
+    /// The records of the other replicas do not fit into this log, so it has to be copied as a whole.
+    pub(super) wants_copy: bool,
+    /// The repair cannot end soon, so the replica joins the ISR with its damage.
+    pub(super) may_join: bool,
+}
