@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
 use super::in_pool::ITEMS_AT_ONCE;
@@ -51,14 +51,12 @@ pub(super) fn begin(services: Arc<Services>, mut request: Request, context: &Con
     let attempt = request.is_short().then(|| now(&services.table, &request)).flatten();
     let early_end = context.early_end.clone();
     if let Some(attempt) = attempt {
-        let enough = attempt.is_enough(&request) || request.wait_max.is_zero();
-        if enough && !attempt.is_cold() {
+        if attempt.is_enough(&request) || request.wait_max.is_zero() {
             return Started::Ready(Ok(super::Response::Fetch(attempt.into_response())));
         }
         return Started::Pending(Box::pin(async move {
-            let attempt =
-                if enough { attempt } else { wait(&services, &Arc::new(request), early_end).await };
-            Ok(super::Response::Fetch(warm(&services, attempt).await.into_response()))
+            let attempt = wait(&services, &Arc::new(request), early_end).await;
+            Ok(super::Response::Fetch(attempt.into_response()))
         }));
     }
     Started::Pending(Box::pin(async move {
@@ -66,7 +64,7 @@ pub(super) fn begin(services: Arc<Services>, mut request: Request, context: &Con
         let attempt = read(&services, &request).await;
         let enough = attempt.is_enough(&request) || request.wait_max.is_zero();
         let attempt = if enough { attempt } else { wait(&services, &request, early_end).await };
-        Ok(super::Response::Fetch(warm(&services, attempt).await.into_response()))
+        Ok(super::Response::Fetch(attempt.into_response()))
     }))
 }
 
@@ -118,10 +116,7 @@ async fn read(services: &Services, request: &Arc<Request>) -> Attempt {
     let (table, request) = (Arc::clone(&services.table), Arc::clone(request));
     let waiting: Reading = |partition, wanted| partition.fetch(wanted).map(Some);
     let read = move || {
-        let read = attempt(&table, &request, waiting);
-        let mut attempt = read.expect("a read that may block covers every partition");
-        attempt.populate();
-        attempt
+        attempt(&table, &request, waiting).expect("a read that may block covers every partition")
     };
     services.reads.run(read).await
 }
@@ -153,40 +148,9 @@ async fn wait(
     }
 }
 
-/// Reads records that are only on disk into memory, in the read pool.
-async fn warm(services: &Services, attempt: Attempt) -> Attempt {
-    if !attempt.is_cold() {
-        return attempt;
-    }
-    services
-        .reads
-        .run(move || {
-            let mut attempt = attempt;
-            attempt.populate();
-            attempt
-        })
-        .await
-}
-
 impl Attempt {
     const fn is_enough(&self, request: &Request) -> bool {
         self.failed || self.bytes >= request.bytes_min
-    }
-
-    fn is_cold(&self) -> bool {
-        self.items.iter().any(|(_, outcome)| outcome.as_ref().is_ok_and(Fetched::is_cold))
-    }
-
-    /// Reads all records into memory. Waits for the disk.
-    fn populate(&mut self) {
-        for (_, outcome) in &mut self.items {
-            if let Ok(fetched) = outcome
-                && let Err(error) = fetched.populate()
-            {
-                let message = format!("cannot read the log from disk: {error}");
-                *outcome = Err(Failure::new(ErrorCode::StorageOffline, message));
-            }
-        }
     }
 
     fn into_response(self) -> Response {

@@ -241,7 +241,6 @@ fn next_time(partition: &Partition, offset: Offset) -> Option<TimestampMs> {
     let mut from = offset;
     for _ in 0..READS_MAX {
         let read = partition.reader().read(from, READ_BYTES, end, true).ok()?;
-        read.populate().ok()?;
         let next = read.next();
         for batch in BatchReader::new(read.into_bytes()) {
             let records = batch.ok()?.records().ok()?;

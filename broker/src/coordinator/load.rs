@@ -31,9 +31,9 @@ pub(super) enum LoadError {
     /// The log cannot be read.
     #[error(transparent)]
     Read(#[from] ReadError),
-    /// The disk failed.
-    #[error(transparent)]
-    Io(#[from] std::io::Error),
+    /// The log is damaged, and another replica may have the records.
+    #[error("{0}; waiting for the records of another replica, whose broker must run")]
+    Repairing(ReadError),
     /// The records are damaged.
     #[error(transparent)]
     Replay(#[from] ReplayError),
@@ -54,7 +54,7 @@ impl LoadError {
     }
 }
 
-/// Reads the whole log. Damaged ranges are an error, or skipped with `skip_damage`. Waits for the disk.
+/// Reads the whole log. Damaged ranges are an error, or skipped with `skip_damage` if no replica has them. Waits for the disk.
 pub(super) fn load(
     partition: &Partition,
     options: &Arc<GroupOptions>,
@@ -67,6 +67,9 @@ pub(super) fn load(
     let (mut at, mut records, mut skipped) = (reader.log_start(), 0, Vec::new());
     while at < end {
         let read = match reader.read(at, READ_BYTES, end, true) {
+            Err(damage) if partition.may_repair(&damage) => {
+                return Err(LoadError::Repairing(damage));
+            }
             Err(damage @ ReadError::Corrupt { next_good, .. }) if skip_damage => {
                 skipped.push(damage.into());
                 at = next_good.max(at.next());
@@ -74,7 +77,6 @@ pub(super) fn load(
             }
             read => read?,
         };
-        read.populate()?;
         let next = read.next();
         if next <= at {
             return Err(LoadError::Gap { at, end });

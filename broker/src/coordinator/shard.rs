@@ -38,7 +38,8 @@ pub(super) const QUEUE_MAX: usize = 8_192;
 const RETRY: Duration = Duration::from_millis(500);
 
 /// The way out if the log is damaged.
-const SKIP_DAMAGE: &str = "let another replica lead, or restart with groups.skip_damage=true";
+const SKIP_DAMAGE: &str =
+    "no other replica has these records; restart with groups.skip_damage=true";
 
 /// The way out if the log is missing.
 const CONTINUE_WITHOUT: &str =

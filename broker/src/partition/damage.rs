@@ -1,22 +1,94 @@
-//! Handles committed records that are damaged on the leader's disk: a follower copies them from another follower. If no
-//! replica has them, it marks them as lost.
+//! Damaged records of one replica: what clients and the leader are told until they are repaired, the repair itself, and
+//! reads for other replicas that have damage. `replication/healer.rs` drives the repairs.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, MutexGuard, PoisonError};
 
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{Read, ReadError};
+use thalweg_storage::{BadRange, FindRecords, Read, ReadError, RepairError, repair};
 
 use super::error::PartitionError;
 use super::following::{FollowerState, LeaderOffsets};
 use super::history::{DamagedRange, ReplicaPosition};
 use super::partition::Partition;
+use super::repair_state::RepairState;
 
 impl Partition {
-    /// Whether damaged ranges of this log are known. A follower with a damaged log copies everything again: it must not lead
-    /// as if it had all records.
-    pub(super) fn is_damaged(&self) -> bool {
-        let log_start = self.reader.log_start();
-        self.reader.bad_ranges().iter().any(|range| range.next_good > log_start)
+    /// The ranges of this log that are known to be damaged, in the order of their offsets.
+    pub fn damage(&self) -> Vec<BadRange> {
+        let mut ranges = self.reader.bad_ranges();
+        ranges.sort_unstable_by_key(|range| range.from);
+        ranges
+    }
+
+    pub fn is_damaged(&self) -> bool {
+        !self.reader.bad_ranges().is_empty()
+    }
+
+    /// Logs and counts the damage that was found since the last call.
+    pub fn report_new_damage(&self) {
+        let found = self.reader.take_new_bad_ranges();
+        let Some(BadRange { from, next_good }) = found.first() else { return };
+        self.directory.metrics().recovery.corrupt_ranges.increment(found.len() as u64);
+        tracing::error!(partition = %self, %from, %next_good, ranges = found.len(), folder = %self.reader.folder().display(), "records are damaged on the disk; check its health");
+    }
+
+    /// Repairs the segment that contains `at` with the records that `find` returns, and returns the number of offsets that
+    /// can be read again. The replica keeps its role and all its intact records meanwhile. Blocks on the disk.
+    pub fn repair(
+        &self,
+        at: Offset,
+        find: FindRecords<'_>,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<u64, RepairError> {
+        repair(&self.reader, &|with| self.with_log(with), at, find, goes_on)
+    }
+
+    /// Whether readers that have met this error should wait, because another replica may have the records.
+    pub fn may_repair(&self, error: &ReadError) -> bool {
+        matches!(error, ReadError::Corrupt { from, is_lost: false, .. } if self.may_repair_at(*from))
+    }
+
+    pub(super) fn may_repair_at(&self, offset: Offset) -> bool {
+        self.has_followers.load(Ordering::Acquire)
+            && !self.repair_state().lost.iter().any(|range| range.contains(offset))
+    }
+
+    /// Sets whether every other replica lacks the records of `range` too.
+    pub fn set_lost(&self, range: BadRange, is_lost: bool) {
+        let mut state = self.repair_state();
+        state.lost.retain(|known| !known.contains(range.from));
+        state.lost.extend(is_lost.then_some(range));
+    }
+
+    /// Asks the leader for a new copy of the whole log, because the damage cannot be repaired in place. The leader first
+    /// takes this replica out of the ISR.
+    pub fn request_copy(&self) {
+        self.repair_state().wants_copy = true;
+    }
+
+    pub fn wants_copy(&self) -> bool {
+        self.is_damaged() && self.repair_state().wants_copy
+    }
+
+    /// Whether this replica must not fetch yet: it would join the ISR, and might be elected while it is damaged.
+    pub fn awaits_repair(&self) -> bool {
+        self.is_joining() && self.is_damaged() && !self.repair_state().may_join
+    }
+
+    /// Lets this replica join the ISR with its damage. Returns false if it may already.
+    pub fn stop_awaiting_repair(&self) -> bool {
+        !std::mem::replace(&mut self.repair_state().may_join, true)
+    }
+
+    /// Call this when no damage is left.
+    pub fn end_repair(&self) {
+        *self.repair_state() = RepairState::default();
+    }
+
+    fn repair_state(&self) -> MutexGuard<'_, RepairState> {
+        // Independent fields, so a panic cannot leave them inconsistent.
+        self.repair_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The damaged range that caused `error` for a follower at `from`. `None` for other errors, and if the damaged records
@@ -37,24 +109,15 @@ impl Partition {
         (next > from).then_some(DamagedRange { epoch, next, followers, leaders })
     }
 
-    /// Reads committed records from `from` on for another follower of the leader of `epoch`; an error if this replica lacks
-    /// them, too. May block on the disk.
-    ///
-    /// Both histories were compared with the leader's in this epoch, so that both replicas hold the same below their high
-    /// watermarks.
-    pub fn read_for_follower(
+    /// Reads committed records from `from` on for another replica in the leader epoch `epoch`; `None` if this replica lacks
+    /// them too. May block on the disk.
+    pub fn read_for_replica(
         &self,
         epoch: LeaderEpoch,
         from: Offset,
         bytes_max: usize,
     ) -> Result<Option<Read>, PartitionError> {
-        self.check_follows(epoch)?;
-        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
-        let compared = replica.follower().filter(|follower| follower.is_compared());
-        let Some(committed) = compared.map(FollowerState::high_watermark) else {
-            return Err(PartitionError::HighWatermarkUnknown { name: self.to_string() });
-        };
-        drop(replica);
+        let committed = self.committed_in(epoch)?;
         let checked = self.reader.check_batch(from);
         let read =
             checked.and_then(|()| self.reader.read_replica_below(from, bytes_max, committed, true));
@@ -67,6 +130,18 @@ impl Partition {
             Err(ReadError::Corrupt { .. } | ReadError::OutOfRange { .. }) => Ok(None),
             Err(error) => Err(PartitionError::Read { name: self.to_string(), error }),
         }
+    }
+
+    /// The offset below which this replica has the same records as the leader of `epoch`, and knows that they are committed.
+    fn committed_in(&self, epoch: LeaderEpoch) -> Result<Offset, PartitionError> {
+        if self.check_leads(epoch).is_ok() {
+            return Ok(self.high_watermark());
+        }
+        self.check_follows(epoch)?;
+        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
+        let compared = replica.follower().filter(|follower| follower.is_compared());
+        let unknown = || PartitionError::HighWatermarkUnknown { name: self.to_string() };
+        compared.map(FollowerState::high_watermark).ok_or_else(unknown)
     }
 
     /// Continues after a damaged range that no replica can read. Reads of this range return an error.

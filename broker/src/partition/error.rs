@@ -91,6 +91,12 @@ pub enum PartitionError {
         /// The follower's log end.
         offset: Offset,
     },
+    /// Records are damaged here, and another replica may have them.
+    #[error(
+        "{name}: the records at offset {offset} are damaged on this broker and are being copied from another replica; \
+         try again, and start the brokers of the other replicas if they are down"
+    )]
+    Repairing { name: String, offset: Offset },
     /// The logs of leader and follower both have damaged ranges.
     #[error(
         "{name}: the logs of this leader and of broker {broker} are both damaged: neither is dropped, for each may have what the \
@@ -194,7 +200,7 @@ impl PartitionError {
         match self {
             Self::UnknownTopic { .. } => ErrorCode::UnknownTopic,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
-            Self::HighWatermarkUnknown { .. } | Self::DiskHangs { .. } => {
+            Self::HighWatermarkUnknown { .. } | Self::DiskHangs { .. } | Self::Repairing { .. } => {
                 ErrorCode::LeaderNotAvailable
             }
             Self::NotLeader { leader, .. } if *leader == BrokerId::NONE => {

@@ -39,7 +39,7 @@ impl Partition {
             log_end: log.ends.log_end,
             synced_end: log.ends.synced_end,
             removed_tombstones_end: self.reader.removed_tombstones_end(),
-            is_damaged: compares && self.is_damaged(),
+            is_damaged: self.wants_copy(),
         }
     }
 

@@ -12,6 +12,9 @@ use crate::base::{Clock, Monotonic, Tasks};
 /// How often free space and the lag of followers are checked.
 const TICK: Duration = Duration::from_millis(500);
 
+/// Reads verify the checksums of records that are older than this, or at the latest twice as old.
+const FRESH_FOR: Duration = Duration::from_secs(30);
+
 /// The intervals of periodic work.
 #[derive(Clone, Copy, Debug)]
 pub struct MaintenanceOptions {
@@ -47,6 +50,7 @@ impl Maintenance {
             clock,
             last_checkpoint: Monotonic::ZERO,
             last_retention: Monotonic::ZERO,
+            last_expiry: Monotonic::ZERO,
         };
         let run = move || rounds.run(&stopped);
         let working = tasks.spawn_thread("maintenance", run)?;
@@ -78,6 +82,7 @@ struct Rounds {
     clock: Arc<dyn Clock>,
     last_checkpoint: Monotonic,
     last_retention: Monotonic,
+    last_expiry: Monotonic,
 }
 
 impl Rounds {
@@ -103,6 +108,12 @@ impl Rounds {
         if now.since(self.last_retention) >= self.options.retention_interval {
             self.last_retention = now;
             self.retain();
+        }
+        if now.since(self.last_expiry) >= FRESH_FOR {
+            self.last_expiry = now;
+            for partition in self.table.online() {
+                partition.reader().expire_freshness();
+            }
         }
     }
 

@@ -12,7 +12,7 @@ use thalweg_protocol::{
 };
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{
-    DeletedSegments, Log, LogDir, LogError, LogReader, RecoveryMark, ResumedSequences, ScrubResult,
+    DeletedSegments, Log, LogDir, LogError, LogReader, RecoveryMark, ResumedSequences,
     SegmentAppend, Urgency,
 };
 
@@ -21,6 +21,7 @@ use super::directory::Directory;
 use super::error::PartitionError;
 use super::high_watermark::Durability;
 use super::peers::{FollowerEvents, IsrRequests};
+use super::repair_state::RepairState;
 use super::replica::{Input, Replica};
 use super::settings::Settings;
 use super::sync_target::SyncTarget;
@@ -74,6 +75,7 @@ pub struct Partition {
     pub(super) settings: ArcSwap<Settings>,
     pub(super) waiters: Waiters,
     pub(super) resumed_sequences: Mutex<ResumedSequences>,
+    pub(super) repair_state: Mutex<RepairState>,
     /// Written by effects of `replica`, read without a lock.
     pub(super) high_watermark: AtomicI64,
     /// The epoch in which this broker leads, or -1.
@@ -118,6 +120,7 @@ impl Partition {
             settings: ArcSwap::from_pointee(parts.settings),
             waiters: Waiters::default(),
             resumed_sequences: Mutex::default(),
+            repair_state: Mutex::default(),
             high_watermark: AtomicI64::new(high_watermark.get()),
             leading: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
             epoch_start: AtomicI64::new(i64::MIN),
@@ -289,13 +292,6 @@ impl Partition {
     /// Whether it was deleted.
     pub(super) fn is_deleted(&self) -> bool {
         self.deleted.load(Ordering::Acquire)
-    }
-
-    /// Counts the result of one piece of the scrub.
-    pub(super) fn count_scrubbed(&self, done: &ScrubResult) {
-        let metrics = self.directory.metrics();
-        metrics.scrubbed_bytes.increment(done.bytes);
-        metrics.recovery.corrupt_ranges.increment(done.found.len() as u64);
     }
 
     /// Closes the log for good: later appends and reads fail.

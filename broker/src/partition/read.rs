@@ -36,8 +36,6 @@ pub struct Fetched {
     /// The log start.
     pub log_start: Offset,
     read: Option<Read>,
-    /// Whether finding the records had to wait for the disk.
-    waited: bool,
     traffic: Arc<TopicMetrics>,
 }
 
@@ -67,15 +65,13 @@ pub struct Found {
 impl Partition {
     /// Reads committed records from an offset on. May block on the disk.
     pub fn fetch(&self, request: &ReadRequest) -> Result<Fetched, PartitionError> {
-        let mut fetched = self.fetch_by(request, |below| {
+        self.fetch_by(request, |below| {
             let ReadRequest { offset, bytes_max, at_least_one, .. } = *request;
             self.reader.read(offset, bytes_max, below, at_least_one)
-        })?;
-        fetched.waited = true;
-        Ok(fetched)
+        })
     }
 
-    /// Like [`Partition::fetch`], but returns `None` instead of blocking on the disk.
+    /// Like [`Partition::fetch`], but returns `None` instead of blocking on the disk or verifying many records.
     pub fn fetch_now(&self, request: &ReadRequest) -> Result<Option<Fetched>, PartitionError> {
         let mut is_cold = false;
         let fetched = self.fetch_by(request, |below| {
@@ -116,7 +112,7 @@ impl Partition {
         let read = wanted.then(|| read(high_watermark)).transpose();
         let read = read.map_err(|error| self.read_failed(error))?;
         let traffic = Arc::clone(self.traffic.figures());
-        Ok(Fetched { high_watermark, log_start, read, waited: false, traffic })
+        Ok(Fetched { high_watermark, log_start, read, traffic })
     }
 
     /// Finds an offset by time. May block on the disk.
@@ -140,7 +136,20 @@ impl Partition {
             OffsetQuery::MaxTimestamp => self.reader.max_timestamp(self.readable_end()),
             OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, self.readable_end()),
         };
+        if let Err(ReadError::Corrupt { from, .. }) = &found {
+            // Record the damage for its repair. The search has failed in any case.
+            drop(self.reader.check_batch(*from));
+        }
         let found = found.map_err(|error| self.read_failed(error))?;
+        // The search skips damaged ranges, and one of them may have the record that it should find.
+        let skipped_end = match (query, found) {
+            (OffsetQuery::AtOrAfter(_), Some(found)) => found.offset,
+            _ => self.readable_end(),
+        };
+        let mut damaged = self.damage().into_iter().map(|range| range.from);
+        if let Some(offset) = damaged.find(|it| *it < skipped_end && self.may_repair_at(*it)) {
+            return Err(PartitionError::Repairing { name: self.to_string(), offset });
+        }
         Ok(found.map_or(
             Found {
                 offset: Offset::NONE,
@@ -196,7 +205,13 @@ impl Partition {
     }
 
     fn read_failed(&self, error: ReadError) -> PartitionError {
-        PartitionError::Read { name: self.to_string(), error }
+        let name = self.to_string();
+        match error {
+            ReadError::Corrupt { from, .. } if self.may_repair(&error) => {
+                PartitionError::Repairing { name, offset: from }
+            }
+            error => PartitionError::Read { name, error },
+        }
     }
 }
 
@@ -211,24 +226,12 @@ impl Fetched {
         self.read.as_ref().and_then(Read::pin)
     }
 
-    /// Whether sending them would block on the disk.
-    pub fn is_cold(&self) -> bool {
-        self.read.as_ref().is_some_and(Read::is_cold)
-    }
-
-    /// Reads them into memory. Blocks on the disk.
-    pub fn populate(&self) -> std::io::Result<()> {
-        let Some(read) = &self.read else { return Ok(()) };
-        // Finding the records may already have read them into memory.
-        if self.waited || read.is_cold() {
-            self.traffic.cold_fetched_bytes.increment(read.bytes().len() as u64);
-        }
-        read.populate()
-    }
-
     /// The records as whole batches, unchanged from the log. Counts them as sent.
     pub fn into_records(self) -> Bytes {
         self.traffic.fetched_bytes.increment(self.bytes() as u64);
+        if self.read.as_ref().is_some_and(Read::was_cold) {
+            self.traffic.cold_fetched_bytes.increment(self.bytes() as u64);
+        }
         self.traffic.fetched_records.increment(self.read.as_ref().map_or(0, Read::span));
         self.read.map_or_else(Bytes::new, Read::into_bytes)
     }

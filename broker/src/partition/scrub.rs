@@ -1,7 +1,7 @@
-//! The thread that slowly checks closed segments for damage, so that it is found before a reader needs the records.
+//! The thread that slowly checks all synced records for damage, so that it is found before a reader needs the records.
 //!
-//! One pass checks every partition, with a common limit on bytes per second for all log directories. Damage is logged and
-//! counted, and readers of that range get an error. Appends never wait for it.
+//! One pass checks every partition, with a common limit on bytes per second for all log directories. Damage is logged,
+//! counted and then repaired (`replication/healer.rs`). Appends never wait for it.
 
 use std::io;
 use std::sync::Arc;
@@ -103,11 +103,8 @@ impl Passes {
                     return Ok(());
                 }
             };
-            partition.count_scrubbed(&done);
-            for range in &done.found {
-                let (from, next_good) = (range.from, range.next_good);
-                tracing::error!(%partition, %from, %next_good, "damaged on the disk, found by the scrub");
-            }
+            partition.directory.metrics().scrubbed_bytes.increment(done.bytes);
+            partition.report_new_damage();
             let next = done.next;
             self.wait(Duration::from_nanos(done.bytes.saturating_mul(1_000_000_000) / rate))?;
             if next.is_none() {

@@ -14,6 +14,7 @@ use super::fetch_state::FetchOptions;
 use super::fetcher_options::FetcherOptions;
 use super::fetchers::{Fetchers, FollowerReports};
 use super::figures::show_figures;
+use super::healer::Healer;
 use super::isr_requests::IsrRequestQueue;
 use super::leaders::Leaders;
 use crate::base::{Clock, Tasks};
@@ -102,6 +103,8 @@ impl AssignmentDriver {
         let (until, control) = (stop.clone(), &options.control);
         let asking = async move { until.run_until_cancelled(asking).await };
         drop(tasks.spawn("isr reporter", control, asking));
+        let healer = Healer::new(fetcher.clone(), metadata.clone(), Arc::clone(&reports), &stop);
+        drop(tasks.spawn("healer", &data, healer.run()));
         let fetchers = Fetchers::new(fetcher, Arc::clone(&reports), data, tasks, stop);
         let assignment = Assignment::new(AssignmentOptions {
             broker,

@@ -128,7 +128,14 @@ impl Fetcher {
         let updates = self.inbox.take();
         for (at, is_followed) in updates.followed {
             match self.options.table.get(at) {
-                Ok(partition) if is_followed => self.state.follow(at, partition.position()),
+                Ok(partition) if is_followed && !partition.awaits_repair() => {
+                    let position = partition.position();
+                    if position.is_damaged {
+                        // Send the request for a new copy even if the leader knows the rest of the position.
+                        self.state.forget(at);
+                    }
+                    self.state.follow(at, position);
+                }
                 _ => self.state.forget(at),
             }
         }
@@ -146,7 +153,12 @@ impl Fetcher {
         let now = self.options.clock.wall();
         let halts = matches!(step, FollowerStep::Halt(_));
         if let FollowerStep::StartOver(_, at, _) = &step {
-            tracing::info!(%partition, leader = %self.leader, %at, "copying the whole log again, because this replica was offline for too long");
+            let reason = if partition.is_damaged() {
+                "this replica is damaged"
+            } else {
+                "the leader has removed records that this replica has not copied"
+            };
+            tracing::info!(%partition, leader = %self.leader, %at, "copying the whole log again, because {reason}");
         }
         let done = if let FollowerStep::Append(_, fetched) = &step {
             self.options.metrics.copied_bytes.increment(fetched.records.len() as u64);

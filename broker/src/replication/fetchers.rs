@@ -21,6 +21,16 @@ pub(crate) struct FollowerReports {
     inboxes: RwLock<HashMap<TopicPartition, Arc<Inbox>>>,
 }
 
+impl FollowerReports {
+    /// Has the fetcher of a followed partition look at the state of its repair again.
+    pub(super) fn repair_changed(&self, partition: TopicPartition) {
+        let inboxes = self.inboxes.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(inbox) = inboxes.get(&partition) {
+            inbox.update(|updates| _ = updates.followed.insert(partition, true));
+        }
+    }
+}
+
 impl FollowerEvents for FollowerReports {
     fn synced(&self, partition: TopicPartition, epoch: LeaderEpoch, synced_end: Offset) {
         let inboxes = self.inboxes.read().unwrap_or_else(PoisonError::into_inner);

@@ -24,7 +24,7 @@ pub trait Leaders: Debug + Send + Sync + 'static {
         fetch: ReplicaFetch,
     ) -> BoxFuture<'_, Result<ReplicaFetched, PeerError>>;
 
-    /// Asks a broker that follows the same leader for records. Returns `None` if it lacks them too.
+    /// Asks another replica for committed records. Returns `None` if it lacks them too.
     fn read(
         &self,
         follower: BrokerId,

@@ -77,8 +77,8 @@ pub enum ReplicaAnswer {
     ///
     /// [`HistoryCheck::Diverges`]: crate::partition::HistoryCheck::Diverges
     Diverges(EpochEnd),
-    /// The follower was offline for too long: the leader has removed records or tombstones that it lacks. It must
-    /// delete its log and start over.
+    /// The leader has removed records or tombstones that the follower lacks, or the follower asks for a new copy. It
+    /// must delete its log and start over.
     StartOver {
         /// The offset at which it continues.
         at: Offset,
@@ -107,15 +107,15 @@ pub struct ReplicaSynced {
     pub ends: Vec<(TopicPartition, SyncedEnd)>,
 }
 
-/// Asks a broker that follows the same leader for committed records that are damaged on the leader's disk.
+/// Asks another replica for committed records that are damaged on the leader's disk or on the requesting broker's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaRead {
     /// The requesting broker.
     pub follower: Follower,
     pub at: TopicPartition,
-    /// The epoch in which both follow.
+    /// The epoch in which both lead or follow.
     pub leader_epoch: LeaderEpoch,
-    /// The first offset that the follower lacks.
+    /// The first offset that the requesting broker lacks.
     pub from: Offset,
     /// The maximum size of the records. The first batch may exceed it.
     pub bytes_max: usize,

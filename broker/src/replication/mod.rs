@@ -13,6 +13,7 @@ mod fetcher;
 mod fetcher_options;
 mod fetchers;
 mod figures;
+mod healer;
 mod inbox;
 mod isr_reporter;
 mod isr_requests;
@@ -23,6 +24,7 @@ mod lost_replicas;
 mod messages;
 mod placement;
 mod repairs;
+mod search;
 #[cfg(test)]
 mod tests;
 

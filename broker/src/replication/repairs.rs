@@ -13,15 +13,12 @@ use thalweg_protocol::{LeaderEpoch, Offset, ProducerId};
 
 use super::fetch_state::FollowerStep;
 use super::fetcher_options::FetcherOptions;
-use super::messages::ReplicaRead;
+use super::search::{Search, Sources};
 use crate::base::run_blocking;
 use crate::partition::{DamagedRange, Partition, PartitionError, ReplicaPosition, ReplicaRecords};
 
 /// The maximum number of concurrent repairs: a broken disk may have damaged hundreds of partitions.
 const RUNNING_MAX: usize = 4;
-
-/// The maximum size of the records requested from one follower.
-const BYTES_MAX: usize = 1024 * 1024;
 
 /// A partition whose follower cannot continue.
 #[derive(Debug)]
@@ -69,58 +66,33 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
     let Repair { partition, epoch, range } = repair;
     let now = options.clock.wall();
     let from = partition.reader().log_end();
-    let step = match find_records(&partition, epoch, &range, from, &options).await {
-        Search::Found(records) => FollowerStep::Append(epoch, records),
+    let brokers = range.followers.iter().copied().filter(|it| *it != options.me.broker).collect();
+    let sources = Sources { at: partition.at(), epoch, brokers, absent: None };
+    let step = match sources.read(from, &options).await {
+        Search::Found { broker, records } => {
+            tracing::info!(%partition, %from, %broker, "the leader's log is damaged: copied from another replica");
+            let records = ReplicaRecords {
+                records,
+                high_watermark: range.leaders.high_watermark,
+                log_start: Offset::ZERO,
+                tombstones_kept_from: range.leaders.tombstones_kept_from,
+                // The leader sends the real one with its next records.
+                discarded_producers_end: ProducerId::new(0),
+                hold: None,
+            };
+            FollowerStep::Append(epoch, records)
+        }
         Search::Lost => {
             options.metrics.lost_ranges.increment(1);
             tracing::error!(%partition, %from, next = %range.next, "no replica can read these records any more: this one marks them as lost and goes on");
             FollowerStep::Repair(epoch, range)
         }
-        Search::Unknown => return (partition, None),
+        Search::Unknown { broker, reason } => {
+            tracing::warn!(%partition, %from, next = %range.next, %broker, reason, "the leader's log is damaged, and this replica may have the records; asking again");
+            return (partition, None);
+        }
     };
     let replica = Arc::clone(&partition);
     let done = run_blocking(move || step.execute(&replica, now)).await;
     (partition, Some(done))
-}
-
-enum Search {
-    Found(ReplicaRecords),
-    /// Every other follower lacks the records too.
-    Lost,
-    Unknown,
-}
-
-async fn find_records(
-    partition: &Partition,
-    epoch: LeaderEpoch,
-    range: &DamagedRange,
-    from: Offset,
-    options: &FetcherOptions,
-) -> Search {
-    let (me, at) = (options.me, partition.at());
-    let mut result = Search::Lost;
-    for broker in range.followers.iter().copied().filter(|broker| *broker != me.broker) {
-        let read =
-            ReplicaRead { follower: me, at, leader_epoch: epoch, from, bytes_max: BYTES_MAX };
-        match options.leaders.read(broker, read).await {
-            Ok(Some(records)) => {
-                tracing::info!(%partition, %from, %broker, "the leader's log is damaged: copied from another replica");
-                return Search::Found(ReplicaRecords {
-                    records,
-                    high_watermark: range.leaders.high_watermark,
-                    log_start: Offset::ZERO,
-                    tombstones_kept_from: range.leaders.tombstones_kept_from,
-                    // The leader sends the real one with its next records.
-                    discarded_producers_end: ProducerId::new(0),
-                    hold: None,
-                });
-            }
-            Ok(None) => {}
-            Err(error) => {
-                tracing::warn!(%partition, %from, next = %range.next, %broker, %error, "the leader's log is damaged, and this replica may have the records; asking again");
-                result = Search::Unknown;
-            }
-        }
-    }
-    result
 }

@@ -107,6 +107,8 @@ pub enum ReadError {
         from: Offset,
         /// Where reading can continue; the log end if no good batch follows.
         next_good: Offset,
+        /// Whether every replica has the same gap, so that no repair helps.
+        is_lost: bool,
     },
     #[error("cannot {action} {}: {source}", path.display())]
     Io {

@@ -42,8 +42,8 @@ mod state;
 mod sync;
 
 pub use compaction::{
-    CompactionError, CompactionPlan, CompactionRequest, CompactionStats, TombstonesKeptFrom,
-    WithLog, compact,
+    CompactionError, CompactionPlan, CompactionRequest, CompactionStats, FindRecords, RepairError,
+    TombstonesKeptFrom, WithLog, compact, repair,
 };
 pub use error::{LogError, ReadError};
 pub use index::dropped_entries;

@@ -13,6 +13,7 @@
 )]
 
 mod compacted;
+mod damage;
 mod deletion;
 mod disks;
 mod failover;

@@ -57,8 +57,8 @@ async fn new_replica_can_copy_a_damaged_log() {
             place(it.partitions[0].leader) == new
         })
         .await;
-        let log = cluster.log(new);
         if is_lost {
+            let log = cluster.log(new);
             let read = cluster.run(&["consume", topic, "--from", "beginning"]);
             assert!(read.stderr.contains("damaged"), "{}", read.stderr);
             assert_eq!(read.stdout.lines().count(), 7, "{}", read.stdout);
@@ -68,7 +68,6 @@ async fn new_replica_can_copy_a_damaged_log() {
         } else {
             let all = cluster.run(&["consume", topic, "--from", "beginning"]).good().stdout;
             assert_eq!(all.lines().count(), BATCHES, "{all}");
-            assert!(log.contains("copied from another replica"), "{log}");
         }
     }
     cluster.stop();

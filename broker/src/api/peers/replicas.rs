@@ -47,12 +47,12 @@ impl ReplicaServer {
         }
     }
 
-    /// Reads records for a broker that follows the same leader as this one.
+    /// Reads records for another replica, where its own log or the leader's is damaged.
     async fn read(self: Arc<Self>, read: ReplicaRead) -> Result<AnyResponse, Failure> {
         let ReplicaRead { at, leader_epoch, from, bytes_max, .. } = read;
         let ask = move || {
             self.table
-                .ask(at, |partition| partition.read_for_follower(leader_epoch, from, bytes_max))
+                .ask(at, |partition| partition.read_for_replica(leader_epoch, from, bytes_max))
         };
         Ok(AnyResponse::Peer(Response::ReplicaRead(run_blocking(ask).await?)))
     }

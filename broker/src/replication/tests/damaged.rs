@@ -1,14 +1,15 @@
-//! A follower with damaged records on its own disk must not be treated as complete.
+//! Replicas with damaged records on their own disks repair each other, or are copied again.
 
 use std::sync::Arc;
 
 use fastrand::Rng;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_storage::{BadRange, Read};
 
 use super::broker::{Broker, both_in_sync, partition};
 use super::network::Network;
 use crate::base::ManualClock;
-use crate::partition::{Durability, Leadership};
+use crate::partition::{Durability, Leadership, PartitionError, ReadRequest};
 
 const RECORDS: usize = 5;
 
@@ -56,22 +57,79 @@ impl Pair {
     }
 }
 
-/// Changes a byte of record 2, and lets the broker detect it.
-fn damage(broker: &Broker) {
+/// Changes a byte of a record, and lets the broker detect it.
+fn damage(broker: &Broker, record: i64) {
     let replica = broker.replica(partition(0));
     let fs = replica.dir().fs();
     let segment = replica.reader().folder().join(format!("{:020}.log", 0));
     let bytes = fs.read_small(&segment, 1 << 20).unwrap();
-    let at = bytes.windows(8).position(|found| found == b"record 2").unwrap();
+    let value = format!("record {record}");
+    let at = bytes.windows(8).position(|found| found == value.as_bytes()).unwrap();
     fs.open(&segment).unwrap().write_at(at as u64, &[b"#"]).unwrap();
-    replica.reader().check_batch(Offset::new(2)).unwrap();
-    assert_eq!(replica.reader().bad_ranges().len(), 1);
+    replica.reader().check_batch(Offset::new(record)).unwrap();
+    assert_eq!(replica.damage().len(), 1);
+}
+
+/// Repairs the only damaged range of `broker` in the first epoch. Returns the number of repaired offsets.
+fn repair(broker: &Broker, source: &Broker) -> u64 {
+    let (replica, source) = (broker.replica(partition(0)), source.replica(partition(0)));
+    let mut find = |range: BadRange| {
+        let read = source.read_for_replica(LeaderEpoch::new(1), range.from, 1 << 20);
+        read.unwrap().map(Read::into_bytes)
+    };
+    replica.repair(replica.damage()[0].from, &mut find, &|| true).unwrap()
 }
 
 #[test]
-fn damaged_follower_copies_everything_again() {
+fn leader_and_follower_repair_each_other_in_sync() {
     let mut pair = Pair::new();
-    damage(&pair.follower);
+    let written = pair.leader.log(partition(0));
+    damage(&pair.leader, 1);
+    damage(&pair.follower, 3);
+    pair.fetch(3);
+    assert_eq!(
+        (repair(&pair.leader, &pair.follower), repair(&pair.follower, &pair.leader)),
+        (1, 1)
+    );
+    assert_eq!(pair.leader.log(partition(0)), written);
+    pair.leader.append(partition(0), b"later");
+    pair.fetch(3);
+    assert_eq!(pair.follower.log(partition(0)), pair.leader.log(partition(0)));
+    assert!(pair.leader.take_proposal(partition(0)).is_none(), "the ISR stays as it is");
+}
+
+#[test]
+fn readers_wait_until_records_are_known_to_be_lost() {
+    let pair = Pair::new();
+    damage(&pair.leader, 2);
+    let replica = pair.leader.replica(partition(0));
+    let (leader_epoch, last_epoch) = (LeaderEpoch::UNCHECKED, LeaderEpoch::UNCHECKED);
+    let offset = Offset::new(2);
+    let request =
+        ReadRequest { leader_epoch, last_epoch, offset, bytes_max: 1, at_least_one: true };
+    let error = replica.fetch(&request).unwrap_err();
+    assert!(error.code().is_retriable(), "{error}");
+    replica.set_lost(replica.damage()[0], true);
+    assert!(matches!(replica.fetch(&request), Err(PartitionError::Read { .. })));
+}
+
+#[test]
+fn damaged_replica_outside_the_isr_awaits_its_repair() {
+    let pair = Pair::new();
+    damage(&pair.follower, 2);
+    let replica = pair.follower.replica(partition(0));
+    assert!(!replica.awaits_repair(), "writes would wait for a member of the ISR");
+    replica.set_joining(true);
+    assert!(replica.awaits_repair());
+    repair(&pair.follower, &pair.leader);
+    assert!(!replica.awaits_repair());
+}
+
+#[test]
+fn follower_that_asks_for_a_copy_starts_over() {
+    let mut pair = Pair::new();
+    damage(&pair.follower, 2);
+    pair.follower.replica(partition(0)).request_copy();
     pair.elect(2);
     pair.fetch(3);
     let replica = pair.follower.replica(partition(0));
@@ -96,8 +154,9 @@ fn damaged_follower_copies_everything_again() {
 #[test]
 fn two_damaged_logs_are_both_kept() {
     let mut pair = Pair::new();
-    damage(&pair.follower);
-    damage(&pair.leader);
+    damage(&pair.follower, 2);
+    pair.follower.replica(partition(0)).request_copy();
+    damage(&pair.leader, 3);
     pair.elect(2);
     let log_end = pair.follower.replica(partition(0)).reader().log_end();
     pair.fetch(10);

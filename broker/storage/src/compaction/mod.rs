@@ -10,6 +10,8 @@
 //! ([`swap`]). [`run`] combines them. Touches only closed segments whose records are synced and committed. Never reads
 //! a clock or waits: the caller sets the pace.
 //!
+//! [`repair`](mod@repair) replaces a damaged segment in the same way.
+//!
 //! Invariants:
 //! - offsets have no gaps: a batch that lost all its records is replaced by an *empty batch* that covers their offsets,
 //!   within one leader epoch;
@@ -27,6 +29,7 @@ mod leftovers;
 mod output;
 mod plan;
 mod producers;
+mod repair;
 mod request;
 mod rewrite;
 mod run;
@@ -36,5 +39,6 @@ mod swap;
 pub use error::CompactionError;
 pub(crate) use leftovers::finish_interrupted_runs;
 pub use plan::CompactionPlan;
+pub use repair::{FindRecords, RepairError, repair};
 pub use request::{CompactionRequest, CompactionStats, TombstonesKeptFrom, WithLog};
 pub use run::compact;

@@ -79,6 +79,13 @@ impl Output {
         self.put(first, fill)
     }
 
+    /// Adds bytes that are no batch: reads find damage there.
+    pub(super) fn push_damaged(&mut self, bytes: &[u8]) -> io::Result<()> {
+        assert!(self.empty.is_none(), "only a repair keeps damage, and it merges no batches");
+        self.piece.extend_from_slice(bytes);
+        self.write_out()
+    }
+
     /// Replaces a batch by an empty one that covers its offsets.
     pub(super) fn push_empty(&mut self, first: &Segment, header: &BatchHeader) -> io::Result<()> {
         let was_empty = header.record_count == 0 && !header.is_idempotent();

@@ -24,7 +24,7 @@ use super::swap::{FileChain, exchange};
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::log::{CompactionOptions, LogOptions};
-use crate::read::LogReader;
+use crate::read::{LogReader, ScrubPosition};
 use crate::segment::{Segment, Segments};
 use crate::state::CompactionProgress;
 use crate::state::checkpoint::CheckpointError;
@@ -102,6 +102,9 @@ pub fn compact(
     while from < plan.end || run.sum.passes == 0 {
         let segments = reader.shared.segments.load_full();
         let pass = run.pass(&segments, (from, plan.end), &rules, pace);
+        if let Err(error) = &pass {
+            record_damage(reader, &segments, error);
+        }
         from = pass.map_err(|error| interrupted_if_deleted(&segments, run.unless_closed(error)))?;
     }
     Ok(run.sum)
@@ -225,7 +228,7 @@ impl Run<'_> {
             return Err(CompactionError::Interrupted);
         }
         let bytes = output.bytes();
-        exchange(self.reader, self.with_log, group, &chain, output)?;
+        exchange(self.reader, self.with_log, group, &chain, output, &[])?;
         self.sum.groups += 1;
         self.sum.before_bytes += self.sum.read_bytes - read_before;
         self.sum.after_bytes += bytes;
@@ -296,6 +299,15 @@ impl Run<'_> {
             return LogError::StorageFull { action: "write", path: path.to_owned() }.into();
         }
         CompactionError::io("write", path, error)
+    }
+}
+
+/// Has the scrub record the damage that a run has met, so that it is repaired.
+fn record_damage(reader: &LogReader, segments: &Segments, error: &CompactionError) {
+    let CompactionError::Corrupt { path, position, .. } = error else { return };
+    if let Some(segment) = segments.as_slice().iter().find(|it| it.log_path() == *path) {
+        // The run fails in any case, and the next run tries again.
+        drop(reader.scrub(Some(ScrubPosition::start_of(segment.base_offset())), position + 1));
     }
 }
 

@@ -23,7 +23,7 @@ use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::log::Log;
 use crate::read::LogReader;
-use crate::segment::{IndexBuilder, PartitionDir, Segment, Segments};
+use crate::segment::{BadRange, IndexBuilder, PartitionDir, Segment, Segments};
 use crate::state::{FileKind, FileName};
 
 /// The name of a compacted file before it is part of the log.
@@ -101,16 +101,19 @@ impl<'a> FileChain<'a> {
     }
 }
 
-/// Replaces the segments of `group` by the file in `output`, which is synced.
+/// Replaces the segments of `group` by the file in `output`, which is synced. `damage` is what it still lacks.
 pub(super) fn exchange(
     reader: &LogReader,
     with_log: WithLog<'_>,
     group: &[&Arc<Segment>],
     chain: &FileChain<'_>,
     output: Output,
+    damage: &[BadRange],
 ) -> Result<(), CompactionError> {
     let shared = &reader.shared;
+    let path = output.path().to_owned();
     let new = Arc::new(new_segment(chain, group, output)?);
+    new.record_reported_damage(damage.iter().copied());
     let mut held: Option<MutexGuard<'_, ()>> = None;
     let open = with_log(&mut |log| {
         let exclusive = shared.exchange();
@@ -119,7 +122,7 @@ pub(super) fn exchange(
         }
     });
     let Some(exclusive) = held else {
-        drop(shared.partition_dir.fs.remove(&chain.cleaned()));
+        drop(shared.partition_dir.fs.remove(&path));
         return Err(if open { CompactionError::Interrupted } else { CompactionError::Closed });
     };
     let renamed = rename_files(group, chain, &new);
@@ -138,7 +141,7 @@ fn new_segment(
     group: &[&Arc<Segment>],
     output: Output,
 ) -> Result<Segment, CompactionError> {
-    let (path, bytes) = (chain.cleaned(), output.bytes());
+    let (path, bytes) = (output.path().to_owned(), output.bytes());
     let segment = Segment::existing_at(chain.partition_dir, chain.base, bytes, bytes, path.clone())
         .map_err(|error| CompactionError::io("open", &path, error))?;
     let newest = output.index.newest().map_or(TimestampMs::NONE, |entry| entry.timestamp);

@@ -18,6 +18,11 @@ impl Resident {
     pub(crate) fn of(file: Arc<dyn File>) -> Self {
         Self { file }
     }
+
+    /// The same file for reads that may block.
+    pub(crate) fn blocking(&self) -> &dyn File {
+        &*self.file
+    }
 }
 
 /// The error for reads that would block, and for work that would take too long on such a task.

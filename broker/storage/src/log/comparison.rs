@@ -38,7 +38,6 @@ impl Repetition {
 
 fn read(log: &LogReader, stored: &BatchHeader) -> Option<Batch> {
     let read = log.read(stored.base_offset, 0, stored.next_offset(), true).ok()?;
-    read.populate().ok()?;
     Batch::decode(&read.into_bytes()).ok()
 }
 

@@ -21,11 +21,13 @@ mod lost_range;
 mod nonblocking;
 mod preallocation;
 mod producers;
+mod repair;
 mod replicas;
 mod reset;
 mod scrub;
 mod truncate_many;
 mod truncation;
+mod verification;
 
 const NOW: TimestampMs = TimestampMs::new(1_700_000_000_000);
 

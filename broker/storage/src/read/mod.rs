@@ -9,6 +9,7 @@ mod scrub;
 mod segment_pin;
 mod sync;
 mod time_lookup;
+mod verify;
 mod visit;
 
 pub use read::Read;
@@ -18,4 +19,5 @@ pub(crate) use replica::is_as_written;
 pub use scrub::{ScrubPosition, ScrubResult};
 pub use segment_pin::SegmentPin;
 pub use time_lookup::TimedOffset;
+pub(crate) use verify::is_good;
 pub(crate) use visit::visit;

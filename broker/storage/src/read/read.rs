@@ -3,11 +3,10 @@
 //! Selects whole batches, from the one that contains the offset up to a limit. Never returns bytes at or above the log
 //! end that it saw.
 //!
-//! Threads that must not block on the disk use [`LogReader::read_nonblocking`], which searches in memory only, and
-//! check [`Read::is_cold`] before they touch the bytes. Cold bytes are loaded by a reading thread with
-//! [`populate`](Read::populate).
+//! The bytes of a read are in memory, and are fresh (`segment/freshness.rs`) or were just verified. Threads that must not
+//! block use [`LogReader::read_nonblocking`], and leave the read to another thread if it needs the disk or a long
+//! verification.
 
-use std::sync::Arc;
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -16,11 +15,15 @@ use thalweg_protocol::batch::{BatchHeader, without_records};
 
 use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
+use super::verify::{first_damage, has_right_epoch, is_good};
 use crate::defects::{Defect, planted};
 use crate::error::ReadError;
-use crate::fs::{File, Map};
-use crate::segment::{BadRange, LocatedBatch, Lookup, Segment, Walk, WalkStep};
+use crate::fs::{File, Resident, would_block};
+use crate::segment::{BadRange, Damage, LocatedBatch, Lookup, Segment, Walk, WalkStep};
 use crate::state::EpochTable;
+
+/// The most bytes that a read verifies on a thread that must not block: a matter of microseconds.
+const VERIFIED_AT_ONCE_BYTES: u64 = 256 * 1024;
 
 /// Whole batches as stored in the log. The bytes stay valid and unchanged while they are held, even if the log is
 /// truncated or deleted.
@@ -30,14 +33,14 @@ pub struct Read {
     /// The base offset of the first batch.
     base: Offset,
     next: Offset,
-    place: Option<(Arc<dyn Map>, usize)>,
+    was_cold: bool,
     pin: Option<SegmentPin>,
 }
 
 impl Read {
     /// No batches; the next read begins at `from`.
     pub const fn empty(from: Offset) -> Self {
-        Self { bytes: Bytes::new(), base: from, next: from, place: None, pin: None }
+        Self { bytes: Bytes::new(), base: from, next: from, was_cold: false, pin: None }
     }
 
     /// An empty batch, shortened so that it begins at `from`, an offset inside it.
@@ -74,15 +77,9 @@ impl Read {
         self.pin.clone().filter(|_| !self.bytes.is_empty())
     }
 
-    /// Whether touching the bytes may block on the disk.
-    pub fn is_cold(&self) -> bool {
-        let resident = |(map, at): &(Arc<dyn Map>, usize)| map.is_resident(*at, self.bytes.len());
-        !self.place.as_ref().is_none_or(resident)
-    }
-
-    /// Loads the bytes into memory. Blocks on the disk.
-    pub fn populate(&self) -> io::Result<()> {
-        self.place.as_ref().map_or(Ok(()), |(map, at)| map.populate(*at, self.bytes.len()))
+    /// Whether the read had to wait for the disk.
+    pub const fn was_cold(&self) -> bool {
+        self.was_cold
     }
 }
 
@@ -129,7 +126,7 @@ impl LogReader {
         self.read_blocking(from, Bounds::new(bytes_max, below, at_least_one))
     }
 
-    /// Like [`read`](Self::read), but never blocks on the disk: returns `None` if the search would have to.
+    /// Like [`read`](Self::read), but returns `None` instead of blocking on the disk or verifying many bytes.
     pub fn read_nonblocking(
         &self,
         from: Offset,
@@ -141,7 +138,7 @@ impl LogReader {
     }
 
     pub(super) fn read_blocking(&self, from: Offset, bounds: Bounds) -> Result<Read, ReadError> {
-        let read = self.read_by(from, bounds, Segment::file)?;
+        let read = self.read_by(from, bounds, Blocking::Allowed)?;
         Ok(read.unwrap_or_else(|| Read::empty(from)))
     }
 
@@ -150,10 +147,15 @@ impl LogReader {
         from: Offset,
         bounds: Bounds,
     ) -> Result<Option<Read>, ReadError> {
-        self.read_by(from, bounds, Segment::resident_file)
+        self.read_by(from, bounds, Blocking::Forbidden)
     }
 
-    fn read_by(&self, from: Offset, bounds: Bounds, open: Open) -> Result<Option<Read>, ReadError> {
+    fn read_by(
+        &self,
+        from: Offset,
+        bounds: Bounds,
+        blocking: Blocking,
+    ) -> Result<Option<Read>, ReadError> {
         // Load the end before the list, so that the list contains every segment below this end.
         let (log_start, log_end) = (self.log_start(), self.log_end());
         if from < log_start || from > log_end {
@@ -164,7 +166,7 @@ impl LogReader {
             return Ok(Some(Read::empty(from)));
         }
         let bounds = Bounds { below, ..bounds };
-        match self.read_within(from, &bounds, log_end, open)? {
+        match self.read_within(from, &bounds, log_end, blocking)? {
             InLog::Read(read) => Ok(Some(read)),
             InLog::Cold => Ok(None),
             InLog::Nothing => self.recheck_range(from).map(Some),
@@ -190,7 +192,7 @@ impl LogReader {
         from: Offset,
         bounds: &Bounds,
         log_end: Offset,
-        open: Open,
+        blocking: Blocking,
     ) -> Result<InLog, ReadError> {
         let segments = self.segments();
         let Some(place) = segments.place_of(from) else { return Ok(InLog::Nothing) };
@@ -200,14 +202,18 @@ impl LogReader {
         let epochs = self.shared.epochs.load();
         // Load this before the file is opened, so that the file contains all visible bytes.
         let visible = segment.visible();
-        let read = open(segment).and_then(|file| {
-            read_segment(segment, &*file, visible, from, bounds, end_offset, &epochs)
-        });
+        let epochs = &**epochs;
+        let read =
+            SegmentRead { segment, visible, end_offset, epochs, from, bounds, blocking }.run();
         let read = match read {
             // Deleted or truncated meanwhile. The caller checks log start and log end again.
             Err(_) if segment.is_retired() => return Ok(InLog::Nothing),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(InLog::Cold),
             other => other.map_err(|error| ReadError::io("read", &path(), error))?,
+        };
+        let corrupt = |range: BadRange, is_lost| {
+            let next_good = range.next_good.min(log_end);
+            ReadError::Corrupt { path: path(), from, next_good, is_lost }
         };
         match read {
             InSegment::Read(mut read) => {
@@ -215,25 +221,27 @@ impl LogReader {
                 Ok(InLog::Read(read))
             }
             InSegment::Nothing => Ok(InLog::Nothing),
+            InSegment::TooLong => Ok(InLog::Cold),
             // A truncation changed the epochs during the read.
             InSegment::Bad(_) if self.log_end() < log_end => Ok(InLog::Nothing),
-            InSegment::Bad(range) => Err(ReadError::Corrupt {
-                path: path(),
-                from,
-                next_good: range.next_good.min(log_end),
-            }),
+            InSegment::Bad(range) => Err(corrupt(range, false)),
+            InSegment::Lost(range) => Err(corrupt(range, true)),
         }
     }
 }
 
-/// Opens a segment's file for blocking or for non-blocking reads.
-type Open = fn(&Segment) -> io::Result<Arc<dyn File>>;
+/// Whether the calling thread may wait for the disk and work for long.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Blocking {
+    Allowed,
+    Forbidden,
+}
 
 /// The result of a search in the whole log.
 enum InLog {
     Read(Read),
     Nothing,
-    /// The search would have to block on the disk.
+    /// The read would have to block.
     Cold,
 }
 
@@ -242,79 +250,141 @@ enum InSegment {
     Read(Read),
     Nothing,
     Bad(BadRange),
+    /// An intact batch says that the records are gone.
+    Lost(BadRange),
+    /// There are more bytes to verify than the calling thread may.
+    TooLong,
 }
 
-fn read_segment(
-    segment: &Segment,
-    file: &dyn File,
+/// A read in one segment.
+struct SegmentRead<'a> {
+    segment: &'a Segment,
     visible: u64,
-    from: Offset,
-    bounds: &Bounds,
+    /// The offset at which the segment ends.
     end_offset: Offset,
-    epochs: &EpochTable,
-) -> io::Result<InSegment> {
-    let (first, walk) = match segment.find(file, from, visible, end_offset)? {
-        Lookup::Batch(first, walk) => (first, walk),
-        Lookup::End => return Ok(InSegment::Nothing),
-        Lookup::Bad(range) => return Ok(InSegment::Bad(range)),
-    };
-    if let Some(range) = wrong_epoch(&first, epochs) {
-        segment.bad().add(range);
-        return Ok(InSegment::Bad(range));
+    epochs: &'a EpochTable,
+    from: Offset,
+    bounds: &'a Bounds,
+    blocking: Blocking,
+}
+
+impl SegmentRead<'_> {
+    /// Always tries the page cache first, to learn whether the bytes come from the disk.
+    fn run(&self) -> io::Result<InSegment> {
+        let file = match self.blocking {
+            Blocking::Allowed => self.segment.file()?,
+            Blocking::Forbidden => self.segment.slot().file_if_open().ok_or_else(would_block)?,
+        };
+        let resident = Resident::of(file);
+        match self.read(&resident) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                self.segment.end_freshness();
+                match self.blocking {
+                    Blocking::Allowed => self.read(resident.blocking()),
+                    Blocking::Forbidden => Err(error),
+                }
+            }
+            other => other,
+        }
     }
-    if first.header.attributes.is_lost() {
-        let (from, next_good) = (first.header.base_offset, first.header.next_offset());
-        return Ok(InSegment::Bad(BadRange { from, next_good }));
+
+    fn read(&self, file: &dyn File) -> io::Result<InSegment> {
+        let Self { segment, visible, end_offset, from, bounds, .. } = *self;
+        let (first, walk) = match segment.find(file, from, visible, end_offset)? {
+            Lookup::Batch(first, walk) => (first, walk),
+            Lookup::End => return Ok(InSegment::Nothing),
+            Lookup::Bad(range) => return Ok(InSegment::Bad(range)),
+        };
+        let header = &first.header;
+        let limit = first.position.saturating_add(bounds.bytes_max);
+        let too_large = first.end() > limit && !bounds.at_least_one;
+        let is_within = header.base_offset < from && is_empty_batch(header);
+        let is_shortened = bounds.is_replica && is_within && !planted(Defect::SendMergedBatchAsIs);
+        // The next segment may begin inside this batch: a reader that waited for the whole batch would wait forever.
+        let is_unreadable = header.attributes.is_lost() || header.last_offset() >= end_offset;
+        let is_uncommitted = header.last_offset() >= bounds.below;
+        // These answers rely on the header alone, so damage must not have changed it.
+        let is_suspect = is_unreadable
+            || is_shortened
+            || (is_uncommitted && !segment.is_fresh(first.position))
+            || !has_right_epoch(header, self.epochs);
+        if is_suspect {
+            if self.is_too_long(first.end() - first.position) {
+                return Ok(InSegment::TooLong);
+            }
+            if !is_good(file, &first, self.epochs, &mut Vec::new())? {
+                let damage = Damage { from: header.base_offset, position: first.position };
+                return self.read_around(file, damage);
+            }
+        }
+        if is_unreadable {
+            let next_good = header.next_offset().min(end_offset);
+            return Ok(InSegment::Lost(BadRange { from: header.base_offset, next_good }));
+        }
+        if is_uncommitted || too_large {
+            return Ok(InSegment::Read(Read::empty(from)));
+        }
+        if is_shortened {
+            return Ok(InSegment::Read(Read::shortened(header, from)));
+        }
+        // End the read before the next range that is known to be damaged.
+        let bad = segment.bad().next_from(from);
+        let below = bad.map_or(bounds.below, |bad| bounds.below.min(bad));
+        let (last, damaged) = last_within(segment, first, walk, limit, below)?;
+        if let Some(walk) = damaged {
+            // New damage. Record it and read again: the read then ends before it or reports it.
+            segment.quarantine_at(&walk, end_offset)?;
+            return self.read(file);
+        }
+        self.load(file, &first, &last)
     }
-    if first.header.last_offset() >= end_offset {
-        // The checksum is valid, but the next segment begins inside this batch. Report it as damaged: a reader that
-        // waited for the whole batch would wait forever.
-        let from = first.header.base_offset;
-        return Ok(InSegment::Bad(BadRange { from, next_good: end_offset }));
+
+    /// Brings the batches from `first` to `last` into memory, and verifies them unless they are fresh.
+    fn load(
+        &self,
+        file: &dyn File,
+        first: &LocatedBatch,
+        last: &LocatedBatch,
+    ) -> io::Result<InSegment> {
+        let (position, length) = (first.position, last.end() - first.position);
+        let (bytes, map) = self.segment.slice(position, length)?;
+        let at = usize::try_from(position).map_err(io::Error::other)?;
+        let was_cold = file.may_block();
+        let is_fresh = !was_cold && self.segment.is_fresh(position);
+        // Spare followers that keep up the system calls: their bytes were just written.
+        let is_newest = is_fresh && self.bounds.is_replica && last.end() == self.visible;
+        if was_cold {
+            map.populate(at, bytes.len())?;
+        } else if !is_newest && !map.is_resident(at, bytes.len()) {
+            return Err(would_block());
+        }
+        if !is_fresh {
+            if self.is_too_long(length) {
+                return Ok(InSegment::TooLong);
+            }
+            if let Some(damage) = first_damage(&bytes, first, self.epochs) {
+                return self.read_around(file, damage);
+            }
+        }
+        let (base, next) = (first.header.base_offset, last.header.next_offset());
+        Ok(InSegment::Read(Read { bytes, base, next, was_cold, pin: None }))
     }
-    let limit = first.position.saturating_add(bounds.bytes_max);
-    let too_large = first.end() > limit && !bounds.at_least_one;
-    if first.header.last_offset() >= bounds.below || too_large {
-        return Ok(InSegment::Read(Read::empty(from)));
+
+    fn is_too_long(&self, bytes_to_verify: u64) -> bool {
+        self.blocking == Blocking::Forbidden && bytes_to_verify > VERIFIED_AT_ONCE_BYTES
     }
-    let is_within = first.header.base_offset < from && is_empty_batch(&first.header);
-    if bounds.is_replica && is_within && !planted(Defect::SendMergedBatchAsIs) {
-        return Ok(InSegment::Read(Read::shortened(&first.header, from)));
+
+    /// Records a damaged batch and reads again: the read then ends before the batch, begins after it, or reports it.
+    fn read_around(&self, file: &dyn File, damage: Damage) -> io::Result<InSegment> {
+        self.segment.quarantine_damage(file, damage, self.visible, self.end_offset)?;
+        self.read(file)
     }
-    // End the read before the next range that is known to be damaged.
-    let bad = segment.bad().next_from(from);
-    let below = bad.map_or(bounds.below, |bad| bounds.below.min(bad));
-    let (last, damaged) = last_within(segment, first, walk, limit, below)?;
-    if let Some(walk) = damaged
-        && segment.bad().at(first.header.base_offset).is_none()
-    {
-        // New damage. Record it and read again: the read then ends before it or reports it.
-        segment.quarantine_at(&walk, end_offset)?;
-        return read_segment(segment, file, visible, from, bounds, end_offset, epochs);
-    }
-    let (position, bytes) = (first.position, last.end() - first.position);
-    let (slice, map) = segment.slice(position, bytes)?;
-    let at = usize::try_from(position).map_err(io::Error::other)?;
-    Ok(InSegment::Read(Read {
-        bytes: slice,
-        base: first.header.base_offset,
-        next: last.header.next_offset(),
-        place: Some((map, at)),
-        pin: None,
-    }))
 }
 
 /// Whether the batch has no purpose but to fill offsets that compaction emptied.
 fn is_empty_batch(header: &BatchHeader) -> bool {
     let is_plain = !header.attributes.is_control() && !header.attributes.is_transactional();
     header.record_count == 0 && !header.is_idempotent() && is_plain
-}
-
-/// The damaged range, if a batch has a leader epoch that does not match its offset. No checksum covers the epoch.
-pub(crate) fn wrong_epoch(found: &LocatedBatch, epochs: &EpochTable) -> Option<BadRange> {
-    let (from, next_good) = (found.header.base_offset, found.header.next_offset());
-    let known = epochs.epoch_at(from)?;
-    (known != found.header.leader_epoch).then_some(BadRange { from, next_good })
 }
 
 /// The last batch that ends within the byte `limit` and below the offset `below`, or `first`. Also returns the walk if

@@ -14,7 +14,7 @@ use arc_swap::{ArcSwap, Guard};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
 use crate::log_dir::LogDir;
-use crate::segment::{BadRange, PartitionDir, Preallocation, Segments};
+use crate::segment::{BadRange, PartitionDir, Preallocation, Segment, Segments};
 use crate::state::{CompactionProgress, EpochEnd, EpochTable};
 use crate::sync::{FolderNames, LogEnds};
 
@@ -37,6 +37,8 @@ pub(crate) struct Shared {
     pub(crate) epochs_dirty: AtomicBool,
     /// See [`RecoveryReport::is_complete`](crate::RecoveryReport::is_complete).
     pub(crate) was_complete: AtomicBool,
+    /// Whether recovery truncated bytes.
+    pub(crate) was_truncated: AtomicBool,
     /// Allows one sync at a time.
     pub(crate) syncing: Mutex<()>,
     /// The time of the last append, by the broker's clock.
@@ -176,9 +178,42 @@ impl LogReader {
         self.shared.was_complete.load(Ordering::Acquire)
     }
 
-    /// The ranges that are known to be damaged.
+    /// Whether recovery truncated bytes at the end of the log.
+    pub fn was_truncated(&self) -> bool {
+        self.shared.was_truncated.load(Ordering::Acquire)
+    }
+
+    /// The ranges that are known to be damaged, without those that were deleted or truncated. One atomic load in a log
+    /// that never had damage.
     pub fn bad_ranges(&self) -> Vec<BadRange> {
-        self.segments().as_slice().iter().flat_map(|segment| segment.bad().all()).collect()
+        self.ranges_of(|segment| segment.bad().all())
+    }
+
+    /// The damaged ranges that reads, scrubs and compaction have found since the last call.
+    pub fn take_new_bad_ranges(&self) -> Vec<BadRange> {
+        self.ranges_of(|segment| segment.bad().take_unreported())
+    }
+
+    fn ranges_of(&self, ranges: impl Fn(&Segment) -> Vec<BadRange>) -> Vec<BadRange> {
+        let mut found = Vec::new();
+        if !self.shared.partition_dir.has_had_damage.load(Ordering::Acquire) {
+            return found;
+        }
+        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let segments = self.segments();
+        for (place, segment) in segments.as_slice().iter().enumerate() {
+            let end_offset = segments.end_of(place, log_end);
+            let is_in_log = |it: &BadRange| it.next_good > log_start && it.from < end_offset;
+            found.extend(ranges(segment).into_iter().filter(is_in_log));
+        }
+        found
+    }
+
+    /// Has reads verify the records that were appended before the previous call. Call it at regular intervals.
+    pub fn expire_freshness(&self) {
+        for segment in self.segments().as_slice() {
+            segment.expire_freshness();
+        }
     }
 
     pub(crate) fn segments(&self) -> Guard<Arc<Segments>> {

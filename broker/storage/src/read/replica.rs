@@ -7,12 +7,16 @@ use thalweg_protocol::batch::BatchHeader;
 
 use super::read::{Bounds, Read};
 use super::reader::LogReader;
+use super::verify::is_good;
 use crate::error::ReadError;
 use crate::fs::File;
-use crate::segment::{Damage, LocatedBatch, Lookup, Segment, is_intact};
+use crate::segment::{Damage, LocatedBatch, Lookup, Segment};
 
 /// A bound above all offsets.
 const ANY: Offset = Offset::new(i64::MAX);
+
+/// The largest batch that is verified for a comparison. After an election, writes wait for thousands of comparisons.
+const COMPARED_VERIFIED_BYTES_MAX: usize = 64 * 1024;
 
 impl LogReader {
     /// Whole batches for a follower whose log ends at `from`. Like [`read`](Self::read), but up to the log end.
@@ -62,22 +66,40 @@ impl LogReader {
         if end <= self.log_start() || end > self.log_end() {
             return Ok(None);
         }
-        let last = self.batch_at(end.plus(-1))?.filter(is_as_written);
+        let last = self.look_up(end.plus(-1), |segment, file, found, end_offset| {
+            // A damaged checksum would look like a contradiction between the two logs.
+            let is_trusted = segment.is_fresh(found.position)
+                || found.header.total_bytes() > COMPARED_VERIFIED_BYTES_MAX
+                || self.verify(segment, file, found, end_offset)?;
+            Ok(is_trusted.then_some(found.header))
+        })?;
+        let last = last.flatten().filter(is_as_written);
         Ok(last.filter(|header| header.next_offset() == end).map(|header| header.crc))
     }
 
-    /// Verifies the checksum of the batch that contains `offset`, which reads do not do. A damaged batch is recorded,
+    /// Verifies the checksum of the batch that contains `offset`, even if it is fresh. A damaged batch is recorded,
     /// and reads of it fail from then on. May block on the disk.
     pub fn check_batch(&self, offset: Offset) -> Result<(), ReadError> {
-        self.look_up(offset, |segment, file, found, end_offset| {
-            if !is_intact(file, found, &mut Vec::new())? {
-                let (from, position) = (found.header.base_offset, found.position);
-                let damage = Damage { from, position };
-                segment.quarantine_damage(file, damage, segment.visible(), end_offset)?;
-            }
-            Ok(())
-        })
-        .map(|_checked| ())
+        let verify = |segment: &Segment, file: &dyn File, found: &LocatedBatch, end_offset| {
+            self.verify(segment, file, found, end_offset)
+        };
+        self.look_up(offset, verify).map(|_is_good| ())
+    }
+
+    /// Whether the batch is good. Records it otherwise.
+    fn verify(
+        &self,
+        segment: &Segment,
+        file: &dyn File,
+        found: &LocatedBatch,
+        end_offset: Offset,
+    ) -> io::Result<bool> {
+        let is_good = is_good(file, found, &self.epochs(), &mut Vec::new())?;
+        if !is_good {
+            let damage = Damage { from: found.header.base_offset, position: found.position };
+            segment.quarantine_damage(file, damage, segment.visible(), end_offset)?;
+        }
+        Ok(is_good)
     }
 
     /// The header of the batch that contains `offset`; `None` if it was deleted or is damaged.

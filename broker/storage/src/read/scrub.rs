@@ -1,6 +1,6 @@
-//! Scrubbing: finds damage before a reader does. Checks closed segments batch by batch, in small pieces.
+//! Scrubbing: finds damage before a reader does. Checks all segments batch by batch, in small pieces.
 //!
-//! Covers what is on stable storage and does not change any more. Each header must continue the one before, each
+//! Covers what is on stable storage, also in the active segment. Each header must continue the one before, each
 //! checksum must match, and each leader epoch must be that of its offset. A damaged range is recorded: reads of it
 //! return an error with the next good offset. Everything else continues, and no data is removed.
 //!
@@ -11,11 +11,11 @@ use std::io;
 
 use thalweg_protocol::Offset;
 
-use super::read::wrong_epoch;
 use super::reader::LogReader;
+use super::verify::is_good;
 use crate::error::ReadError;
 use crate::fs::File;
-use crate::segment::{BadRange, Damage, LocatedBatch, Segment, Walk, WalkStep, is_intact};
+use crate::segment::{BadRange, Damage, LocatedBatch, Segment, Walk, WalkStep};
 use crate::state::EpochTable;
 
 /// The position at which the scrub of one log continues.
@@ -27,6 +27,15 @@ pub struct ScrubPosition {
     position: u64,
     /// The base offset of the next batch.
     expected: Offset,
+    /// The segment's identity. Compaction, repair and truncation replace a segment by another one of the same name.
+    identity: u64,
+}
+
+impl ScrubPosition {
+    /// The start of the segment with this base offset.
+    pub(crate) const fn start_of(segment: Offset) -> Self {
+        Self { segment, position: 0, expected: segment, identity: 0 }
+    }
 }
 
 /// The result of checking one piece.
@@ -44,38 +53,38 @@ struct Piece<'a> {
     segment: &'a Segment,
     file: &'a dyn File,
     end_offset: Offset,
+    /// The scrub stops here.
+    synced_end: Offset,
     epochs: &'a EpochTable,
     done: ScrubResult,
 }
 
 impl LogReader {
-    /// Checks about `bytes_max` bytes of the closed and synced segments, beginning at `from` or at the log start.
+    /// Checks about `bytes_max` bytes of the synced records, beginning at `from` or at the log start.
     /// Blocks on the disk.
     pub fn scrub(
         &self,
         from: Option<ScrubPosition>,
         bytes_max: u64,
     ) -> Result<ScrubResult, ReadError> {
-        let synced_end = self.synced_end();
+        // Load the ends before the list and the epochs, so that both cover everything below them.
+        let (synced_end, log_end) = (self.synced_end(), self.log_end());
         let segments = self.shared.segments.load_full();
-        let list = segments.as_slice();
         let base = from.map_or(Offset::ZERO, |from| from.segment);
-        let place = list.partition_point(|segment| segment.base_offset() < base);
-        let (Some(segment), Some(next)) = (list.get(place), list.get(place + 1)) else {
+        let place = segments.as_slice().partition_point(|segment| segment.base_offset() < base);
+        let Some(segment) = segments.get(place).filter(|it| it.base_offset() < synced_end) else {
             return Ok(ScrubResult::default());
         };
-        let end_offset = next.base_offset();
-        if end_offset > synced_end {
-            return Ok(ScrubResult::default());
-        }
-        // The segment of the last piece may have been deleted.
-        let at = from.filter(|from| from.segment == segment.base_offset());
+        let end_offset = segments.end_of(place, log_end);
+        // The segment of the last piece may have been deleted or replaced.
+        let at = from.filter(|from| from.identity == segment.identity());
         let epochs = self.shared.epochs.load();
         let check = || {
             // Opened outside the table of open files, whose slots are for readers and writers.
             let file = segment.slot().file_uncounted()?;
             let done = ScrubResult::default();
-            let piece = Piece { segment, file: &*file, end_offset, epochs: &epochs, done };
+            let piece =
+                Piece { segment, file: &*file, end_offset, synced_end, epochs: &epochs, done };
             piece.check(at, bytes_max)
         };
         let mut done = match check() {
@@ -83,8 +92,8 @@ impl LogReader {
             Err(_) if segment.is_retired() => ScrubResult::default(),
             other => other.map_err(|error| ReadError::io("scrub", &segment.log_path(), error))?,
         };
-        let (segment, expected) = (end_offset, end_offset);
-        done.next.get_or_insert(ScrubPosition { segment, position: 0, expected });
+        let next_segment = segments.get(place + 1).map(|next| next.base_offset());
+        done.next = done.next.or(next_segment.map(ScrubPosition::start_of));
         Ok(done)
     }
 }
@@ -92,14 +101,20 @@ impl LogReader {
 impl Piece<'_> {
     fn check(mut self, at: Option<ScrubPosition>, bytes_max: u64) -> io::Result<ScrubResult> {
         let base = self.segment.base_offset();
-        let start = at.unwrap_or(ScrubPosition { segment: base, position: 0, expected: base });
+        let start = at.unwrap_or(ScrubPosition::start_of(base));
         let end = self.segment.visible();
         let was_resident = is_resident(self.file, start.position);
+        if !was_resident {
+            self.segment.end_freshness();
+        }
         let mut walk = Walk::new(self.file, start.position, end, start.expected);
         let mut buffer = Vec::new();
-        while walk.position() - start.position < bytes_max {
+        let stop = self.end_offset.min(self.synced_end);
+        while walk.position() - start.position < bytes_max && walk.expected() < stop {
             let damage = match walk.step()? {
-                WalkStep::Batch(found) if self.is_good(&found, &mut buffer)? => continue,
+                WalkStep::Batch(found) if is_good(self.file, &found, self.epochs, &mut buffer)? => {
+                    continue;
+                }
                 WalkStep::Batch(found) => {
                     Damage { from: found.header.base_offset, position: found.position }
                 }
@@ -118,13 +133,10 @@ impl Piece<'_> {
             self.file.forget(start.position, self.done.bytes);
         }
         let (position, expected) = (walk.position(), walk.expected());
-        self.done.next =
-            (position < end).then_some(ScrubPosition { segment: base, position, expected });
+        let next =
+            ScrubPosition { segment: base, position, expected, identity: self.segment.identity() };
+        self.done.next = (position < end && expected < stop).then_some(next);
         Ok(self.done)
-    }
-
-    fn is_good(&self, found: &LocatedBatch, buffer: &mut Vec<u8>) -> io::Result<bool> {
-        Ok(is_intact(self.file, found, buffer)? && wrong_epoch(found, self.epochs).is_none())
     }
 
     /// Records damage. Returns the next good batch in this segment.

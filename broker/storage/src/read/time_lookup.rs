@@ -214,5 +214,6 @@ fn corrupt(segment: &Segment, found: &LocatedBatch) -> ReadError {
         path: segment.log_path(),
         from: found.header.base_offset,
         next_good: found.header.next_offset(),
+        is_lost: false,
     }
 }

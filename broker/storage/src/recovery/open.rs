@@ -59,6 +59,7 @@ impl Log {
         let is_intact = dir.last_stop() != LastStop::Unclean && !dir.was_restored_stray(partition);
         let is_complete = is_intact && !report.may_have_lost_suffix;
         log.shared.was_complete.store(is_complete, Ordering::Release);
+        log.shared.was_truncated.store(report.truncated_bytes > 0, Ordering::Release);
         Ok((log, RecoveryReport { is_complete, ..report }))
     }
 
@@ -78,6 +79,7 @@ impl Log {
             files,
             path: folder,
             deleted: Arc::clone(dir.deleted_files()),
+            has_had_damage: AtomicBool::new(false),
         });
         let failed = |error| {
             // A sync may have failed, so the next start cannot trust what it finds in the page cache.
@@ -349,6 +351,7 @@ fn share(
         epochs: ArcSwap::from_pointee(epochs),
         epochs_dirty: AtomicBool::new(false),
         was_complete: AtomicBool::new(true),
+        was_truncated: AtomicBool::new(false),
         syncing: Mutex::new(()),
         last_append: AtomicI64::new(last_append.get()),
         cleaned_end: AtomicI64::new(0),

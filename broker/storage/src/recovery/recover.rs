@@ -284,7 +284,7 @@ impl<'a> Recovery<'a> {
             return;
         }
         let range = BadRange { from, next_good };
-        segment.bad().add(range);
+        segment.record_reported_damage([range]);
         self.report.bad_ranges.push(range);
     }
 }

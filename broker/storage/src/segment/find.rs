@@ -40,14 +40,20 @@ impl Segment {
         end: u64,
         end_offset: Offset,
     ) -> io::Result<Lookup<'a>> {
-        if let Some(range) = self.bad().at(offset) {
-            return Ok(Lookup::Bad(range));
+        let known = self.bad().all();
+        let range_at = |offset| known.iter().find(|range| range.contains(offset));
+        if let Some(range) = range_at(offset) {
+            return Ok(Lookup::Bad(*range));
         }
         let mut walk = self.walk_near(file, offset, end)?;
         loop {
             match walk.step()? {
                 WalkStep::Batch(found) if found.header.last_offset() < offset => {}
-                WalkStep::Batch(found) if !is_overlong(file, &found, end_offset)? => {
+                // A damaged header may claim the offsets of the batches after it.
+                WalkStep::Batch(found)
+                    if range_at(found.header.base_offset).is_none()
+                        && !is_overlong(file, &found, end_offset)? =>
+                {
                     return Ok(Lookup::Batch(found, walk));
                 }
                 WalkStep::End => return Ok(Lookup::End),
@@ -75,7 +81,6 @@ impl Segment {
         end_offset: Offset,
     ) -> io::Result<(BadRange, Option<LocatedBatch>)> {
         if !walk.file().may_block() {
-            // The search for the next good batch reads the rest of the file.
             return Err(would_block());
         }
         self.quarantine_damage(walk.file(), damage_at(walk)?, walk.end(), end_offset)
@@ -89,11 +94,16 @@ impl Segment {
         end: u64,
         end_offset: Offset,
     ) -> io::Result<(BadRange, Option<LocatedBatch>)> {
+        if !file.may_block() {
+            // The search for the next good batch reads the rest of the file.
+            return Err(would_block());
+        }
         let Damage { from, position } = damage;
         let good = next_intact(file, position + 1, end, from, end_offset)?;
         let next_good = good.map_or(end_offset, |found| found.header.base_offset);
-        let range = BadRange { from, next_good };
-        self.bad().add(range);
+        // Never empty, so that no later read accepts the damaged batch.
+        let range = BadRange { from, next_good: next_good.max(from.next()) };
+        self.record_damage(range);
         Ok((range, good))
     }
 

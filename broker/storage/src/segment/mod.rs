@@ -4,6 +4,7 @@ mod companions;
 mod deleted;
 mod extent;
 mod find;
+mod freshness;
 mod indexes;
 mod list;
 mod preallocation;

@@ -13,30 +13,47 @@ pub struct BadRange {
     pub next_good: Offset,
 }
 
+impl BadRange {
+    pub fn contains(&self, offset: Offset) -> bool {
+        self.from <= offset && offset < self.next_good
+    }
+}
+
 #[derive(Debug, Default)]
-pub(crate) struct Quarantine(RwLock<Vec<BadRange>>);
+pub(crate) struct Quarantine(RwLock<Ranges>);
+
+#[derive(Debug, Default)]
+struct Ranges {
+    /// In the order in which they were found.
+    all: Vec<BadRange>,
+    /// The number of ranges at the start of `all` that were reported.
+    reported: usize,
+}
 
 impl Quarantine {
-    /// The damaged range that contains `offset`.
-    pub(crate) fn at(&self, offset: Offset) -> Option<BadRange> {
-        let bad = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        bad.iter().find(|range| range.from <= offset && offset < range.next_good).copied()
-    }
-
     /// The first offset at or above `from` at which a damaged range begins.
     pub(crate) fn next_from(&self, from: Offset) -> Option<Offset> {
         let bad = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        bad.iter().map(|range| range.from).filter(|bad| *bad >= from).min()
+        bad.all.iter().map(|range| range.from).filter(|bad| *bad >= from).min()
     }
 
-    pub(crate) fn add(&self, range: BadRange) {
+    pub(super) fn add(&self, range: BadRange) {
         let mut bad = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        if !bad.contains(&range) {
-            bad.push(range);
+        if !bad.all.contains(&range) {
+            bad.all.push(range);
         }
     }
 
+    /// Allocates only if there is damage.
     pub(crate) fn all(&self) -> Vec<BadRange> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.read().unwrap_or_else(PoisonError::into_inner).all.clone()
+    }
+
+    /// The ranges that were added since the last call.
+    pub(crate) fn take_unreported(&self) -> Vec<BadRange> {
+        let mut bad = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let count = bad.all.len();
+        let reported = std::mem::replace(&mut bad.reported, count);
+        bad.all.iter().skip(reported).copied().collect()
     }
 }

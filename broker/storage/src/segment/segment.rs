@@ -22,12 +22,16 @@ use thalweg_protocol::{Offset, TimestampMs};
 
 use super::deleted::DeletedFiles;
 use super::extent::Extent;
-use super::quarantine::Quarantine;
+use super::freshness::Freshness;
+use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
-use crate::fs::{File, FileSystem, Map, Resident, would_block};
+use crate::fs::{File, FileSystem, Map};
 use crate::index::{OffsetEntry, Sparse, TimeEntry};
 use crate::open_files::{OpenFiles, Slot};
 use crate::state::{FileKind, FileName};
+
+/// The identity of the next segment that this process makes.
+static NEXT_IDENTITY: AtomicU64 = AtomicU64::new(1);
 
 /// The folder of one partition, with what is needed to open files in it.
 #[derive(Debug)]
@@ -36,6 +40,8 @@ pub(crate) struct PartitionDir {
     pub(crate) files: Arc<OpenFiles>,
     pub(crate) path: PathBuf,
     pub(crate) deleted: Arc<DeletedFiles>,
+    /// Whether damage was found in any segment since the log was opened. Without it no segment has to be asked.
+    pub(crate) has_had_damage: AtomicBool,
 }
 
 /// One segment, shared by its writer and its readers.
@@ -43,9 +49,11 @@ pub(crate) struct PartitionDir {
 pub(crate) struct Segment {
     pub(super) partition_dir: Arc<PartitionDir>,
     pub(super) base_offset: Offset,
+    identity: u64,
     pub(super) slot: Arc<Slot>,
     map_bytes: AtomicU64,
     extent: Extent,
+    freshness: Freshness,
     pub(super) reserved: ReservedBlocks,
     /// The largest timestamp; [`TimestampMs::NONE`] without any.
     newest: AtomicI64,
@@ -124,8 +132,10 @@ impl Segment {
         Self {
             partition_dir: Arc::clone(partition_dir),
             base_offset,
+            identity: NEXT_IDENTITY.fetch_add(1, Ordering::Relaxed),
             slot,
             map_bytes: AtomicU64::new(map_bytes),
+            freshness: Freshness::after(extent.visible()),
             extent,
             reserved: ReservedBlocks::new(0),
             newest: AtomicI64::new(TimestampMs::NONE.get()),
@@ -141,6 +151,11 @@ impl Segment {
     /// The offset in the file's name. No batch in the file begins below it.
     pub(crate) const fn base_offset(&self) -> Offset {
         self.base_offset
+    }
+
+    /// Tells this segment from one with the same base offset that replaces it. Never 0.
+    pub(crate) const fn identity(&self) -> u64 {
+        self.identity
     }
 
     pub(crate) fn path(&self, kind: FileKind) -> PathBuf {
@@ -165,12 +180,6 @@ impl Segment {
         self.slot.file()
     }
 
-    /// The data file for reads that never block on the disk. Fails with `WouldBlock` if the file is not open.
-    pub(crate) fn resident_file(&self) -> io::Result<Arc<dyn File>> {
-        let file = self.slot.file_if_open().ok_or_else(would_block)?;
-        Ok(Arc::new(Resident::of(file)))
-    }
-
     pub(crate) const fn slot(&self) -> &Arc<Slot> {
         &self.slot
     }
@@ -188,6 +197,22 @@ impl Segment {
     /// Sets the length that recovery found valid. All of it is on stable storage.
     pub(crate) fn publish_recovered(&self, bytes: u64) {
         self.extent.recovered(bytes);
+        self.freshness.recovered(bytes);
+    }
+
+    /// Whether the bytes from `position` on may be sent without verifying them; see `freshness.rs`.
+    pub(crate) fn is_fresh(&self, position: u64) -> bool {
+        self.freshness.covers(position)
+    }
+
+    /// Has reads verify all bytes written so far, because some of them may come from the disk.
+    pub(crate) fn end_freshness(&self) {
+        self.freshness.end_below(self.visible());
+    }
+
+    /// Has reads verify the bytes that were written before the previous call.
+    pub(crate) fn expire_freshness(&self) {
+        self.freshness.expire(self.visible());
     }
 
     /// The same segment, truncated to `bytes`. The file keeps the bytes after that, because readers may hold them;
@@ -200,7 +225,7 @@ impl Segment {
         segment.reserved.close();
         segment.record_times(self.newest(), self.last_append());
         segment.has_complete_times.store(self.has_complete_times(), Ordering::Release);
-        self.bad.all().into_iter().for_each(|range| segment.bad.add(range));
+        segment.record_reported_damage(self.bad.all());
         segment
     }
 
@@ -345,6 +370,20 @@ impl Segment {
     /// The ranges that are known to be damaged.
     pub(crate) const fn bad(&self) -> &Quarantine {
         &self.bad
+    }
+
+    /// Makes reads of `range` fail. The other bytes are verified from now on, because damage may have hit them too.
+    pub(crate) fn record_damage(&self, range: BadRange) {
+        self.end_freshness();
+        self.bad.add(range);
+        self.partition_dir.has_had_damage.store(true, Ordering::Release);
+    }
+
+    /// Like [`record_damage`](Self::record_damage), for a segment that no reader has yet, and ranges that its creator
+    /// reports or that were reported before.
+    pub(crate) fn record_reported_damage(&self, ranges: impl IntoIterator<Item = BadRange>) {
+        ranges.into_iter().for_each(|range| self.record_damage(range));
+        self.bad.take_unreported();
     }
 }
 

@@ -337,7 +337,6 @@ impl Bench {
         while at < self.model.log_end {
             let read = reader.read(at, 5_000, self.model.log_end, true).unwrap();
             assert!(read.next() > at, "seed {}: no progress at {at}", self.seed);
-            read.populate().unwrap();
             bytes.extend_from_slice(read.bytes());
             at = read.next();
         }

@@ -1,4 +1,4 @@
-//! The scrub must find and report every flipped bit of a closed segment, and nothing else.
+//! The scrub must find and report every flipped bit of the synced records, and nothing else.
 
 use super::*;
 
@@ -26,27 +26,22 @@ impl Fixture {
         }
     }
 
-    /// The base offsets and lengths of the closed segments.
-    fn closed(&self) -> Vec<(i64, usize)> {
+    /// The base offsets and lengths of the segments.
+    fn lengths(&self) -> Vec<(i64, usize)> {
         let segments = self.reader().shared.segments.load_full();
-        let (_, closed) = segments.as_slice().split_last().unwrap();
         let length = |segment: &Arc<segment::Segment>| {
             (segment.base_offset().get(), usize::try_from(segment.visible()).unwrap())
         };
-        closed.iter().map(length).collect()
+        segments.as_slice().iter().map(length).collect()
     }
 }
 
 #[test]
-fn scrub_checks_every_closed_byte_once() {
+fn scrub_checks_every_byte_once() {
     let it = fixture();
-    let closed: usize = it.closed().iter().map(|(_, bytes)| bytes).sum();
+    let total: usize = it.lengths().iter().map(|(_, bytes)| bytes).sum();
     for bytes_max in [1, 500, 2_000, 1 << 20] {
-        assert_eq!(
-            it.scrub(bytes_max),
-            (u64::try_from(closed).unwrap(), Vec::new()),
-            "{bytes_max}"
-        );
+        assert_eq!(it.scrub(bytes_max), (u64::try_from(total).unwrap(), Vec::new()), "{bytes_max}");
     }
 }
 
@@ -73,7 +68,7 @@ fn scrub_finds_every_flipped_bit() {
     let mut random = fastrand::Rng::with_seed(7);
     for _ in 0..300 {
         let it = fixture();
-        let (base, bytes) = *random.choice(&it.closed()).unwrap();
+        let (base, bytes) = *random.choice(&it.lengths()).unwrap();
         let (position, bit) = (random.usize(0..bytes), random.u8(0..8));
         it.disk.flip_bit(&it.path(base, FileKind::Log), position, bit).unwrap();
         let (_, found) = it.scrub(700);
@@ -85,23 +80,33 @@ fn scrub_finds_every_flipped_bit() {
 }
 
 #[test]
-fn scrub_skips_active_and_unsynced_segments() {
-    let mut it = Fixture::with(LogOptions { segment_bytes: 2_000, ..LogOptions::default() });
+fn scrub_ends_at_the_synced_end() {
+    let mut it = Fixture::new();
     it.append(2);
-    assert_eq!(it.scrub(1_000), (0, Vec::new()), "the active segment");
-    while it.reader().segment_count() < 3 {
-        it.append(2);
-    }
-    assert_eq!(it.scrub(1_000), (0, Vec::new()), "closed, and not synced");
+    assert_eq!(it.scrub(1_000), (0, Vec::new()));
     it.reader().sync().unwrap();
-    assert!(it.scrub(1_000).0 > 0);
+    let synced = it.reader().bytes_on_disk();
+    it.append(2);
+    assert_eq!(it.scrub(1_000), (synced, Vec::new()));
+}
+
+/// The position of the last piece may lie inside a batch of the segment that has the same name now.
+#[test]
+fn scrub_starts_a_replaced_segment_anew() {
+    let mut it = fixture();
+    let first = it.reader().scrub(None, 100).unwrap();
+    it.log().truncate(offset(0), NOW).unwrap();
+    it.append(7);
+    it.reader().sync().unwrap();
+    let done = it.reader().scrub(first.next, 1 << 20).unwrap();
+    assert_eq!((done.bytes, done.found), (it.reader().bytes_on_disk(), Vec::new()));
 }
 
 #[test]
 fn scrub_continues_after_deleted_segments() {
     let mut it = fixture();
     let first = it.reader().scrub(None, 100).unwrap();
-    let (last, bytes) = *it.closed().last().unwrap();
+    let (last, bytes) = *it.lengths().last().unwrap();
     it.log().delete_below(offset(last)).unwrap();
     let done = it.reader().scrub(first.next, 1 << 20).unwrap();
     assert_eq!(done.bytes, u64::try_from(bytes).unwrap());

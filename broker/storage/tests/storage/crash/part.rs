@@ -222,12 +222,13 @@ impl Part {
     /// written.
     fn check_damaged(&mut self, reader: &LogReader, start: i64, end: i64) -> Verdict {
         let readable = self.history.batches.iter().filter(|batch| batch.base >= start);
-        let is_spoiled: Vec<bool> = readable
-            .map(|batch| {
-                let read = reader.read(Offset::new(batch.base), 1, Offset::new(end), true);
-                !read.is_ok_and(|read| *read.bytes() == batch.bytes)
-            })
-            .collect();
+        let mut is_spoiled = Vec::new();
+        for batch in readable {
+            let read = reader.read(Offset::new(batch.base), 1, Offset::new(end), true);
+            let bytes = read.map(thalweg_storage::Read::into_bytes).unwrap_or_default();
+            ensure!(bytes.is_empty() || bytes == batch.bytes, "damage at {} was read", batch.base);
+            is_spoiled.push(bytes.is_empty());
+        }
         self.spoiled = is_spoiled.iter().filter(|spoiled| **spoiled).count();
         let first = is_spoiled.iter().take_while(|spoiled| !**spoiled).count();
         let mut run = is_spoiled.iter().skip(first);

@@ -1,0 +1,161 @@
+//! The task that has damaged replicas of this broker repaired, whether they lead or follow.
+//!
+//! ```text
+//!     intact   -> damaged : a start, a read, the scrub or compaction has found a damaged range
+//!     damaged  -> damaged : an attempt (`healer/attempt.rs`) has left damage; the pause before the next one doubles
+//!     damaged  -> intact  : repaired, copied again, or deleted; the preferred replica leads again a little later
+//! ```
+//!
+//! A damaged member of the ISR stays in it: all its other records remain a copy, also for the repair of other replicas.
+
+mod attempt;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use thalweg_protocol::{BrokerId, TopicPartition};
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use self::attempt::{Attempt, Attempted, Repairer};
+use super::fetcher_options::FetcherOptions;
+use super::fetchers::FollowerReports;
+use crate::base::Monotonic;
+use crate::cluster::MetadataHandle;
+use crate::partition::Partition;
+
+/// The interval at which the logs are asked for damage, and the first pause between two attempts.
+const LOOK: Duration = Duration::from_millis(250);
+
+/// The longest pause between two attempts.
+const PAUSE_MAX: Duration = Duration::from_secs(8);
+
+/// The maximum number of concurrent attempts; further replicas wait. A broken disk may have damaged thousands.
+const RUNNING_MAX: usize = 64;
+
+/// After this many attempts a replica joins the ISR with its damage: writes may need it, and so may other repairs.
+const ATTEMPTS_BEFORE_JOINING: u32 = 4;
+
+/// A repaired replica gets its leadership back after this time without new damage. Readers often find more soon.
+const HAND_BACK_AFTER: Duration = Duration::from_secs(10);
+
+/// A replica that is damaged, or waits to get its leadership back.
+#[derive(Debug, Default)]
+struct Case {
+    is_running: bool,
+    /// The attempts since the damage last changed.
+    attempts: u32,
+    /// The number of damaged ranges after the last attempt.
+    ranges: usize,
+    next_attempt: Monotonic,
+    has_handed_over: bool,
+    intact_since: Option<Monotonic>,
+}
+
+pub(super) struct Healer {
+    repairer: Arc<Repairer>,
+    reports: Arc<FollowerReports>,
+    cases: BTreeMap<TopicPartition, Case>,
+    running: FuturesUnordered<BoxFuture<'static, (Arc<Partition>, Attempted)>>,
+}
+
+impl Healer {
+    pub(super) fn new(
+        options: FetcherOptions,
+        metadata: MetadataHandle,
+        reports: Arc<FollowerReports>,
+        stop: &CancellationToken,
+    ) -> Self {
+        let (rewrites, stop) = (Semaphore::new(1), stop.clone());
+        let repairer = Arc::new(Repairer { options, metadata, rewrites, stop });
+        Self { repairer, reports, cases: BTreeMap::new(), running: FuturesUnordered::new() }
+    }
+
+    /// Runs until the broker stops.
+    pub(super) async fn run(mut self) {
+        let stop = self.repairer.stop.clone();
+        let mut looks = tokio::time::interval(LOOK);
+        looks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        loop {
+            tokio::select! {
+                () = stop.cancelled() => return,
+                Some((partition, attempted)) = self.running.next() => self.ended(&partition, attempted),
+                _ = looks.tick() => self.look(),
+            }
+        }
+    }
+
+    fn look(&mut self) {
+        let options = self.repairer.options.clone();
+        let now = options.clock.now();
+        self.cases.retain(|at, case| case.is_running || options.table.contains(*at));
+        for partition in options.table.online() {
+            let ranges = partition.damage().len();
+            if ranges > 0 {
+                self.look_at_damaged(partition, ranges, now);
+            } else if self.cases.contains_key(&partition.at()) {
+                self.look_at_intact(partition, now);
+            }
+        }
+    }
+
+    fn look_at_damaged(&mut self, partition: Arc<Partition>, ranges: usize, now: Monotonic) {
+        partition.report_new_damage();
+        let case = self.cases.entry(partition.at()).or_default();
+        if case.is_running || self.running.len() >= RUNNING_MAX {
+            return;
+        }
+        if case.intact_since.take().is_some() || ranges != case.ranges {
+            case.attempts = 0;
+        } else if now < case.next_attempt {
+            return;
+        }
+        case.is_running = true;
+        // The first attempts may fail only because the brokers learn of a new leader at different times.
+        let logs_failure = case.attempts == ATTEMPTS_BEFORE_JOINING;
+        let attempt =
+            Attempt::new(Arc::clone(&self.repairer), Arc::clone(&partition), logs_failure);
+        self.running.push(async move { (partition, attempt.run().await) }.boxed());
+    }
+
+    fn look_at_intact(&mut self, partition: Arc<Partition>, now: Monotonic) {
+        let at = partition.at();
+        let Some(case) = self.cases.get_mut(&at).filter(|case| !case.is_running) else { return };
+        if case.intact_since.is_none() {
+            partition.end_repair();
+            self.reports.repair_changed(at);
+        }
+        let intact_for = now.since(*case.intact_since.get_or_insert(now));
+        if !case.has_handed_over {
+            self.cases.remove(&at);
+        } else if intact_for >= HAND_BACK_AFTER && self.running.len() < RUNNING_MAX {
+            case.is_running = true;
+            case.has_handed_over = false;
+            let repairer = Arc::clone(&self.repairer);
+            let hand_back = async move {
+                repairer.elect(&partition, BrokerId::NONE).await;
+                (partition, Attempted::default())
+            };
+            self.running.push(hand_back.boxed());
+        }
+    }
+
+    fn ended(&mut self, partition: &Partition, attempted: Attempted) {
+        let Some(case) = self.cases.get_mut(&partition.at()) else { return };
+        let pause = LOOK.saturating_mul(1 << case.attempts.min(16)).min(PAUSE_MAX);
+        case.next_attempt = self.repairer.options.clock.now().plus(pause);
+        case.is_running = false;
+        case.attempts = case.attempts.saturating_add(1);
+        case.ranges = partition.damage().len();
+        case.has_handed_over |= attempted.has_handed_over;
+        let wants_copy = partition.wants_copy();
+        let ends_wait = wants_copy || case.attempts >= ATTEMPTS_BEFORE_JOINING;
+        if (ends_wait && partition.stop_awaiting_repair()) || wants_copy {
+            self.reports.repair_changed(partition.at());
+        }
+    }
+}

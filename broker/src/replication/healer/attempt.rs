@@ -1,0 +1,203 @@
+//! One attempt to repair the damaged ranges of one replica.
+//!
+//! | the other replicas | a leader | then |
+//! |---|---|---|
+//! | one has the records | hands over to it, if it is in sync | the segment is repaired, or else the log is copied again |
+//! | one may have them, and cannot tell | stays | readers wait |
+//! | none has them | stays | readers are told where they can continue |
+//!
+//! A leader also hands over if the damaged records are not committed: no follower can copy past them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{BrokerId, Offset};
+use thalweg_storage::{BadRange, RepairError};
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use crate::base::run_blocking;
+use crate::cluster::{ControllerRequest, MetadataHandle, Replica, is_healthy};
+use crate::partition::Partition;
+use crate::replication::fetcher_options::FetcherOptions;
+use crate::replication::search::{Search, Sources};
+
+/// The timeout of an election.
+const ELECTION_MAX: Duration = Duration::from_secs(2);
+
+/// The interval at which a replica checks during its repair that it does not lead.
+const ROLE_CHECK: Duration = Duration::from_millis(250);
+
+/// What all attempts share.
+pub(super) struct Repairer {
+    pub(super) options: FetcherOptions,
+    pub(super) metadata: MetadataHandle,
+    /// Allows one segment to be rewritten at a time, which needs space and bandwidth of the disk.
+    pub(super) rewrites: Semaphore,
+    pub(super) stop: CancellationToken,
+}
+
+impl Repairer {
+    /// Has the controller elect an in-sync replica; with [`BrokerId::NONE`], the preferred one.
+    pub(super) async fn elect(&self, partition: &Partition, leader: BrokerId) {
+        let partitions = vec![partition.at()];
+        let request = ControllerRequest::Elect { partitions, leader, unclean: false };
+        if let Err(error) = self.metadata.submit(request, ELECTION_MAX).await {
+            tracing::debug!(%partition, %error, "no election for a damaged or repaired replica");
+        }
+    }
+
+    /// The other replicas, those that can lead first. `None` if the partition was deleted.
+    fn sources(&self, partition: &Partition) -> Option<Sources> {
+        let (image, at) = (self.metadata.image(), partition.at());
+        let entry = image.partition(at)?;
+        let others = entry.brokers().filter(|broker| *broker != self.options.me.broker);
+        let is_live = |broker: &BrokerId| image.broker(*broker).is_some_and(|it| !it.fenced);
+        let (mut brokers, absent): (Vec<_>, Vec<_>) = others.partition(is_live);
+        let successors = self.successors(partition);
+        brokers.sort_by_key(|broker| !successors.contains(broker));
+        Some(Sources { at, epoch: entry.leader_epoch, brokers, absent: absent.first().copied() })
+    }
+
+    /// The healthy in-sync replicas on other brokers if this broker leads, otherwise none.
+    fn successors(&self, partition: &Partition) -> Vec<BrokerId> {
+        let (image, me) = (self.metadata.image(), self.options.me.broker);
+        let led = image.partition(partition.at()).filter(|entry| entry.leader == me);
+        let Some(entry) = led else { return Vec::new() };
+        let can_lead = |it: &&Replica| {
+            it.broker != me && entry.isr.contains(&it.broker) && is_healthy(&image, it)
+        };
+        entry.replicas.iter().filter(can_lead).map(|replica| replica.broker).collect()
+    }
+
+    /// The first records in `range` that another replica has.
+    async fn search(&self, partition: &Partition, range: BadRange) -> Option<Search> {
+        let from = range.from.max(partition.reader().log_start());
+        let sources = self.sources(partition)?;
+        let search = sources.first_in(BadRange { from, ..range }, &self.options);
+        self.stop.run_until_cancelled(search).await
+    }
+
+    /// Rewrites the segment that contains `at`. Blocks.
+    fn rewrite(
+        &self,
+        partition: &Partition,
+        at: Offset,
+        runtime: &Handle,
+    ) -> Result<u64, RepairError> {
+        let mut find = |range| match runtime.block_on(self.search(partition, range))? {
+            Search::Found { records, .. } => Some(records),
+            Search::Lost | Search::Unknown { .. } => None,
+        };
+        partition.repair(at, &mut find, &|| !self.stop.is_cancelled())
+    }
+}
+
+/// The result of an attempt, apart from the state of the log.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Attempted {
+    pub(super) has_handed_over: bool,
+}
+
+pub(super) struct Attempt {
+    repairer: Arc<Repairer>,
+    partition: Arc<Partition>,
+    /// Whether to log the first range that is not repaired. Attempts are repeated for as long as there is damage.
+    logs_failure: bool,
+    attempted: Attempted,
+}
+
+impl Attempt {
+    pub(super) fn new(
+        repairer: Arc<Repairer>,
+        partition: Arc<Partition>,
+        logs_failure: bool,
+    ) -> Self {
+        Self { repairer, partition, logs_failure, attempted: Attempted::default() }
+    }
+
+    pub(super) async fn run(mut self) -> Attempted {
+        let mut ranges = self.partition.damage().into_iter();
+        while let Some(range) = ranges.next() {
+            let Some(search) = self.repairer.search(&self.partition, range).await else { break };
+            let is_committed = range.next_good <= self.partition.high_watermark();
+            self.partition.set_lost(range, matches!(search, Search::Lost));
+            let failure = match search {
+                Search::Found { broker, .. } => {
+                    self.hand_over(Some(broker)).await;
+                    if self.partition.wants_copy() || !self.repair(range, broker).await {
+                        break;
+                    }
+                    let mut left = self.partition.damage();
+                    left.retain(|it| it.from >= range.next_good);
+                    ranges = left.into_iter();
+                    continue;
+                }
+                Search::Lost => "no other replica has them".to_owned(),
+                Search::Unknown { broker, reason } => {
+                    format!("waiting for broker {broker}, which may have them: {reason}")
+                }
+            };
+            if !is_committed {
+                self.hand_over(None).await;
+            }
+            self.log_failure(range, &failure);
+        }
+        self.attempted
+    }
+
+    /// Has `successor`, or else any in-sync replica, lead instead of this one. Does nothing if that is not possible.
+    async fn hand_over(&mut self, successor: Option<BrokerId>) {
+        let (repairer, partition) = (&self.repairer, &self.partition);
+        let mut successors = repairer.successors(partition).into_iter();
+        let Some(broker) = successors.find(|it| successor.is_none_or(|wanted| wanted == *it))
+        else {
+            return;
+        };
+        if !std::mem::replace(&mut self.attempted.has_handed_over, true) {
+            tracing::warn!(%partition, %broker, "handing the leadership over, because this replica is damaged");
+        }
+        repairer.elect(partition, broker).await;
+    }
+
+    /// Repairs the segment that contains `range`, whose records `source` has. Returns false if that has failed.
+    async fn repair(&mut self, range: BadRange, source: BrokerId) -> bool {
+        let (repairer, partition) = (Arc::clone(&self.repairer), Arc::clone(&self.partition));
+        let rewrite = async move {
+            let shared = Arc::clone(&repairer);
+            let _permit = shared.rewrites.acquire().await;
+            let runtime = Handle::current();
+            run_blocking(move || repairer.rewrite(&partition, range.from, &runtime)).await
+        };
+        tokio::pin!(rewrite);
+        let repaired = loop {
+            match tokio::time::timeout(ROLE_CHECK, &mut rewrite).await {
+                Ok(repaired) => break repaired,
+                // The controller does not know of the damage, and may elect this replica again.
+                Err(_) => self.hand_over(Some(source)).await,
+            }
+        };
+        let partition = &self.partition;
+        match repaired {
+            Ok(0) => return true,
+            Ok(offsets) => {
+                tracing::info!(%partition, from = %range.from, offsets, "repaired damaged records with those of another replica");
+                return true;
+            }
+            Err(error @ RepairError::Misfit { .. }) => {
+                tracing::warn!(%partition, %error, "the damage cannot be repaired in place; asking the leader for a new copy");
+                partition.request_copy();
+            }
+            Err(error) => self.log_failure(range, &error.to_string()),
+        }
+        false
+    }
+
+    fn log_failure(&mut self, range: BadRange, reason: &str) {
+        if std::mem::take(&mut self.logs_failure) {
+            let (partition, BadRange { from, next_good }) = (&self.partition, range);
+            tracing::error!(%partition, %from, %next_good, reason, "damaged records are not repaired; trying again");
+        }
+    }
+}

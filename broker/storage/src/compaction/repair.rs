@@ -1,0 +1,257 @@
+//! Repairs a damaged segment: writes a copy in which batches of other replicas fill the damaged ranges, and replaces
+//! the segment by it, as compaction does.
+//!
+//! ```text
+//!     before:        |40 41|#########|45 46|####|49|
+//!     from others:         |42|43 44|
+//!     after:         |40 41|42|43 44|45 46|####|49|      no replica has 47 and 48
+//! ```
+//!
+//! Invariants: every intact batch stays; the folder has the old file or the whole new one, also after a power failure;
+//! a batch is accepted only with the leader epoch that this log has at its offset, so both logs had the same records
+//! there, whatever has happened to the other one since.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::{Batch, BatchReader, HEADER_BYTES};
+
+use super::error::CompactionError;
+use super::output::Output;
+use super::request::WithLog;
+use super::swap::{FileChain, exchange};
+use crate::error::LogError;
+use crate::fs::File;
+use crate::log::LogOptions;
+use crate::read::{LogReader, is_as_written, is_good};
+use crate::segment::{BadRange, Damage, Segment, Walk, WalkStep};
+
+/// The copy while it is written. A start removes it like every `.tmp` file.
+const REPAIR_FILE: &str = "repair.tmp";
+
+/// The size of one read of damaged bytes.
+const PIECE_BYTES: u64 = 1024 * 1024;
+
+/// Returns whole batches of another replica, beginning with the first one in the range that any replica has.
+pub type FindRecords<'a> = &'a mut dyn FnMut(BadRange) -> Option<Bytes>;
+
+/// Why a segment was not repaired. It is unchanged then.
+#[derive(Debug, thiserror::Error)]
+pub enum RepairError {
+    /// Only a new copy of the whole log helps.
+    #[error("the other replica's batches at offset {at} do not fit into this log: {reason}")]
+    Misfit { at: Offset, reason: &'static str },
+    #[error("the disk has no space for a copy of the damaged segment, {bytes} bytes; free space")]
+    NoSpace { bytes: u64 },
+    #[error(transparent)]
+    Rewrite(#[from] CompactionError),
+}
+
+/// Repairs the segment that contains the offset `at`, as far as `find` has the records. Returns the number of offsets that
+/// can be read again. Stops when `goes_on` returns false. Blocks on the disk; run one repair of a log at a time.
+pub fn repair(
+    reader: &LogReader,
+    with_log: WithLog<'_>,
+    at: Offset,
+    find: FindRecords<'_>,
+    goes_on: &dyn Fn() -> bool,
+) -> Result<u64, RepairError> {
+    let (segment, end_offset, options) = closed_segment(reader, with_log, at)?;
+    let (dir, partition_dir) = (reader.dir(), &reader.shared.partition_dir);
+    dir.before_write().map_err(CompactionError::from)?;
+    dir.check_space();
+    // Unlike an append, a repair that does not fit must not make the directory read-only.
+    if !dir.take_free_bytes(segment.visible()) {
+        return Err(RepairError::NoSpace { bytes: segment.visible() });
+    }
+    let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
+    let file = segment.file().map_err(failed)?;
+    let path = partition_dir.path.join(REPAIR_FILE);
+    let output = Output::create(&*partition_dir.fs, &path, options.index_interval_bytes);
+    let mut copy = SegmentCopy {
+        reader,
+        segment: &segment,
+        file: &*file,
+        end_offset,
+        output: output.map_err(failed)?,
+        restored: 0,
+        missing: Vec::new(),
+    };
+    let written = copy.write(find, goes_on);
+    let SegmentCopy { output, restored, missing, .. } = copy;
+    // Without any damage the copy is useful too: it ends the quarantine of bytes that were only read wrongly.
+    if written.is_err() || (restored == 0 && !missing.is_empty()) {
+        drop(partition_dir.fs.remove(&path));
+        return written.map(|()| 0);
+    }
+    let chain = FileChain::new(partition_dir, segment.base_offset(), end_offset);
+    exchange(reader, with_log, &[&segment], &chain, output, &missing)?;
+    Ok(restored)
+}
+
+/// The segment with the offset `at`, closed and synced; the offset at which it ends; and the log's options.
+fn closed_segment(
+    reader: &LogReader,
+    with_log: WithLog<'_>,
+    at: Offset,
+) -> Result<(Arc<Segment>, Offset, LogOptions), CompactionError> {
+    let mut rolled: Option<Result<_, LogError>> = None;
+    with_log(&mut |log| {
+        let is_active = log.active.segment.base_offset() <= at;
+        let done = if is_active { log.roll() } else { Ok(()) };
+        rolled = Some(done.map(|()| log.options.clone()));
+    });
+    let options = rolled.ok_or(CompactionError::Closed)??;
+    reader.sync().map_err(|error| CompactionError::io("sync", reader.folder(), error))?;
+    let segments = reader.segments();
+    let place = segments.place_of(at).ok_or(CompactionError::Interrupted)?;
+    let found = segments.get(place).zip(segments.get(place + 1));
+    let (segment, next) = found.ok_or(CompactionError::Interrupted)?;
+    Ok((Arc::clone(segment), next.base_offset(), options))
+}
+
+/// The new file of one segment while it is written.
+struct SegmentCopy<'a> {
+    reader: &'a LogReader,
+    segment: &'a Segment,
+    file: &'a dyn File,
+    end_offset: Offset,
+    output: Output,
+    /// The number of offsets in batches of other replicas.
+    restored: u64,
+    /// The ranges that stay damaged.
+    missing: Vec<BadRange>,
+}
+
+impl SegmentCopy<'_> {
+    /// Writes and syncs the whole file. Verifies every batch, so it also repairs damage that was not known yet.
+    fn write(
+        &mut self,
+        find: FindRecords<'_>,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<(), RepairError> {
+        let (segment, file, end) = (self.segment, self.file, self.segment.visible());
+        let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
+        let (epochs, mut buffer) = (self.reader.epochs(), Vec::new());
+        let mut walk = Walk::new(file, 0, end, segment.base_offset());
+        while walk.expected() < self.end_offset {
+            if !goes_on() {
+                return Err(CompactionError::Stopped.into());
+            }
+            let damage = Damage { from: walk.expected(), position: walk.position() };
+            if let WalkStep::Batch(found) = walk.step().map_err(failed)?
+                && is_good(file, &found, &epochs, &mut buffer).map_err(failed)?
+            {
+                let fill = |target: &mut Vec<u8>| {
+                    target.extend_from_slice(&buffer);
+                    found.header
+                };
+                self.output.push(segment, fill).map_err(failed)?;
+                continue;
+            }
+            let found = segment.quarantine_damage(file, damage, end, self.end_offset);
+            let (_, good) = found.map_err(failed)?;
+            let (position, next_good) =
+                good.map_or((end, self.end_offset), |it| (it.position, it.header.base_offset));
+            let range = BadRange { from: damage.from, next_good };
+            self.fill(range, damage.position..position, find)?;
+            walk = Walk::new(file, position, end, next_good);
+        }
+        Ok(self.output.finish(segment).map_err(failed)?)
+    }
+
+    /// Writes the batches of other replicas instead of the damaged `bytes`, which had the offsets of `range`.
+    fn fill(
+        &mut self,
+        range: BadRange,
+        bytes: Range<u64>,
+        find: FindRecords<'_>,
+    ) -> Result<(), RepairError> {
+        let segment = self.segment;
+        let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
+        let (begun_at, mut at) = (self.output.bytes(), range.from);
+        let mut is_uncompacted =
+            at >= self.reader.cleaned_end().max(self.reader.removed_tombstones_end());
+        loop {
+            let wanted = BadRange { from: at.max(self.reader.log_start()), ..range };
+            let found = (wanted.from < wanted.next_good).then(|| find(wanted)).flatten();
+            // The other replica does not verify fresh batches, except the first one that it is asked for.
+            let batches = BatchReader::new(found.unwrap_or_default()).map_while(Result::ok);
+            let batches = batches.take_while(|batch| {
+                batch.header.base_offset < range.next_good && batch.verify_checksum().is_ok()
+            });
+            let before = at;
+            for batch in batches {
+                self.check_fits(&batch, BadRange { from: at, ..range })?;
+                self.leave_out(at, batch.header.base_offset).map_err(failed)?;
+                let fill = |target: &mut Vec<u8>| {
+                    target.extend_from_slice(batch.bytes());
+                    batch.header
+                };
+                self.output.push(segment, fill).map_err(failed)?;
+                is_uncompacted &= is_as_written(&batch.header);
+                self.restored += u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1;
+                at = batch.header.next_offset();
+            }
+            if at == before {
+                break;
+            }
+        }
+        if at == range.from {
+            return Ok(self.keep_damaged(range, bytes).map_err(failed)?);
+        }
+        // With fewer records the log could lose a tombstone and keep the record that it deletes. With more it could get
+        // back a record whose tombstone it has removed.
+        if !is_uncompacted && self.output.bytes() - begun_at != bytes.end - bytes.start {
+            let reason = "the two logs are compacted differently";
+            return Err(RepairError::Misfit { at: range.from, reason });
+        }
+        Ok(self.leave_out(at, range.next_good).map_err(failed)?)
+    }
+
+    fn check_fits(&self, batch: &Batch, range: BadRange) -> Result<(), RepairError> {
+        let header = &batch.header;
+        let at = header.base_offset.max(self.reader.log_start());
+        let reason = if self.reader.epoch_at(at) != Some(header.leader_epoch) {
+            "they have another leader epoch"
+        } else if header.base_offset < range.from || header.next_offset() > range.next_good {
+            "they begin or end at other offsets"
+        } else if self.output.bytes() > u64::from(LogOptions::SEGMENT_BYTES_MAX) {
+            "the segment would become too large"
+        } else {
+            return Ok(());
+        };
+        Err(RepairError::Misfit { at, reason })
+    }
+
+    /// Leaves the offsets from `from` to `next_good` damaged. Zeros mark the place, so that the search for the next good
+    /// batch, which begins after the first damaged byte, finds the batch that follows.
+    fn leave_out(&mut self, from: Offset, next_good: Offset) -> io::Result<()> {
+        if from == next_good {
+            return Ok(());
+        }
+        self.missing.push(BadRange { from, next_good });
+        self.output.push_damaged(&[0; HEADER_BYTES])
+    }
+
+    /// Copies bytes that no replica can replace: an operator may still recover records from them.
+    fn keep_damaged(&mut self, range: BadRange, bytes: Range<u64>) -> io::Result<()> {
+        if range.from == range.next_good {
+            return Ok(());
+        }
+        self.missing.push(range);
+        let (mut position, mut buffer) = (bytes.start, Vec::new());
+        while position < bytes.end {
+            let length = (bytes.end - position).min(PIECE_BYTES);
+            buffer.clear();
+            buffer.resize(usize::try_from(length).map_err(io::Error::other)?, 0);
+            self.file.read_at(position, &mut buffer)?;
+            self.output.push_damaged(&buffer)?;
+            position += length;
+        }
+        Ok(())
+    }
+}

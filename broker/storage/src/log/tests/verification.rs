@@ -1,0 +1,119 @@
+//! No read returns a damaged byte, unless it is fresh: written by this process, and in the page cache since.
+
+use super::*;
+
+const BATCHES: i64 = 12;
+
+/// A synced log of batches with two records each, and its bytes. Every second batch has an index entry, so that reads skip
+/// headers.
+fn filled() -> (Fixture, Bytes) {
+    let mut it = Fixture::with(LogOptions { index_interval_bytes: 400, ..LogOptions::default() });
+    (0..BATCHES).for_each(|_| _ = it.append(2));
+    it.reader().sync().unwrap();
+    let written = it.read(0).unwrap();
+    (it, written)
+}
+
+/// Everything that can be read, and the number of offsets that cannot.
+fn read_around_damage(it: &Fixture) -> (Vec<u8>, i64) {
+    let reader = it.reader();
+    let (mut at, mut bytes, mut skipped) = (offset(0), Vec::new(), 0);
+    while at < reader.log_end() {
+        let next = match reader.read(at, usize::MAX, reader.log_end(), true) {
+            Ok(read) => {
+                bytes.extend_from_slice(read.bytes());
+                read.next()
+            }
+            Err(ReadError::Corrupt { next_good, .. }) => {
+                skipped += next_good.since(at);
+                next_good
+            }
+            Err(error) => panic!("{error}"),
+        };
+        assert!(next > at, "no progress at {at}");
+        at = next;
+    }
+    (bytes, skipped)
+}
+
+fn flip_a_value(it: &Fixture) {
+    it.disk.flip_bit(&it.path(0, FileKind::Log), 100, 0).unwrap();
+}
+
+#[test]
+fn any_flipped_header_bit_costs_one_batch() {
+    for batch in [0, 3, 4, 11] {
+        for bit in 0..64 * 8 {
+            let (mut it, written) = filled();
+            it.reopen(2 * BATCHES);
+            let size = written.len() / 12;
+            let (byte, bit) = (batch * size + bit / 8, u8::try_from(bit % 8).unwrap());
+            it.disk.flip_bit(&it.path(0, FileKind::Log), byte, bit).unwrap();
+            let intact = [&written[..batch * size], &written[(batch + 1) * size..]].concat();
+            assert!(read_around_damage(&it) == (intact, 2), "bit {bit} of byte {byte}");
+        }
+    }
+}
+
+/// The damaged header claims the offsets of the next batch, and was returned to a reader that asked for them.
+#[test]
+fn read_after_a_damaged_last_offset_skips_it() {
+    let (it, written) = filled();
+    it.disk.flip_bit(&it.path(0, FileKind::Log), 26, 1).unwrap();
+    assert_eq!(it.read(2).unwrap(), written.slice(written.len() / 12..));
+}
+
+#[test]
+fn followers_get_no_damaged_bytes() {
+    let (mut it, _) = filled();
+    it.reopen(2 * BATCHES);
+    flip_a_value(&it);
+    let read = it.reader().read_replica(offset(0), usize::MAX, true);
+    assert!(matches!(read, Err(ReadError::Corrupt { .. })), "{read:?}");
+}
+
+#[test]
+fn fresh_bytes_are_not_verified_until_they_expire() {
+    let (it, _) = filled();
+    flip_a_value(&it);
+    it.reader().expire_freshness();
+    assert!(it.read(0).is_ok(), "fresh bytes cost no checksum");
+    it.reader().expire_freshness();
+    assert!(matches!(it.read(0), Err(ReadError::Corrupt { .. })));
+    assert_eq!(it.reader().take_new_bad_ranges().len(), 1);
+    assert_eq!(it.reader().take_new_bad_ranges(), [], "damage is reported once");
+}
+
+/// The kernel reads ahead, so the damaged bytes may be in the page cache again when they are asked for.
+#[test]
+fn one_miss_of_the_page_cache_ends_freshness() {
+    let (it, _) = filled();
+    flip_a_value(&it);
+    let reader = it.reader();
+    reader.segments().as_slice()[0].slot().close();
+    it.disk.set_cold(true);
+    assert!(reader.read(offset(20), usize::MAX, offset(24), true).unwrap().was_cold());
+    it.disk.set_cold(false);
+    assert!(matches!(it.read(0), Err(ReadError::Corrupt { .. })));
+}
+
+#[test]
+fn nonblocking_read_verifies_only_few_bytes() {
+    let mut it = Fixture::with(LogOptions::default());
+    (0..4).for_each(|_| _ = it.append(1_000));
+    let reader = it.reader();
+    let read = |bytes_max| reader.read_nonblocking(offset(0), bytes_max, offset(4_000), true);
+    assert!(read(usize::MAX).unwrap().is_some());
+    (0..2).for_each(|_| reader.expire_freshness());
+    assert!(read(usize::MAX).unwrap().is_none());
+    assert!(read(200_000).unwrap().is_some());
+    assert!(!reader.read(offset(0), usize::MAX, offset(4_000), true).unwrap().was_cold());
+}
+
+#[test]
+fn damaged_checksum_is_not_compared() {
+    let (it, _) = filled();
+    it.disk.flip_bit(&it.path(0, FileKind::Log), 18, 0).unwrap();
+    (0..2).for_each(|_| it.reader().expire_freshness());
+    assert_eq!(it.reader().checksum_before(offset(2)).unwrap(), None);
+}

@@ -1,0 +1,211 @@
+//! Damaged records are never returned, and are repaired from other replicas.
+//!
+//! Each test changes bytes in the segments of stopped brokers, where no start looks at them. It then reads with a consumer that
+//! fails on any damage, and waits until the files have the written bytes again.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use thalweg_broker::base::ByteSize;
+use thalweg_broker::config::Address;
+use thalweg_client::{
+    BrokerId, Client, CommitOffset, ConsumeError, DescribedPartition, LeaderChoice, NewTopic,
+    Offset, Record, StartAt,
+};
+
+use crate::support::{Cluster, number, partition_until, within};
+
+const TOPIC: &str = "events";
+const INTERNAL: &str = "__consumer_offsets";
+const RECORDS: usize = 12;
+
+fn value(record: usize) -> String {
+    format!("value-{record:02}")
+}
+
+/// Starts `brokers` brokers. The topic has a replica on each, and a batch for each record.
+async fn filled(brokers: u16) -> (Cluster, Client) {
+    let mut cluster = Cluster::start_with_sole_controller(0);
+    (1..=brokers).for_each(|broker| start(&mut cluster, broker, Finder::Reader));
+    let client = cluster.client();
+    within(client.admin().create_topic(NewTopic::new(TOPIC).partitions(1))).await.unwrap();
+    in_sync(&client, TOPIC, brokers).await;
+    let producer = client.producer().compression(thalweg_client::Compression::None).build();
+    let producer = within(producer).await.unwrap();
+    for record in 0..RECORDS {
+        let value = value(record);
+        let sent = producer.send(Record::to(TOPIC).value(&value)).await.unwrap();
+        within(sent).await.unwrap();
+    }
+    (cluster, client)
+}
+
+/// What finds the damage.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Finder {
+    Reader,
+    Scrub,
+}
+
+fn start(cluster: &mut Cluster, broker: u16, finder: Finder) {
+    let mut config = cluster.config(broker);
+    config.http_address = Some(Address::new("127.0.0.1", 0));
+    config.groups.offsets_partitions = 1;
+    if finder == Finder::Reader {
+        config.storage.scrub_bytes_per_second = ByteSize::mib(0);
+    }
+    cluster.start_with(broker, config);
+}
+
+async fn in_sync(client: &Client, topic: &str, count: u16) -> DescribedPartition {
+    let holds = |it: &DescribedPartition| it.isr.len() == usize::from(count) && it.leader.get() > 0;
+    partition_until(client, topic, "in sync", holds).await
+}
+
+/// The first segment of the topic's only partition.
+fn segment(cluster: &Cluster, broker: u16, topic: &str) -> PathBuf {
+    let folders = std::fs::read_dir(&cluster.config(broker).data_dirs[0]).unwrap();
+    let is_of_topic = |folder: &PathBuf| {
+        std::fs::read_to_string(folder.join("partition.metadata"))
+            .is_ok_and(|it| it.contains(topic))
+    };
+    let folder = folders.map(|entry| entry.unwrap().path()).find(is_of_topic).unwrap();
+    folder.join(format!("{:020}.log", 0))
+}
+
+fn position(cluster: &Cluster, broker: u16, topic: &str, text: &str) -> Option<usize> {
+    // For a moment of the repair, no file has the name.
+    let bytes = std::fs::read(segment(cluster, broker, topic)).ok()?;
+    bytes.windows(text.len()).position(|found| found == text.as_bytes())
+}
+
+/// Restarts a broker with one changed bit in each of these texts.
+fn restart_damaged(cluster: &mut Cluster, broker: u16, topic: &str, texts: &[&str], by: Finder) {
+    assert!(cluster.stop_broker(broker));
+    let path = segment(cluster, broker, topic);
+    let mut bytes = std::fs::read(&path).unwrap();
+    for text in texts {
+        bytes[position(cluster, broker, topic, text).expect("vacuous")] ^= 1;
+    }
+    std::fs::write(path, bytes).unwrap();
+    start(cluster, broker, by);
+}
+
+async fn until_repaired(cluster: &Cluster, broker: u16, topic: &str, text: &str) {
+    within(async {
+        while position(cluster, broker, topic, text).is_none() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+}
+
+async fn until_found(cluster: &Cluster, broker: u16) {
+    let counts = |it: &str| it.starts_with("thalweg_corrupt_ranges_total") && it.ends_with(" 1");
+    within(async {
+        while !cluster.http(broker, "/metrics").await.lines().any(counts) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+}
+
+async fn elect(client: &Client, topic: &str, broker: u16) -> DescribedPartition {
+    let broker = BrokerId::new(broker.into());
+    within(client.admin().elect_leader(topic, 0, LeaderChoice::Broker(broker))).await.unwrap();
+    partition_until(client, topic, "elected", |it| it.leader == broker).await
+}
+
+/// Reads the records from `from` on, up to the first error.
+async fn read(client: &Client, from: usize) -> (Vec<String>, Option<ConsumeError>) {
+    let start = StartAt::Offset(Offset::new(from.try_into().unwrap()));
+    let consumer = client.consumer().assign([(TOPIC, 0, start)]).build();
+    let (mut consumer, mut values) = (within(consumer).await.unwrap(), Vec::new());
+    while from + values.len() < RECORDS {
+        match within(consumer.next()).await.unwrap() {
+            Ok(record) => values.push(String::from_utf8(record.value.unwrap().to_vec()).unwrap()),
+            Err(error) => return (values, Some(error)),
+        }
+    }
+    (values, None)
+}
+
+async fn assert_reads_all(client: &Client) {
+    let (values, error) = read(client, 0).await;
+    assert!(error.is_none(), "{error:?}");
+    assert_eq!(values, (0..RECORDS).map(value).collect::<Vec<_>>());
+}
+
+#[tokio::test]
+async fn damaged_leader_hands_over_and_is_repaired() {
+    let (mut cluster, client) = filled(3).await;
+    restart_damaged(&mut cluster, 2, TOPIC, &[&value(5)], Finder::Reader);
+    in_sync(&client, TOPIC, 3).await;
+    elect(&client, TOPIC, 2).await;
+    assert_reads_all(&client).await;
+    let after = in_sync(&client, TOPIC, 3).await;
+    assert_ne!(number(after.leader), 2);
+    until_repaired(&cluster, 2, TOPIC, &value(5)).await;
+    elect(&client, TOPIC, 2).await;
+    assert_reads_all(&client).await;
+}
+
+#[tokio::test]
+async fn scrub_has_an_active_segment_repaired() {
+    let (mut cluster, client) = filled(3).await;
+    restart_damaged(&mut cluster, 3, TOPIC, &[&value(0), &value(RECORDS - 1)], Finder::Scrub);
+    until_repaired(&cluster, 3, TOPIC, &value(0)).await;
+    until_repaired(&cluster, 3, TOPIC, &value(RECORDS - 1)).await;
+    in_sync(&client, TOPIC, 3).await;
+}
+
+/// Neither replica may drop its log, and only the record that both have lost is reported.
+#[tokio::test]
+async fn two_damaged_replicas_repair_each_other() {
+    let (mut cluster, client) = filled(2).await;
+    restart_damaged(&mut cluster, 2, TOPIC, &[&value(2), &value(7)], Finder::Reader);
+    in_sync(&client, TOPIC, 2).await;
+    let texts = [6, 7, 8].map(value);
+    restart_damaged(&mut cluster, 1, TOPIC, &texts.each_ref().map(String::as_str), Finder::Scrub);
+    in_sync(&client, TOPIC, 2).await;
+    until_repaired(&cluster, 1, TOPIC, &value(6)).await;
+    until_repaired(&cluster, 1, TOPIC, &value(8)).await;
+    until_repaired(&cluster, 2, TOPIC, &value(2)).await;
+    let (before, error) = read(&client, 0).await;
+    assert_eq!(before, (0..7).map(value).collect::<Vec<_>>());
+    let Some(ConsumeError::Corrupt { next_good, .. }) = error else { panic!("{error:?}") };
+    assert_eq!(next_good, Offset::new(8));
+    assert_eq!(read(&client, 8).await.0, (8..RECORDS).map(value).collect::<Vec<_>>());
+}
+
+#[tokio::test]
+async fn readers_wait_for_the_replica_that_has_the_records() {
+    let (mut cluster, client) = filled(2).await;
+    assert!(cluster.stop_broker(2));
+    restart_damaged(&mut cluster, 1, TOPIC, &[&value(5)], Finder::Reader);
+    let returns = async {
+        until_found(&cluster, 1).await;
+        start(&mut cluster, 2, Finder::Reader);
+    };
+    tokio::join!(assert_reads_all(&client), returns);
+    until_repaired(&cluster, 1, TOPIC, &value(5)).await;
+}
+
+#[tokio::test]
+async fn damaged_offsets_of_groups_are_repaired() {
+    let (mut cluster, client) = filled(3).await;
+    let admin = client.admin();
+    for (group, offset) in [("first-group", 3), ("second-group", 4)] {
+        let commit = CommitOffset::new(TOPIC, 0, Offset::new(offset));
+        within(admin.commit_group_offsets(group, [commit])).await.unwrap();
+    }
+    in_sync(&client, INTERNAL, 3).await;
+    restart_damaged(&mut cluster, 2, INTERNAL, &["first-group"], Finder::Reader);
+    in_sync(&client, INTERNAL, 3).await;
+    let elected = admin.elect_leader(INTERNAL, 0, LeaderChoice::Broker(BrokerId::new(2)));
+    within(elected).await.unwrap();
+    assert_eq!(within(admin.group_offsets("first-group")).await.unwrap()[0].offset, Offset::new(3));
+    until_repaired(&cluster, 2, INTERNAL, "first-group").await;
+    elect(&client, INTERNAL, 2).await;
+    assert_eq!(within(admin.group_offsets("first-group")).await.unwrap()[0].offset, Offset::new(3));
+}
