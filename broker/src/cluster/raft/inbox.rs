@@ -1,26 +1,34 @@
 //! Hands the messages of other voters to this broker's Raft node, and encodes its responses.
 
 use std::fmt;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use openraft::error::RaftError;
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse};
 use openraft::{Raft, Snapshot, Vote};
 use thalweg_protocol::codec::DecodeError;
+use tokio::sync::{Semaphore, SemaphorePermit};
 
+use super::log_store::RaftLog;
 use super::messages::{
     AppendReply, CurrentVote, SnapshotPiece, SnapshotReply, VoteReply, VoterRequest, decode, encode,
 };
+use super::node_state::NodeState;
 use super::snapshot_pieces::{IncomingSnapshot, PieceError, SNAPSHOT_BYTES_MAX};
 use super::types::Types;
 use crate::cluster::voters::VoterId;
+
+/// The messages that may wait for the node, which stands still while its disk hangs. Further ones are refused. Fewer than a
+/// connection may have in flight, so that other calls still pass.
+const WAITING_MAX: usize = 48;
 
 /// Hands messages of other voters to this broker's node.
 pub struct Inbox {
     raft: Raft<Types>,
     snapshot: Mutex<IncomingSnapshot>,
-    on_leader: Box<dyn Fn() + Send + Sync>,
+    waiting: Semaphore,
+    state: Option<Arc<NodeState>>,
 }
 
 /// Why a message of another voter got no response.
@@ -30,6 +38,8 @@ pub enum InboxError {
     Decode(#[from] DecodeError),
     #[error(transparent)]
     Piece(#[from] PieceError),
+    #[error("{WAITING_MAX} messages wait for the disk of this voter")]
+    Busy,
     /// The broker's log says more.
     #[error("this voter has stopped: {0}")]
     Stopped(String),
@@ -38,54 +48,74 @@ pub enum InboxError {
 impl Inbox {
     pub fn new(raft: Raft<Types>) -> Self {
         let snapshot = Mutex::new(IncomingSnapshot::new(SNAPSHOT_BYTES_MAX));
-        Self { raft, snapshot, on_leader: Box::new(|| {}) }
+        Self { raft, snapshot, waiting: Semaphore::new(WAITING_MAX), state: None }
     }
 
-    /// Calls `on_leader` for each message of the leader, and for each vote that is granted.
+    /// Reports each message of the leader, and each vote that is granted.
     #[must_use]
-    pub fn reporting_leader(self, on_leader: impl Fn() + Send + Sync + 'static) -> Self {
-        Self { on_leader: Box::new(on_leader), ..self }
+    pub(super) fn reporting_to(self, state: Arc<NodeState>) -> Self {
+        Self { state: Some(state), ..self }
     }
 
     /// Handles one message and returns the encoded response.
     pub async fn receive(&self, message: Bytes) -> Result<Bytes, InboxError> {
         match decode(message, "message of another voter")? {
             VoterRequest::AppendEntries { request } => {
-                if !request.entries.is_empty() {
-                    // The leader sends entries only after it has sent or given up a snapshot.
-                    self.snapshot().clear();
-                }
-                let request: AppendEntriesRequest<Types> = request.try_into()?;
-                if self.is_current(request.vote.leader_id.term) {
-                    (self.on_leader)();
-                }
-                let response = self.raft.append_entries(request).await?;
-                Ok(encode(&AppendReply::from(response)))
+                Ok(encode(&self.append(request.try_into()?).await?))
             }
             VoterRequest::RequestVote { request } => {
+                let _waiting = self.admit()?;
                 let response = self.raft.vote(request.try_into()?).await?;
-                if response.vote_granted {
+                if let Some(state) = self.state.as_ref().filter(|_| response.vote_granted) {
                     // An election of this voter would depose the winner before its first message arrives.
-                    (self.on_leader)();
+                    state.leader_replaced();
                 }
                 Ok(encode(&VoteReply::from(response)))
             }
             VoterRequest::SendSnapshot { piece } => {
-                if self.is_current(piece.term.get()) {
-                    (self.on_leader)();
+                if let Some(state) = self.state_in(piece.term.get()) {
+                    state.leader_seen();
                 }
+                let _waiting = self.admit()?;
                 let response = self.receive_piece(piece).await?;
                 Ok(encode(&SnapshotReply::from(response)))
             }
         }
     }
 
-    /// Whether no leader of a term after `term` is known.
-    fn is_current(&self, term: u64) -> bool {
+    async fn append(
+        &self,
+        request: AppendEntriesRequest<Types>,
+    ) -> Result<AppendReply, InboxError> {
+        if !request.entries.is_empty() {
+            // The leader sends entries only after it has sent or given up a snapshot.
+            self.snapshot().clear();
+        }
+        if let Some(state) = self.state_in(request.vote.leader_id.term) {
+            state.leader_seen();
+            let is_keep_alive = request.entries.is_empty()
+                && request.prev_log_id.is_none()
+                && request.leader_commit.is_none();
+            // The log has each vote before it is granted, so this voter has granted no later one.
+            if is_keep_alive && state.log(RaftLog::vote) == Some(Some(request.vote)) {
+                return Ok(AppendReply::Appended);
+            }
+        }
+        let _waiting = self.admit()?;
+        Ok(self.raft.append_entries(request).await?.into())
+    }
+
+    fn admit(&self) -> Result<SemaphorePermit<'_>, InboxError> {
+        self.waiting.try_acquire().map_err(|_full| InboxError::Busy)
+    }
+
+    /// The state of the node, unless a term after `term` is known.
+    fn state_in(&self, term: u64) -> Option<&NodeState> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
         // A node that has failed must not keep this broker from copying the metadata.
-        metrics.running_state.is_ok() && metrics.vote.leader_id.term <= term
+        let is_current = metrics.running_state.is_ok() && metrics.vote.leader_id.term <= term;
+        self.state.as_deref().filter(|_| is_current)
     }
 
     async fn receive_piece(

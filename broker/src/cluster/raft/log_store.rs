@@ -4,6 +4,7 @@ use std::fmt::Debug;
 use std::ops::RangeBounds;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use openraft::storage::{LogFlushed, RaftLogStorage};
 use openraft::{AnyError, LeaderId, LogState, OptionalSend, RaftLogReader, StorageIOError};
@@ -15,6 +16,7 @@ use super::log_content::{Item, LogContent, bytes_of};
 use super::log_file::LogFile;
 use super::log_writer::{Confirmation, LogWriter};
 use super::types::{Entry, LogId, StorageError, Types, Vote, log_id, metadata_index, term};
+use crate::base::Monotonic;
 use crate::cluster::entry_id::{EntryId, LastEntry, Term};
 use crate::cluster::log_folder::io;
 use crate::cluster::metadata_log::MetadataLogError;
@@ -67,8 +69,23 @@ impl RaftLog {
     /// would otherwise write other entries under the ids of those that it has lost.
     pub(super) async fn end_leadership(&self) -> Result<(), AnyError> {
         let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
-        let Some(vote) = self.writer.read(LogContent::vote).filter(is_own) else { return Ok(()) };
+        let Some(vote) = self.vote().filter(is_own) else { return Ok(()) };
         self.change(Item::Vote(Vote { committed: false, ..vote })).await
+    }
+
+    /// The last vote, even if it is not synced yet.
+    pub(super) fn vote(&self) -> Option<Vote> {
+        self.writer.read(LogContent::vote)
+    }
+
+    /// Whether a change is not synced yet.
+    pub(super) fn is_writing(&self) -> bool {
+        self.writer.is_writing()
+    }
+
+    /// The least time for which the current write has been running. Call this regularly.
+    pub(super) fn writing_for(&self, now: Monotonic) -> Duration {
+        self.writer.writing_for(now)
     }
 
     pub(super) fn last(&self) -> LastEntry {
@@ -145,7 +162,7 @@ impl RaftLogStorage<Types> for RaftLog {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        Ok(self.writer.read(LogContent::vote))
+        Ok(self.vote())
     }
 
     async fn append<I>(

@@ -17,6 +17,7 @@ use tokio::sync::oneshot;
 use super::log_content::{Item, LogContent};
 use super::log_file::LogFile;
 use super::types::Types;
+use crate::base::{Monotonic, Operations};
 use crate::cluster::metadata_log::MetadataLogError;
 
 /// The interval of attempts to write on a full disk.
@@ -37,6 +38,8 @@ struct Submission {
 struct State {
     content: LogContent,
     waiting: Vec<Submission>,
+    /// Whether a change is not synced yet.
+    is_writing: bool,
     is_closing: bool,
     /// Whether a full disk is an error.
     fails_if_full: bool,
@@ -48,6 +51,7 @@ struct State {
 struct Shared {
     state: Mutex<State>,
     changed: Condvar,
+    writes: Operations,
 }
 
 /// Ends the thread when it is dropped. This waits for a running sync, so that the file can be opened again afterwards.
@@ -60,7 +64,7 @@ impl LogWriter {
     /// Starts the thread for a file with this content.
     pub(super) fn start(file: LogFile, content: LogContent) -> io::Result<Self> {
         let state = State { content, ..State::default() };
-        let shared = Arc::new(Shared { state: Mutex::new(state), changed: Condvar::new() });
+        let shared = Arc::new(Shared { state: Mutex::new(state), ..Shared::default() });
         let writing = Arc::clone(&shared);
         let thread = std::thread::Builder::new().name("raft-log".to_owned());
         let thread = thread.spawn(move || writing.write_all(file))?;
@@ -69,6 +73,16 @@ impl LogWriter {
 
     pub(super) fn read<T>(&self, read: impl FnOnce(&LogContent) -> T) -> T {
         read(&self.shared.lock().content)
+    }
+
+    /// Whether a change is not synced yet.
+    pub(super) fn is_writing(&self) -> bool {
+        self.shared.lock().is_writing
+    }
+
+    /// The least time for which the current write has been running. Call this regularly.
+    pub(super) fn writing_for(&self, now: Monotonic) -> Duration {
+        self.shared.writes.running_for(now)
     }
 
     /// Ends the wait for space on a full disk, and waits no more.
@@ -93,6 +107,7 @@ impl LogWriter {
             return;
         }
         state.waiting.push(Submission { items, confirmation });
+        state.is_writing = true;
         drop(state);
         self.shared.changed.notify_all();
     }
@@ -112,6 +127,9 @@ impl Shared {
                 changes.into_iter().map(|change| (change.items, change.confirmation)).unzip();
             let items: Vec<Item> = items.into_iter().flatten().collect();
             let written = self.write(&mut file, &items, whole.as_ref());
+            let mut state = self.lock();
+            state.is_writing = !state.waiting.is_empty();
+            drop(state);
             let failure = written.err().map(|error| error.to_string());
             if let Some(failure) = &failure {
                 tracing::error!(%failure, "the log of the voter has failed: this broker takes part in no more votes until it restarts");
@@ -145,6 +163,7 @@ impl Shared {
         items: &[Item],
         whole: Option<&LogContent>,
     ) -> Result<(), MetadataLogError> {
+        let _writing = self.writes.begin();
         let mut written = match whole.map(|content| file.renew(content)) {
             // Blocks are held in reserve for single changes.
             None | Some(Err(MetadataLogError::Full { .. })) => file.append(items),

@@ -2,7 +2,8 @@
 //!
 //! `openraft` elects the leader and commits entries. Around it are ours: the log and the vote on disk (`log_store`), the
 //! messages between voters (`messages`, `snapshot_pieces`), which leave through `network` and arrive in `inbox`, and the
-//! decision when to hold an election (`elections`), which `campaign` carries out. `node` ties them together.
+//! decisions when to hold an election (`elections`) and whether to lead (`leadership`), which `campaign` carries out. `node`
+//! ties them together.
 //!
 //! Each voter applies committed entries to the same files in which an observer keeps its copy (`state_machine`). So the
 //! folder `metadata/` reads the same on every broker: a broker becomes a voter, is recovered and is upgraded with the copy
@@ -14,6 +15,7 @@ mod campaign;
 mod elections;
 mod entries;
 mod inbox;
+mod leadership;
 mod log_content;
 mod log_file;
 mod log_items;
@@ -22,8 +24,10 @@ mod log_writer;
 mod messages;
 mod network;
 mod node;
+mod node_state;
 mod quorum;
 mod quorum_log;
+mod runtime;
 mod snapshot_pieces;
 mod state_machine;
 mod types;

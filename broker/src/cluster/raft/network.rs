@@ -17,17 +17,24 @@ use openraft::raft::{
 };
 use openraft::{EmptyNode, Entry, EntryPayload, RaftNetwork, RaftNetworkFactory, Snapshot, Vote};
 use thalweg_protocol::codec::DecodeError;
+use tokio::time::Instant;
 
 use super::messages::{AppendReply, SnapshotReply, VoteReply, VoterRequest, decode, encode};
+use super::node_state::NodeState;
 use super::snapshot_pieces::pieces;
 use super::types::{Change, LogId, Types};
 use crate::cluster::field::Field;
 use crate::cluster::voters::VoterId;
 use crate::transport::PeerError;
 
-/// The largest changes in one request, in bytes; a single larger one is still sent. The response must arrive within a
-/// second, so a slow connection needs small requests.
+/// The largest changes in one request, in bytes; a single larger one is still sent.
 const ENTRIES_BYTES_MAX: usize = 256 * 1024;
+
+/// The time for another voter to sync a vote or entries, and to answer. The link notices a voter that is gone much sooner.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Up to this size of the changes, the time of an answer depends on the voter's disk and not on the bandwidth.
+const TIMED_BYTES_MAX: usize = 4 * 1024;
 
 /// The time for a response to a piece of a snapshot. After the last piece the receiver stores the snapshot on its disk.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -40,7 +47,8 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// Sends messages to voters. The implementation knows their addresses.
 pub trait VoterLink: Debug + Send + Sync + 'static {
-    /// Sends an encoded message to a voter and returns its encoded response. Ends by the timeout.
+    /// Sends an encoded message to a voter and returns its encoded response. Ends by the timeout, to which a large message
+    /// adds the time of its transfer. Small messages do not wait behind a large one.
     fn send(
         &self,
         to: VoterId,
@@ -53,18 +61,37 @@ pub trait VoterLink: Debug + Send + Sync + 'static {
 #[derive(Clone, Debug)]
 pub struct Network {
     link: Arc<dyn VoterLink>,
+    state: Option<Arc<NodeState>>,
 }
 
 /// One other voter.
 #[derive(Debug)]
 pub struct RemoteVoter {
     id: VoterId,
-    link: Arc<dyn VoterLink>,
+    network: Network,
 }
 
 impl Network {
     pub fn new(link: Arc<dyn VoterLink>) -> Self {
-        Self { link }
+        Self { link, state: None }
+    }
+
+    /// Reports the answers of the other voters.
+    #[must_use]
+    pub(super) fn reporting_to(self, state: Arc<NodeState>) -> Self {
+        Self { state: Some(state), ..self }
+    }
+
+    /// Shows a voter that the leader is alive, with a request that says nothing about the log.
+    pub(super) async fn keep_alive(&self, to: VoterId, vote: Vote<VoterId>) {
+        let request =
+            AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit: None };
+        // The heartbeats of `openraft` get the same refusals, and it acts on them.
+        drop(self.remote(to).append(request).await);
+    }
+
+    fn remote(&self, id: VoterId) -> RemoteVoter {
+        RemoteVoter { id, network: self.clone() }
     }
 }
 
@@ -72,7 +99,7 @@ impl RaftNetworkFactory<Types> for Network {
     type Network = RemoteVoter;
 
     async fn new_client(&mut self, target: VoterId, _node: &EmptyNode) -> RemoteVoter {
-        RemoteVoter { id: target, link: Arc::clone(&self.link) }
+        self.remote(target)
     }
 }
 
@@ -87,13 +114,38 @@ impl RemoteVoter {
         Reply: Field,
         Response: TryFrom<Reply, Error = DecodeError>,
     {
-        let reply = self.link.send(self.id, encode(&request), timeout).await?;
+        let reply = self.network.link.send(self.id, encode(&request), timeout).await?;
         let response = decode::<Reply>(reply, "response of a voter").and_then(Response::try_from);
         response.map_err(|error| PeerError::Broken {
             peer: self.id.to_string(),
             api: request.name(),
             reason: error.to_string(),
         })
+    }
+
+    async fn append(
+        &self,
+        request: AppendEntriesRequest<Types>,
+    ) -> Result<AppendEntriesResponse<VoterId>, PeerError> {
+        let bytes: usize = request.entries.iter().map(change_bytes).sum();
+        let is_timed = !request.entries.is_empty() && bytes <= TIMED_BYTES_MAX;
+        let request = VoterRequest::AppendEntries { request: request.into() };
+        let began = Instant::now();
+        let response = self.call::<AppendReply, _>(request, ANSWER_TIMEOUT).await?;
+        match response {
+            AppendEntriesResponse::HigherVote(_) => {}
+            AppendEntriesResponse::Conflict => self.followed(None),
+            AppendEntriesResponse::Success | AppendEntriesResponse::PartialSuccess(_) => {
+                self.followed(is_timed.then(|| began.elapsed()));
+            }
+        }
+        Ok(response)
+    }
+
+    fn followed(&self, stored_in: Option<Duration>) {
+        if let Some(state) = &self.network.state {
+            state.followed(self.id, stored_in);
+        }
     }
 
     async fn send_snapshot(
@@ -117,13 +169,11 @@ impl RaftNetwork<Types> for RemoteVoter {
     async fn append_entries(
         &mut self,
         mut request: AppendEntriesRequest<Types>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<VoterId>, RPCError<VoterId, EmptyNode, RaftError<VoterId>>>
     {
         let last = limit(&mut request.entries);
-        let request = VoterRequest::AppendEntries { request: request.into() };
-        let response = self.call::<AppendReply, _>(request, option.soft_ttl()).await;
-        match response {
+        match self.append(request).await {
             Ok(AppendEntriesResponse::Success) if last.is_some() => {
                 Ok(AppendEntriesResponse::PartialSuccess(last))
             }
@@ -135,11 +185,22 @@ impl RaftNetwork<Types> for RemoteVoter {
     async fn vote(
         &mut self,
         request: VoteRequest<VoterId>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<VoterId>, RPCError<VoterId, EmptyNode, RaftError<VoterId>>> {
         let request = VoterRequest::RequestVote { request: request.into() };
-        // The voter must sync its vote within this short time, so none of it is given away.
-        let response = self.call::<VoteReply, _>(request, option.hard_ttl()).await;
+        let began = Instant::now();
+        let response = self.call::<VoteReply, VoteResponse<_>>(request, ANSWER_TIMEOUT).await;
+        match &response {
+            Ok(response) if response.vote_granted => self.followed(Some(began.elapsed())),
+            Err(error @ PeerError::TimedOut { .. }) => {
+                tracing::warn!(%error, "a vote has not arrived in time; check the voter's disk and the network");
+            }
+            // The link logs a voter that it cannot reach.
+            Ok(_) | Err(_) => {}
+        }
+        if let Some(state) = &self.network.state {
+            state.vote_ended();
+        }
         response.map_err(|error| failure(&error))
     }
 
@@ -166,10 +227,7 @@ impl RaftNetwork<Types> for RemoteVoter {
 fn limit(entries: &mut Vec<Entry<Types>>) -> Option<LogId> {
     let mut bytes = 0;
     let fits = |entry: &&Entry<Types>| {
-        bytes += match &entry.payload {
-            EntryPayload::Normal(Change(change)) => change.len(),
-            EntryPayload::Blank | EntryPayload::Membership(_) => 0,
-        };
+        bytes += change_bytes(entry);
         bytes <= ENTRIES_BYTES_MAX
     };
     let count = entries.iter().take_while(fits).count().max(1);
@@ -178,6 +236,13 @@ fn limit(entries: &mut Vec<Entry<Types>>) -> Option<LogId> {
     }
     entries.truncate(count);
     entries.last().map(|entry| entry.log_id)
+}
+
+fn change_bytes(entry: &Entry<Types>) -> usize {
+    match &entry.payload {
+        EntryPayload::Normal(Change(change)) => change.len(),
+        EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+    }
 }
 
 /// The error for `openraft`. After a timeout it calls the voter again at once, because the voter may only be busy, and the

@@ -1,68 +1,62 @@
-//! A running node of `openraft`, with the state of its elections.
+//! A running node of `openraft`, and whether it leads.
 
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::error::Fatal;
 use openraft::{Config, Raft, ServerState, SnapshotPolicy, StorageIOError};
 use tokio::sync::Notify;
 
-use super::elections::{Elections, LEASE, SILENCE_MAX};
+use super::elections::LEASE;
 use super::inbox::Inbox;
+use super::leadership::HANG_PAUSE;
 use super::log_store::RaftLog;
-use super::network::Network;
-use super::state_machine::CommittedEntries;
-use super::types::{StorageError, Types, voters};
-use crate::base::{Clock, Monotonic};
-use crate::cluster::entry_id::LastEntry;
+use super::network::{Network, VoterLink};
+use super::node_state::NodeState;
+use super::state_machine::{CommittedEntries, CopyWrites};
+use super::types::{StorageError, Types, Vote, voters};
+use crate::base::Clock;
 use crate::cluster::voters::{VoterId, Voters};
 
-/// The time for another voter to store entries and answer. Afterwards they are sent again.
-const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
+/// The interval of the leader's messages to the other voters, and of checks whether it still leads.
+pub(super) const HEARTBEAT: Duration = Duration::from_millis(200);
+
+/// The time for which a leader waits for a majority that does not answer.
+const UNFOLLOWED_MAX: Duration = Duration::from_secs(2);
 
 pub(super) struct Node {
     pub(super) voter: VoterId,
     pub(super) raft: Raft<Types>,
     pub(super) inbox: Inbox,
-    /// Another handle to the log of `raft`, until the node stops.
-    log: Mutex<Option<RaftLog>>,
-    elections: Arc<Mutex<Elections>>,
-    leader_ended: Notify,
-    /// Whether committed entries wait for space on the disk.
-    is_full: Arc<AtomicBool>,
-    /// Whether the broker is about to stop.
-    has_resigned: AtomicBool,
-    clock: Arc<dyn Clock>,
+    pub(super) network: Network,
+    pub(super) state: Arc<NodeState>,
+    /// Notified when the other voters must be told that this node has stepped down.
+    pub(super) stepped_down: Notify,
+    copy_writes: Arc<CopyWrites>,
 }
 
 impl Node {
     pub(super) async fn start(
         log: RaftLog,
         committed: CommittedEntries,
-        network: Network,
+        link: Arc<dyn VoterLink>,
         clock: Arc<dyn Clock>,
         entries_kept: u64,
     ) -> Result<Self, Fatal<VoterId>> {
-        let (voter, is_full) = (log.voter(), committed.is_full());
+        let (voter, copy_writes) = (log.voter(), committed.writes());
         let ended = log.end_leadership().await;
         ended.map_err(|error| StorageError::from(StorageIOError::write_vote(error)))?;
-        let raft =
-            Raft::new(voter, Arc::new(config(entries_kept)), network, log.clone(), committed)
-                .await?;
-        let elections = Arc::new(Mutex::new(Elections::new(clock.now(), fastrand::f64())));
-        let on_leader = {
-            let (elections, clock) = (Arc::clone(&elections), Arc::clone(&clock));
-            move || lock(&elections).leader_seen(clock.now())
-        };
-        let inbox = Inbox::new(raft.clone()).reporting_leader(on_leader);
-        let (log, leader_ended) = (Mutex::new(Some(log)), Notify::new());
-        let has_resigned = AtomicBool::new(false);
-        Ok(Self { voter, raft, inbox, log, elections, leader_ended, is_full, has_resigned, clock })
+        let state = Arc::new(NodeState::new(log.clone(), clock));
+        let network = Network::new(link).reporting_to(Arc::clone(&state));
+        let config = Arc::new(config(entries_kept));
+        let raft = Raft::new(voter, config, network.clone(), log, committed).await?;
+        let inbox = Inbox::new(raft.clone()).reporting_to(Arc::clone(&state));
+        Ok(Self { voter, raft, inbox, network, state, stepped_down: Notify::new(), copy_writes })
     }
 
     pub(super) async fn stop(&self) {
-        let log = lock(&self.log).take();
+        let log = self.state.take_log();
         // On a full disk, Raft would wait for space instead of stopping.
         if let Some(log) = &log {
             log.fail_if_full();
@@ -70,27 +64,76 @@ impl Node {
         drop(self.raft.shutdown().await);
     }
 
+    /// The vote with which this node leads the voters, as far as it knows.
+    ///
+    /// The log has that vote from the moment of the win. The metrics show the win only after two more syncs, in which the
+    /// other voters would begin the next election.
+    pub(super) fn leading_vote(&self) -> Option<Vote> {
+        let state = self.raft.metrics().borrow().state;
+        let is_voter = !matches!(state, ServerState::Learner | ServerState::Shutdown);
+        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
+        self.state.log(RaftLog::vote)?.filter(|vote| is_own(vote) && is_voter && self.may_lead())
+    }
+
     /// Whether this node leads the voters, as far as it knows.
     pub(super) fn leads(&self) -> bool {
-        self.raft.metrics().borrow().state == ServerState::Leader && self.may_lead()
+        self.leading_vote().is_some()
     }
 
     /// Whether this node leads the voters and a majority has answered it recently.
     pub(super) fn leads_majority(&self) -> bool {
-        let is_alone = self.voters().only() == Some(self.voter);
-        let answered = self.raft.metrics().borrow().millis_since_quorum_ack;
-        let is_answered = answered.is_some_and(|ago| Duration::from_millis(ago) < SILENCE_MAX);
-        self.leads() && (is_alone || is_answered)
+        let (voters, now) = (self.voters(), self.state.now());
+        self.leads() && self.state.leadership().is_followed(self.voter, &voters, now)
     }
 
     /// Whether this node may lead. One that may not still votes and stores entries, but sends no heartbeats, so that the others
     /// elect another leader.
     pub(super) fn may_lead(&self) -> bool {
-        !self.is_full.load(Ordering::Relaxed) && !self.has_resigned.load(Ordering::Relaxed)
+        !self.copy_writes.is_full() && self.state.leadership().may_lead()
     }
 
-    pub(super) fn resign(&self) {
-        self.has_resigned.store(true, Ordering::Relaxed);
+    /// Waits for `work`, unless this node stops leading or loses its majority.
+    pub(super) async fn while_leading<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let (mut work, mut followed) = (pin!(work), self.state.now());
+        loop {
+            if let Ok(done) = tokio::time::timeout(HEARTBEAT, &mut work).await {
+                return Some(done);
+            }
+            if self.leads_majority() {
+                followed = self.state.now();
+            } else if !self.leads() || self.state.now().since(followed) >= UNFOLLOWED_MAX {
+                return None;
+            }
+        }
+    }
+
+    /// Stops leading, and holds no election during `pause`. Does nothing if there is no other voter.
+    pub(super) fn step_down(&self, pause: Duration) {
+        self.pause(pause, self.leads());
+    }
+
+    fn pause(&self, pause: Duration, leads: bool) {
+        if self.voters().all().iter().any(|voter| *voter != self.voter) {
+            self.state.leadership().step_down(self.state.now(), pause, leads);
+            self.stepped_down.notify_one();
+        }
+    }
+
+    /// Ends a pause that is over, and steps down if the disk hangs. Call this regularly.
+    pub(super) fn review(&self) {
+        let (now, voters, leads) = (self.state.now(), self.voters(), self.leads());
+        let last_led = self.state.elections().last_message();
+        self.state.leadership().review_pause(now, last_led);
+        let log = self.state.log(|log| log.writing_for(now)).unwrap_or_default();
+        let writing_for = log.max(self.copy_writes.running_for(now));
+        let hangs = self.state.leadership().review_disk(writing_for, &voters);
+        if hangs && leads {
+            tracing::warn!(
+                ?writing_for,
+                "the disk with the metadata hangs: this broker resigns as the controller; check the disk of the first data folder"
+            );
+            self.pause(HANG_PAUSE, leads);
+        }
     }
 
     /// The voters that Raft counts: those in the last entry that names any, even if it is not committed yet.
@@ -99,49 +142,25 @@ impl Node {
         named.log_id().map(|by| voters(&by, named.membership())).unwrap_or_default()
     }
 
-    /// The end of the log; `None` once the node has stopped.
-    pub(super) fn last(&self) -> Option<LastEntry> {
-        lock(&self.log).as_ref().map(RaftLog::last)
-    }
-
-    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that are left.
-    pub(super) fn leader_ended(&self, turn: u32) {
-        self.elections().leader_ended(self.now(), turn);
-        self.leader_ended.notify_one();
-    }
-
-    pub(super) async fn until_leader_ended(&self) {
-        self.leader_ended.notified().await;
-    }
-
-    pub(super) fn elections(&self) -> MutexGuard<'_, Elections> {
-        lock(&self.elections)
-    }
-
-    pub(super) fn now(&self) -> Monotonic {
-        self.clock.now()
+    /// The voters without this one.
+    pub(super) fn others(&self) -> Vec<VoterId> {
+        self.voters().all().into_iter().filter(|voter| *voter != self.voter).collect()
     }
 }
 
-/// `campaign` sends heartbeats and holds elections, so the intervals of `openraft` serve only as its timeouts. That is why the
-/// one for heartbeats may be the longer one, which `Config::validate` would refuse.
+/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts. Of the times here, only the lease counts.
 fn config(entries_kept: u64) -> Config {
-    let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
     Config {
         cluster_name: "metadata".to_owned(),
         enable_heartbeat: false,
-        heartbeat_interval: ms(APPEND_TIMEOUT),
+        // Sets how often `openraft` checks whether its leader is still a voter.
+        heartbeat_interval: 1_000,
         enable_elect: false,
-        // The timeout of a request for a vote, which has to be below the lease.
-        election_timeout_min: ms(LEASE) - 1,
-        election_timeout_max: ms(LEASE),
+        election_timeout_min: lease - 1,
+        election_timeout_max: lease,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(entries_kept),
         max_in_snapshot_log_to_keep: entries_kept,
         ..Config::default()
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No step leaves these values half changed, not even after a panic.
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }

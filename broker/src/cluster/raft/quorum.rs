@@ -7,17 +7,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::join_all;
-use openraft::{EmptyNode, RaftMetrics, ServerState};
+use openraft::{EmptyNode, RaftMetrics};
 use thalweg_protocol::{BrokerId, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::fs::FileSystem;
 use tokio::sync::watch;
 
 use super::campaign;
+use super::elections::SupportRequest;
 use super::log_store::RaftLog;
-use super::network::{Network, VoterLink};
-use super::node::Node;
+use super::network::VoterLink;
+use super::node::{HEARTBEAT, Node};
 use super::state_machine::CommittedEntries;
 use super::types::{Applied, Change};
 use crate::base::{Clock, run_blocking};
@@ -25,18 +25,19 @@ use crate::cluster::entry_id::{LastEntry, Term};
 use crate::cluster::file_log::FileMetadataLog;
 use crate::cluster::image::Image;
 use crate::cluster::metadata_log::{MetadataLog, MetadataLogError, Proposal};
-use crate::cluster::peers::{BrokerLink, ClusterCall};
+use crate::cluster::peers::BrokerLink;
 use crate::cluster::record::VotersChanged;
 use crate::cluster::voters::{VoterId, Voters};
 
-/// The time for a majority to store an entry. Meanwhile the metadata thread does nothing else.
-const COMMIT_MAX: Duration = Duration::from_secs(2);
+/// The time for a majority that answers to store an entry, which may be large and have a slow link ahead of it. Meanwhile the
+/// metadata thread does nothing else. Proposing the change again would only add another entry behind the first one.
+const COMMIT_MAX: Duration = Duration::from_mins(15);
+
+/// The time for a majority to confirm the leader, and for the leader to apply the entries that are committed.
+const CONFIRM_MAX: Duration = Duration::from_secs(5);
 
 /// The time for new voters to receive all entries. The change is then tried again.
 const CHANGE_MAX: Duration = Duration::from_secs(30);
-
-/// The time for telling the other voters that the leader has resigned.
-const TELL_MAX: Duration = Duration::from_millis(200);
 
 pub struct QuorumOptions {
     pub broker: BrokerId,
@@ -197,12 +198,14 @@ impl Quorum {
 
     /// Waits until this broker leads the voters, or until it no longer does.
     pub async fn until_leading(&self, leads: bool) {
-        let mut metrics = self.started_node().await.raft.metrics();
-        let is_changed = |it: &RaftMetrics<_, _>| (it.state == ServerState::Leader) == leads;
-        let has_failed = metrics.wait_for(is_changed).await.is_err();
-        if has_failed && leads {
-            // The node has failed, and leads no more.
-            std::future::pending::<()>().await;
+        let node = self.started_node().await;
+        let mut role = node.raft.server_metrics();
+        while node.leads() != leads {
+            tokio::select! {
+                Ok(()) = role.changed() => {}
+                // Raft knows nothing of pauses.
+                () = tokio::time::sleep(HEARTBEAT) => {}
+            }
         }
     }
 
@@ -213,9 +216,10 @@ impl Quorum {
             return Ok(());
         }
         let node = self.node().filter(|node| node.leads()).ok_or(MetadataLogError::NotLeader)?;
-        match tokio::time::timeout(COMMIT_MAX, node.raft.ensure_linearizable()).await {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(_)) | Err(_) => Err(MetadataLogError::NotLeader),
+        let confirmed = tokio::time::timeout(CONFIRM_MAX, node.raft.ensure_linearizable());
+        match node.while_leading(confirmed).await {
+            Some(Ok(Ok(_))) => Ok(()),
+            _ => Err(MetadataLogError::NotLeader),
         }
     }
 
@@ -224,10 +228,10 @@ impl Quorum {
         let Some(node) = self.node().filter(|node| node.leads()) else {
             return Err(MetadataLogError::NotLeader);
         };
-        // A leader without a majority would wait until it is back.
-        match tokio::time::timeout(COMMIT_MAX, node.raft.client_write(change)).await {
-            Ok(Ok(committed)) => Ok(committed.data),
-            Ok(Err(_)) | Err(_) => Err(MetadataLogError::Unconfirmed),
+        let committed = tokio::time::timeout(COMMIT_MAX, node.raft.client_write(change));
+        match node.while_leading(committed).await {
+            Some(Ok(Ok(committed))) => Ok(committed.data),
+            _ => Err(MetadataLogError::Unconfirmed),
         }
     }
 
@@ -244,33 +248,54 @@ impl Quorum {
     /// Whether this broker is the voter `to`, and supports the election of a candidate whose log ends with `last`.
     pub fn supports_election(&self, to: VoterId, last: LastEntry) -> bool {
         let Some(node) = self.node().filter(|node| node.voter == to) else { return false };
-        node.last().is_some_and(|own| node.elections().supports(node.now(), own, last))
+        let Some(own) = node.state.log(RaftLog::last).filter(|_| !node.leads_majority()) else {
+            return false;
+        };
+        let request = SupportRequest { own, theirs: last, turn: self.turn(to) };
+        node.state.elections().support(node.state.now(), request, fastrand::f64())
     }
 
     /// Whether the leader of the voters has sent a message recently, or is this broker.
     pub fn has_leader(&self) -> bool {
-        self.node().is_some_and(|node| !node.elections().is_silent(node.now()))
+        self.node().is_some_and(|node| !node.state.elections().is_silent(node.state.now()))
     }
 
     /// Stops leading for good, and tells the other voters. This broker still votes.
     pub async fn resign(&self) {
         let Some(node) = self.node() else { return };
-        node.resign();
-        let others = node.voters().all().into_iter().filter(|voter| *voter != node.voter);
-        let calls = &self.shared.options.calls;
-        let tell = |to: VoterId| calls.call_broker(to.broker, ClusterCall::Resigned, TELL_MAX);
-        // A voter that is not reached notices the silence later.
-        join_all(others.map(tell)).await;
+        node.state.leadership().resign();
+        campaign::tell_resigned(&node, self.shared.options.calls.as_ref()).await;
+    }
+
+    /// Stops leading at once, has the other voters told, and holds no election during `pause`. This broker still votes and
+    /// stores entries. The pause ends early if no voter leads for some seconds; if none was elected, this broker then leads
+    /// on in the same term. Does nothing on a sole voter.
+    pub fn step_down(&self, pause: Duration) {
+        if let Some(node) = self.node() {
+            node.step_down(pause);
+        }
+    }
+
+    /// The time since the last message of the leader that this broker has replaced. Zero if that is unknown, or if that leader
+    /// has resigned or is known to have ended.
+    pub fn leader_silence(&self) -> Duration {
+        let silence = |node: Arc<Node>| node.state.leadership().leader_silence(node.state.now());
+        self.node().map(silence).unwrap_or_default()
     }
 
     /// Notes that the controller has ended or resigned, so that an election need not wait.
     pub fn controller_ended(&self) {
-        let Some(node) = self.node() else { return };
+        if let Some(node) = self.node() {
+            node.state.leader_ended(self.turn(node.voter));
+        }
+    }
+
+    /// The place of `own` among the voters that may succeed the controller.
+    fn turn(&self, own: VoterId) -> u32 {
         let image = self.image();
         let voters = image.voters().all();
         let others = voters.iter().filter(|voter| voter.broker != image.controller());
-        let turn = others.take_while(|voter| **voter != node.voter).count();
-        node.leader_ended(u32::try_from(turn).unwrap_or(u32::MAX));
+        u32::try_from(others.take_while(|voter| **voter != own).count()).unwrap_or(u32::MAX)
     }
 
     /// Sends the leader's heartbeats, and holds elections when they are due. Runs as long as the broker.
@@ -317,10 +342,10 @@ impl Quorum {
 
     async fn start(&self, log: RaftLog) -> Result<(), QuorumError> {
         let options = &self.shared.options;
-        let network = Network::new(Arc::clone(&options.link));
+        let link = Arc::clone(&options.link);
         let committed = CommittedEntries::new(Arc::clone(&options.copy));
         let clock = Arc::clone(&options.clock);
-        let node = Node::start(log, committed, network, clock, options.entries_kept).await;
+        let node = Node::start(log, committed, link, clock, options.entries_kept).await;
         let node = node.map_err(|error| QuorumError::Raft(error.to_string()))?;
         self.shared.node.send_replace(Some(Arc::new(node)));
         Ok(())

@@ -1,7 +1,7 @@
 //! Appends committed entries to the copy of the metadata, as `openraft`'s state machine.
 //!
 //! The copy is durable before `openraft` learns that entries are applied, so Raft's log can forget them, and snapshots are
-//! made from the current image whenever they are needed. A full disk delays entries; it does not stop the voter.
+//! made from the image and kept only in memory. A full disk delays entries; it does not stop the voter.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,7 @@ use super::types::{
     Applied, Entry, LogId, StorageError, StoredMembership, Types, log_id, membership,
     metadata_index,
 };
-use crate::base::run_blocking;
+use crate::base::{Monotonic, Operations, run_blocking};
 use crate::cluster::entry_id::{EntryId, MetadataIndex};
 use crate::cluster::file_log::FileMetadataLog;
 use crate::cluster::image::Image;
@@ -34,14 +34,34 @@ pub struct CommittedEntries {
     /// The last state that Raft has seen. Until this broker votes, it also copies entries from the controller, so that the copy
     /// may be ahead of what Raft knows as committed.
     seen: Arc<Mutex<(Arc<Image>, EntryId)>>,
-    /// Whether entries wait for space on the disk.
-    is_full: Arc<AtomicBool>,
+    /// The newest snapshot. Raft asks for it before each attempt to reach a voter that is down.
+    snapshot: Arc<Mutex<Option<Snapshot<Types>>>>,
+    writes: Arc<CopyWrites>,
+}
+
+/// The state of the writes to the copy.
+#[derive(Debug, Default)]
+pub(super) struct CopyWrites {
+    running: Operations,
+    is_full: AtomicBool,
+}
+
+impl CopyWrites {
+    /// Whether committed entries wait for space on the disk.
+    pub(super) fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
+    }
+
+    /// The least time for which the current write has been running. Call this regularly.
+    pub(super) fn running_for(&self, now: Monotonic) -> Duration {
+        self.running.running_for(now)
+    }
 }
 
 impl CommittedEntries {
     pub fn new(copy: Arc<Mutex<FileMetadataLog>>) -> Self {
         let seen = Arc::new(Mutex::new((Arc::default(), EntryId::NONE)));
-        Self { copy, seen, is_full: Arc::default() }
+        Self { copy, seen, snapshot: Arc::default(), writes: Arc::default() }
     }
 
     /// The last state that Raft has seen. The first call shows it the copy.
@@ -52,9 +72,8 @@ impl CommittedEntries {
         lock(&self.seen).clone()
     }
 
-    /// Tells whether committed entries wait for space on the disk.
-    pub(super) fn is_full(&self) -> Arc<AtomicBool> {
-        Arc::clone(&self.is_full)
+    pub(super) fn writes(&self) -> Arc<CopyWrites> {
+        Arc::clone(&self.writes)
     }
 
     /// Notes the state of the copy, unless it is ahead of the entry `up_to`.
@@ -70,7 +89,7 @@ impl CommittedEntries {
         &self,
         work: impl FnOnce(&mut FileMetadataLog) -> T + Send + 'static,
     ) -> T {
-        let copy = Arc::clone(&self.copy);
+        let (copy, _running) = (Arc::clone(&self.copy), self.writes.running.begin());
         run_blocking(move || work(&mut lock(&copy))).await
     }
 
@@ -90,11 +109,11 @@ impl CommittedEntries {
             (state, written) = self.with_copy(attempt).await;
             match written {
                 Ok(()) => {
-                    self.is_full.store(false, Ordering::Relaxed);
+                    self.writes.is_full.store(false, Ordering::Relaxed);
                     return Ok(state);
                 }
                 Err(error @ MetadataLogError::Full { .. }) => {
-                    self.is_full.store(true, Ordering::Relaxed);
+                    self.writes.is_full.store(true, Ordering::Relaxed);
                     if !is_reported {
                         tracing::error!(%error, "committed changes of the metadata wait for space on the disk");
                         is_reported = true;
@@ -106,20 +125,31 @@ impl CommittedEntries {
         }
     }
 
-    async fn snapshot(&self) -> Snapshot<Types> {
+    /// Encodes the last state that Raft has seen.
+    async fn encode(&self) -> Snapshot<Types> {
         let (image, last) = self.seen().await;
         let last_log_id = log_id(last);
         let last_membership = membership(image.voters());
         let snapshot_id = format!("{}-{}-{:08x}", last.index, last.term, last.checksum);
         let bytes = run_blocking(move || encode_snapshot(&image, last)).await;
         let meta = SnapshotMeta { last_log_id, last_membership, snapshot_id };
-        Snapshot { meta, snapshot: Box::new(bytes) }
+        let snapshot = Snapshot { meta, snapshot: Box::new(bytes) };
+        self.keep(snapshot.clone());
+        snapshot
+    }
+
+    /// Keeps a snapshot, unless it is empty or a newer one was installed while it was encoded.
+    fn keep(&self, snapshot: Snapshot<Types>) {
+        let mut kept = lock(&self.snapshot);
+        if snapshot.meta.last_log_id > kept.as_ref().and_then(|kept| kept.meta.last_log_id) {
+            *kept = Some(snapshot);
+        }
     }
 }
 
 impl RaftSnapshotBuilder<Types> for CommittedEntries {
     async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError> {
-        Ok(self.snapshot().await)
+        Ok(self.encode().await)
     }
 }
 
@@ -182,14 +212,17 @@ impl RaftStateMachine<Types> for CommittedEntries {
             if copy.image().index() >= *last { Ok(()) } else { copy.install_snapshot(bytes) }
         };
         let installed = self.write((last, *snapshot), install).await;
-        installed.map_err(|error| refuse(&error))?;
+        let (_, bytes) = installed.map_err(|error| refuse(&error))?;
+        self.keep(Snapshot { meta: meta.clone(), snapshot: Box::new(bytes) });
         self.see(last).await;
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError> {
-        let snapshot = self.snapshot().await;
-        Ok(snapshot.meta.last_log_id.is_some().then_some(snapshot))
+        if lock(&self.snapshot).is_none() {
+            self.encode().await;
+        }
+        Ok(lock(&self.snapshot).clone())
     }
 }
 

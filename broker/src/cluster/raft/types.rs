@@ -6,6 +6,7 @@ use std::fmt;
 use bytes::Bytes;
 use openraft::{CommittedLeaderId, EmptyNode, Membership};
 
+use super::runtime::PatientRuntime;
 use crate::cluster::entry_id::{EntryId, MetadataIndex, Term};
 use crate::cluster::replay_error::ReplayError;
 use crate::cluster::voters::{VoterId, Voters};
@@ -21,7 +22,7 @@ impl openraft::RaftTypeConfig for Types {
     type Node = EmptyNode;
     type Entry = openraft::Entry<Self>;
     type SnapshotData = Bytes;
-    type AsyncRuntime = openraft::TokioRuntime;
+    type AsyncRuntime = PatientRuntime;
     type Responder = openraft::impls::OneshotResponder<Self>;
 }
 

@@ -96,8 +96,13 @@ impl ControllerCore {
                 }
                 Err(MetadataLogError::Superseded) => {}
                 Err(error) => {
-                    if !matches!(error, MetadataLogError::NotLeader) {
-                        tracing::error!(%error, "a metadata change failed");
+                    match error {
+                        MetadataLogError::NotLeader => {}
+                        // The normal state of a controller that is cut off or replaced.
+                        MetadataLogError::Unconfirmed => {
+                            tracing::warn!(%error, "a metadata change is not committed yet");
+                        }
+                        _ => tracing::error!(%error, "a metadata change failed"),
                     }
                     let error = MetadataError::Log(Arc::new(error));
                     return requests.iter().map(|_| Err(error.clone())).collect();

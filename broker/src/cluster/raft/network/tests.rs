@@ -182,7 +182,7 @@ async fn returned_voter_gets_entries_in_small_requests() {
         last = write(leader, number).await;
     }
     *switch.away.lock().unwrap() = None;
-    let before = tokio::time::Instant::now();
+    let before = Instant::now();
     applied(away, last).await;
     assert!(before.elapsed() < Duration::from_secs(1), "found after {:?}", before.elapsed());
     assert_eq!(away.machine.changes(), (0..10).collect::<Vec<_>>());
@@ -193,7 +193,7 @@ async fn returned_voter_gets_entries_in_small_requests() {
 #[test]
 fn pauses_for_unreachable_voter_grow_up_to_a_bound() {
     let link = Arc::new(Port { of: voter(1), switch: Arc::default() });
-    let remote = RemoteVoter { id: voter(2), link };
+    let remote = Network::new(link).remote(voter(2));
     let pauses: Vec<_> = remote.backoff().take(6).map(|pause| pause.as_millis()).collect();
     assert_eq!(pauses, [50, 100, 200, 400, 500, 500]);
 }
