@@ -38,6 +38,9 @@ const BROKER_REQUESTS_MAX: usize = 64;
 /// A running broker is never silent for so long: it sends heartbeats or fetches.
 const BROKER_SILENT_MAX: Duration = Duration::from_mins(1);
 
+/// The time for a large entry of the metadata to pass a slow link.
+const BROKER_FRAME_MAX: Duration = Duration::from_mins(15);
+
 /// The time for a broker to prove that it belongs to the cluster.
 const BROKER_HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
@@ -114,7 +117,7 @@ impl Limits {
             idle_max: BROKER_SILENT_MAX,
             handshake_max: BROKER_HANDSHAKE_MAX,
             slow_reader_max: BROKER_SILENT_MAX,
-            frame_max: BROKER_SILENT_MAX,
+            frame_max: BROKER_FRAME_MAX,
             request_timeout_max: REQUEST_TIMEOUT_MAX,
             request_elements_max: ELEMENTS_MAX,
             admission: Admission::new(BROKERS_MAX, BROKERS_MAX),

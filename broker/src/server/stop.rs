@@ -17,8 +17,8 @@ const ABANDON: Duration = Duration::from_millis(500);
 /// Logs that are closed at the same time. Closing waits for the disk.
 const CLOSERS_MAX: usize = 16;
 
-/// The time for the voters to elect another controller.
-const ELECTION_MAX: Duration = Duration::from_secs(3);
+/// The time for the voters to elect another controller. That takes about eight syncs and four round trips.
+const ELECTION_MAX: Duration = Duration::from_secs(8);
 
 /// The time for other brokers to take over the leaderships. Without a controller they cannot.
 const HAND_OVER_MAX: Duration = Duration::from_secs(5);

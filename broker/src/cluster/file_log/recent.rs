@@ -63,7 +63,7 @@ impl RecentEntries {
     ) -> MetadataPart {
         match position {
             MetadataPosition::Within { snapshot, bytes } => {
-                self.piece(snapshot, bytes, bytes_max, image)
+                self.piece(snapshot, Some(bytes), bytes_max, image)
             }
             MetadataPosition::After { last } => self.entries_after(last, bytes_max, image),
         }
@@ -71,7 +71,7 @@ impl RecentEntries {
 
     fn entries_after(&mut self, after: EntryId, bytes_max: usize, image: &Image) -> MetadataPart {
         if after.index < self.before.index {
-            return self.piece(self.last(), 0, bytes_max, image);
+            return self.piece(after, None, bytes_max, image);
         }
         let is_known = after == self.before || self.entries.iter().any(|(id, _)| *id == after);
         if !is_known {
@@ -88,21 +88,25 @@ impl RecentEntries {
         }
         if entries.is_empty() && after != self.last() {
             // One entry is larger than a response may be. A snapshot can be sent in parts.
-            return self.piece(self.last(), 0, bytes_max, image);
+            return self.piece(after, None, bytes_max, image);
         }
         MetadataPart::Entries { entries }
     }
 
-    /// The next part of the snapshot that the observer is copying, or the start of a new one if that was dropped.
+    /// The part of the snapshot `known` after the bytes that are `copied`, or else the start of a later snapshot.
     fn piece(
         &mut self,
-        wanted: EntryId,
-        from: u64,
+        known: EntryId,
+        copied: Option<u64>,
         bytes_max: usize,
         image: &Image,
     ) -> MetadataPart {
-        let (snapshot, bytes, from) = match self.snapshot.take() {
-            Some((id, bytes)) if id == wanted => (id, bytes, from),
+        let (snapshot, bytes, from) = match (self.snapshot.take(), copied) {
+            (Some((id, bytes)), Some(from)) if id == known => (id, bytes, from),
+            // Another observer is copying it. If each replaced the snapshot of the other, neither would ever finish.
+            (Some((id, bytes)), _) if id.index > known.index && id.index >= self.before.index => {
+                (id, bytes, 0)
+            }
             _ => (self.last(), encode_snapshot(image, self.last()), 0),
         };
         let start = usize::try_from(from).unwrap_or(usize::MAX).min(bytes.len());

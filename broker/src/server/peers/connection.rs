@@ -1,40 +1,62 @@
 //! An open connection to another broker. Requests leave in the order of the calls; responses arrive in any order.
+//!
+//! A late response does not end a connection, because it may wait for a disk. Only silence does: a connection for calls
+//! pings the other broker while no bytes arrive.
 
 use std::collections::HashMap;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::frame::{FrameReader, decode_body, decode_response_header, request_frame};
-use thalweg_protocol::native::{Request, RequestHeader, ResponseHeader, Tags};
+use thalweg_protocol::native::{ClusterCallRequest, Request, RequestHeader, ResponseHeader, Tags};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::hello::PeerIdentity;
 use super::versions::Versions;
+use crate::cluster::ClusterCall;
 use crate::transport::PeerError;
 
 /// Requests in flight. The other broker reads no more than that.
 const IN_FLIGHT_MAX: usize = 64;
 
-/// The connection is abandoned if a response is overdue and no byte has arrived for this time. Heartbeats are the first to
-/// notice.
-const SILENT_MAX: Duration = Duration::from_millis(500);
+/// The time for the answer to a ping, beyond two round trips. The checks round it up.
+const PING_TIMEOUT: Duration = Duration::from_millis(700);
+
+/// The interval of checks whether bytes have arrived. If none have while calls wait, a ping is sent.
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The time after which an idle connection is pinged, which also keeps it open.
+const IDLE_MAX: Duration = Duration::from_secs(2);
+
+/// The longest pause within a response that is transferred.
+const STALLED_MAX: Duration = Duration::from_secs(5);
+
+/// The broker at the other end.
+#[derive(Debug)]
+pub(super) struct Peer {
+    pub(super) identity: PeerIdentity,
+    pub(super) address: SocketAddr,
+    pub(super) versions: Versions,
+    /// The time that the handshake took.
+    pub(super) round_trip: Duration,
+}
 
 /// An open connection. Its task owns the socket and ends when this is dropped.
 #[derive(Debug)]
 pub(super) struct PeerConnection {
     /// The broker and its address, for messages.
-    peer: String,
-    identity: PeerIdentity,
-    versions: Versions,
-    /// Bounded by `in_flight`.
-    requests: mpsc::UnboundedSender<Chunks>,
+    name: String,
     in_flight: Arc<Semaphore>,
     calls: Arc<Calls>,
+    /// An unused second connection to the same broker, for the next transfer. Without pings it is trusted only as long as
+    /// this one.
+    spare: Mutex<Option<Box<Self>>>,
 }
 
 /// The task that owns the socket.
@@ -43,13 +65,17 @@ pub(super) struct Driver {
     frames: FrameReader,
     requests: mpsc::UnboundedReceiver<Chunks>,
     calls: Arc<Calls>,
+    pings: bool,
 }
 
 /// The calls that wait for their responses.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Calls {
+    peer: Peer,
+    /// Bounded by `in_flight`, apart from pings, of which each needs a read before the next one.
+    requests: mpsc::UnboundedSender<Chunks>,
     state: Mutex<State>,
-    /// Ends the task because the other broker is silent.
+    /// Ends the task.
     abandon: Notify,
 }
 
@@ -59,8 +85,6 @@ struct State {
     waiting: HashMap<u32, Call>,
     /// Counts reads of the socket, to distinguish a late response from a silent broker.
     reads: u64,
-    /// The start of the first overdue call since the last read. Calls may be shorter than [`SILENT_MAX`].
-    overdue_since: Option<Instant>,
     /// Why the connection has ended.
     closed: Option<String>,
 }
@@ -72,36 +96,45 @@ struct Call {
     _in_flight: OwnedSemaphorePermit,
 }
 
-/// A request with its correlation number.
+/// A request that waits for its response.
 struct Sent {
     answer: oneshot::Receiver<(ResponseHeader, Reader)>,
+    began: Instant,
     /// The number of reads when the request was sent.
     reads: u64,
 }
 
 impl PeerConnection {
     /// Creates a connection whose two sides have accepted each other, and the driver that the caller must spawn.
-    pub(super) fn new(
-        peer: String,
-        identity: PeerIdentity,
-        versions: Versions,
-        stream: TcpStream,
-        frames: FrameReader,
-    ) -> (Self, Driver) {
+    pub(super) fn new(peer: Peer, stream: TcpStream, frames: FrameReader) -> (Self, Driver) {
+        let name = format!("broker {} at {}", peer.identity.broker, peer.address);
         let (sender, requests) = mpsc::unbounded_channel();
-        let calls = Arc::new(Calls::default());
-        let driver = Driver { stream, frames, requests, calls: Arc::clone(&calls) };
+        let (state, abandon) = Default::default();
+        let calls = Arc::new(Calls { peer, requests: sender, state, abandon });
+        let driver = Driver { stream, frames, requests, calls: Arc::clone(&calls), pings: false };
         let in_flight = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
-        (Self { peer, identity, versions, requests: sender, in_flight, calls }, driver)
+        (Self { name, in_flight, calls, spare: Mutex::default() }, driver)
     }
 
-    pub(super) const fn identity(&self) -> PeerIdentity {
-        self.identity
+    pub(super) fn identity(&self) -> PeerIdentity {
+        self.calls.peer.identity
+    }
+
+    pub(super) fn address(&self) -> SocketAddr {
+        self.calls.peer.address
     }
 
     /// The broker and its address, for messages.
     pub(super) fn peer(&self) -> &str {
-        &self.peer
+        &self.name
+    }
+
+    pub(super) fn take_spare(&self) -> Option<Self> {
+        lock(&self.spare).take().map(|spare| *spare).filter(Self::is_open)
+    }
+
+    pub(super) fn keep_spare(&self, spare: Self) {
+        *lock(&self.spare) = Some(Box::new(spare));
     }
 
     /// Whether calls can still be sent.
@@ -115,82 +148,130 @@ impl PeerConnection {
         request: &R,
         deadline: Instant,
     ) -> Result<R::Response, PeerError> {
+        let mut sent = self.send(request, deadline).await?;
+        match timeout_at(deadline, &mut sent.answer).await {
+            Ok(answer) => self.read_answer::<R>(answer.ok()),
+            Err(_elapsed) => Err(self.overdue::<R>(&sent)),
+        }
+    }
+
+    /// Like [`call`](Self::call), on a connection that carries nothing else. `deadline` and `give_up` end only the wait for
+    /// the first byte of the response. The rest may take as long as bytes arrive.
+    pub(super) async fn transfer<R: Request>(
+        &self,
+        request: &R,
+        deadline: Instant,
+        give_up: impl Future<Output = ()>,
+    ) -> Result<R::Response, PeerError> {
+        let mut sent = self.send(request, deadline).await?;
+        tokio::select! {
+            answer = &mut sent.answer => return self.read_answer::<R>(answer.ok()),
+            () = sleep_until(deadline) => {}
+            () = give_up => {}
+        }
+        let mut reads = sent.reads;
+        while self.calls.reads() != reads {
+            reads = self.calls.reads();
+            if let Ok(answer) = timeout(STALLED_MAX, &mut sent.answer).await {
+                return self.read_answer::<R>(answer.ok());
+            }
+        }
+        Err(self.overdue::<R>(&sent))
+    }
+
+    /// Queues a request behind earlier ones.
+    async fn send<R: Request>(&self, request: &R, deadline: Instant) -> Result<Sent, PeerError> {
         let began = Instant::now();
-        let api = R::API.name();
         let permit = timeout_at(deadline, Arc::clone(&self.in_flight).acquire_owned()).await;
         let Ok(Ok(permit)) = permit else {
             return Err(self.unsent(format!("{IN_FLIGHT_MAX} requests to it are in flight")));
         };
-        let sent = self.send(request, permit, deadline)?;
-        match timeout_at(deadline, sent.answer).await {
-            Ok(Ok((header, body))) => self.read_answer::<R>(header, body),
-            Ok(Err(_closed)) => {
-                let reason = self.calls.state().closed.clone().unwrap_or_default();
-                Err(PeerError::Broken { peer: self.peer.clone(), api, reason })
-            }
-            Err(_elapsed) => {
-                if self.calls.state().is_silent(began, sent.reads) {
-                    // The broker or the network has failed, so the next call opens another connection.
-                    self.calls.abandon.notify_one();
-                }
-                Err(PeerError::TimedOut { peer: self.peer.clone(), api, within: began.elapsed() })
-            }
-        }
+        let ((sender, answer), reads) = (oneshot::channel(), self.calls.reads());
+        let call = Call { answer: sender, _in_flight: permit };
+        self.calls.send(request, Some(call), deadline).map_err(|reason| self.unsent(reason))?;
+        Ok(Sent { answer, began, reads })
     }
 
-    /// Numbers a request and queues it behind earlier ones.
-    fn send<R: Request>(
-        &self,
-        request: &R,
-        in_flight: OwnedSemaphorePermit,
-        deadline: Instant,
-    ) -> Result<Sent, PeerError> {
-        let (sender, answer) = oneshot::channel();
-        let left = deadline.saturating_duration_since(Instant::now()).as_millis();
-        let mut state = self.calls.state();
-        if let Some(reason) = &state.closed {
-            return Err(self.unsent(reason.clone()));
-        }
-        state.correlation = state.correlation.wrapping_add(1);
-        let header = RequestHeader {
-            api: R::API.number(),
-            version: self.versions.of(R::API),
-            correlation: state.correlation,
-            timeout_ms: u32::try_from(left).unwrap_or(u32::MAX).max(1),
-            tags: Tags::default(),
-        };
-        state.waiting.insert(header.correlation, Call { answer: sender, _in_flight: in_flight });
-        let reads = state.reads;
-        drop(state);
-        // If the task has just ended, it has dropped the call, too, which the caller notices.
-        let _ = self.requests.send(request_frame(&header, request));
-        Ok(Sent { answer, reads })
-    }
-
+    /// `answer` is `None` if the connection has ended.
     fn read_answer<R: Request>(
         &self,
-        header: ResponseHeader,
-        body: Reader,
+        answer: Option<(ResponseHeader, Reader)>,
     ) -> Result<R::Response, PeerError> {
-        let (peer, api) = (self.peer.clone(), R::API.name());
+        let (peer, api) = (self.name.clone(), R::API.name());
+        let Some((header, body)) = answer else {
+            let reason = self.calls.state().closed.clone().unwrap_or_default();
+            return Err(PeerError::Broken { peer, api, reason });
+        };
         if let Some(error) = header.error {
             return Err(PeerError::Refused { peer, api, code: error.code, message: error.message });
         }
-        decode_body(body.in_version(self.versions.of(R::API))).map_err(|error| PeerError::Broken {
+        let body = body.in_version(self.calls.peer.versions.of(R::API));
+        decode_body(body).map_err(|error| PeerError::Broken {
             peer,
             api,
             reason: error.to_string(),
         })
     }
 
+    fn overdue<R: Request>(&self, sent: &Sent) -> PeerError {
+        let within = sent.began.elapsed();
+        let has_had_ping = within > 2 * CHECK_INTERVAL + self.calls.ping_timeout();
+        if has_had_ping && self.calls.reads() == sent.reads {
+            // The broker or the network has failed, so the next call opens another connection.
+            self.calls.abandon.notify_one();
+        }
+        PeerError::TimedOut { peer: self.name.clone(), api: R::API.name(), within }
+    }
+
     fn unsent(&self, reason: String) -> PeerError {
-        PeerError::Unreachable { peer: self.peer.clone(), reason }
+        PeerError::Unreachable { peer: self.name.clone(), reason }
+    }
+}
+
+impl Drop for PeerConnection {
+    fn drop(&mut self) {
+        self.calls.abandon.notify_one();
     }
 }
 
 impl Calls {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
+    }
+
+    fn reads(&self) -> u64 {
+        self.state().reads
+    }
+
+    fn ping_timeout(&self) -> Duration {
+        PING_TIMEOUT + 2 * self.peer.round_trip
+    }
+
+    /// Numbers a request and queues it. Fails with the reason if the connection has ended.
+    fn send<R: Request>(
+        &self,
+        request: &R,
+        call: Option<Call>,
+        deadline: Instant,
+    ) -> Result<(), String> {
+        let left = deadline.saturating_duration_since(Instant::now()).as_millis();
+        let mut state = self.state();
+        if let Some(reason) = &state.closed {
+            return Err(reason.clone());
+        }
+        state.correlation = state.correlation.wrapping_add(1);
+        let header = RequestHeader {
+            api: R::API.number(),
+            version: self.peer.versions.of(R::API),
+            correlation: state.correlation,
+            timeout_ms: u32::try_from(left).unwrap_or(u32::MAX).max(1),
+            tags: Tags::default(),
+        };
+        state.waiting.extend(call.map(|call| (header.correlation, call)));
+        drop(state);
+        // If the task has just ended, it has dropped the call, too, which the caller notices.
+        let _ = self.requests.send(request_frame(&header, request));
+        Ok(())
     }
 
     /// Passes a response to its call, if that still waits.
@@ -201,34 +282,53 @@ impl Calls {
             let _ = call.answer.send((header, body));
         }
     }
-}
 
-impl State {
-    /// Notes an overdue call that began at `began`, after `reads` reads. Returns whether the connection should be abandoned.
-    fn is_silent(&mut self, began: Instant, reads: u64) -> bool {
-        self.reads == reads && self.overdue_since.get_or_insert(began).elapsed() >= SILENT_MAX
-    }
-
-    fn note_read(&mut self) {
-        self.reads += 1;
-        self.overdue_since = None;
+    /// Pings the other broker while nothing arrives, and returns if nothing arrives after a ping either. Counts checks and
+    /// not time, so that a pause of this process is no silence of the other one.
+    async fn until_silent(&self) {
+        let (mut reads, mut quiet, mut pinged) = (0, Duration::ZERO, None);
+        while pinged.is_none_or(|pinged: Duration| quiet < pinged + self.ping_timeout()) {
+            tokio::time::sleep(CHECK_INTERVAL).await;
+            if self.reads() != reads {
+                (reads, quiet, pinged) = (self.reads(), Duration::ZERO, None);
+                continue;
+            }
+            quiet += CHECK_INTERVAL;
+            if pinged.is_none() && (quiet >= IDLE_MAX || !self.state().waiting.is_empty()) {
+                // Every broker answers this call from memory.
+                let ping = ClusterCallRequest { body: ClusterCall::DescribeController.encode() };
+                drop(self.send(&ping, None, Instant::now() + self.ping_timeout()));
+                pinged = Some(quiet);
+            }
+        }
     }
 }
 
 impl Driver {
+    /// Has the connection ping the other broker. Only for connections that carry small calls.
+    pub(super) fn pinging(self) -> Self {
+        Self { pings: true, ..self }
+    }
+
     /// Sends and receives until the connection ends, then fails the calls that wait.
     pub(super) async fn run(self) {
-        let Self { mut stream, frames, requests, calls } = self;
+        let Self { mut stream, frames, requests, calls, pings } = self;
         let (reader, writer) = stream.split();
+        let silent = || "it did not answer in time".to_owned();
         let reason = tokio::select! {
             reason = receive(reader, frames, &calls) => reason,
             reason = send(writer, requests) => reason,
-            () = calls.abandon.notified() => "it did not answer in time".to_owned(),
+            () = calls.until_silent(), if pings => silent(),
+            () = calls.abandon.notified() => silent(),
         };
         let mut state = calls.state();
         state.closed = Some(reason);
         state.waiting.clear();
     }
+}
+
+fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 async fn receive(mut reader: ReadHalf<'_>, mut frames: FrameReader, calls: &Calls) -> String {
@@ -240,7 +340,7 @@ async fn receive(mut reader: ReadHalf<'_>, mut frames: FrameReader, calls: &Call
             },
             Ok(None) => match reader.read_buf(frames.buffer()).await {
                 Ok(0) => return "it closed the connection".to_owned(),
-                Ok(_) => calls.state().note_read(),
+                Ok(_) => calls.state().reads += 1,
                 Err(error) => return error.to_string(),
             },
             Err(error) => return error.to_string(),

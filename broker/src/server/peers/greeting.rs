@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{Api, ClusterCallRequest, Purpose};
 use tokio::time::Instant;
@@ -10,12 +12,16 @@ use tokio::time::Instant;
 use super::hello::PeerIdentity;
 use super::links::{PeerLinks, of};
 use super::open::{Candidate, Credentials, open};
+use super::probe::probe;
 use super::secret::ClusterSecret;
-use crate::cluster::{Broker, ClusterCall, ClusterReply, ControllerView, Image};
+use crate::cluster::{Broker, ClusterCall, ClusterReply, ControllerView, Image, Probed};
 use crate::transport::PeerError;
 
 /// The time for a broker to accept a greeting.
-const GREETING_MAX: Duration = Duration::from_secs(1);
+const GREETING_MAX: Duration = Duration::from_secs(2);
+
+/// The time for the three round trips of a probe, when a broker starts.
+pub(in crate::server) const REACH_MAX: Duration = Duration::from_millis(1_500);
 
 impl PeerLinks {
     /// Opens a connection to `broker`, if it responds. Both sides then exchange how often the cluster was recovered.
@@ -28,19 +34,19 @@ impl PeerLinks {
 }
 
 /// Asks each other broker what it knows of the controller, on behalf of broker `caller`, which has not started and has the
-/// metadata `image`.
+/// metadata `image`. `within` does not include the round trips.
 pub(in crate::server) async fn ask_others(
     secret: &ClusterSecret,
     image: &Image,
     caller: BrokerId,
     within: Duration,
 ) -> Vec<(BrokerId, Result<ControllerView, PeerError>)> {
-    let (credentials, deadline) = (&credentials(secret, image, caller), Instant::now() + within);
+    let credentials = &credentials(secret, image, caller);
     let describe = async |other: &Broker| match ask(
         other,
         ClusterCall::DescribeController,
         credentials,
-        deadline,
+        within,
     )
     .await?
     {
@@ -64,7 +70,7 @@ pub(in crate::server) async fn ask_one(
     call: ClusterCall,
     within: Duration,
 ) -> Result<ClusterReply, PeerError> {
-    ask(other, call, &credentials(secret, image, caller), Instant::now() + within).await
+    ask(other, call, &credentials(secret, image, caller), within).await
 }
 
 /// The credentials of a broker that has not started.
@@ -82,12 +88,27 @@ async fn ask(
     broker: &Broker,
     call: ClusterCall,
     credentials: &Credentials,
-    deadline: Instant,
+    within: Duration,
 ) -> Result<ClusterReply, PeerError> {
+    // The call takes five round trips.
+    let round_trips = 2 * probe_time(broker, credentials.identity.broker).await;
+    let deadline = Instant::now() + round_trips + within;
     let peer = format!("broker {}", broker.id);
     let candidates: Vec<_> = of(Some(broker.id), &broker.endpoints).collect();
     let called = call_once(&peer, &candidates, Purpose::Broker, call, credentials, deadline).await;
     called.map(|(_, reply)| reply)
+}
+
+/// The time in which the broker answers a probe, which it does even while it starts. Zero if it does not.
+async fn probe_time(broker: &Broker, caller: BrokerId) -> Duration {
+    let (began, mut probes) = (Instant::now(), FuturesUnordered::new());
+    probes.extend(broker.endpoints.iter().map(|at| probe(at, caller, began + REACH_MAX)));
+    while let Some(probed) = probes.next().await {
+        if matches!(probed, Probed::Incarnation(_)) {
+            return began.elapsed();
+        }
+    }
+    Duration::ZERO
 }
 
 /// Sends a call to the first of `candidates` that accepts this broker. Returns the broker and its reply.

@@ -1,11 +1,13 @@
 //! A connection to one other broker, which is opened on demand and again after a failure.
 
-use std::sync::Arc;
+mod transfer;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thalweg_protocol::native::Purpose;
 use tokio::runtime::Handle;
-use tokio::sync::Mutex;
+use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::connection::PeerConnection;
@@ -13,14 +15,21 @@ use super::open::{Candidate, Credentials, open};
 use crate::base::Tasks;
 use crate::transport::PeerError;
 
+/// The time for opening a connection. That takes a lookup and four round trips, and many calls must be answered sooner, so
+/// it continues after the call that began it has ended.
+const OPENING_MAX: Duration = Duration::from_secs(4);
+
 /// The pause after the first failure. It doubles with each further one.
 const RETRY_MIN: Duration = Duration::from_millis(20);
 
 /// The longest pause, and so the longest delay until a returned broker is found.
 const RETRY_MAX: Duration = Duration::from_millis(500);
 
-/// A link to one other broker, for one purpose.
-#[derive(Debug)]
+/// The result of an attempt to open a connection, once there is one.
+type Attempt = Arc<SetOnce<Result<Arc<PeerConnection>, PeerError>>>;
+
+/// A link to one other broker, for one purpose. Clones share it.
+#[derive(Clone, Debug)]
 pub(super) struct Link {
     /// The other broker, for messages.
     peer: String,
@@ -28,13 +37,14 @@ pub(super) struct Link {
     /// Runs the connection, whichever runtime the caller is on.
     runtime: Handle,
     tasks: Tasks,
-    /// Locked while a connection is opened, so that other calls wait for the same one.
-    state: Mutex<State>,
+    state: Arc<Mutex<State>>,
 }
 
 #[derive(Debug, Default)]
 struct State {
     connection: Option<Arc<PeerConnection>>,
+    /// The running attempt, for which all calls wait.
+    attempt: Option<Attempt>,
     /// The last attempt if it failed.
     failure: Option<Failure>,
 }
@@ -50,13 +60,12 @@ struct Failure {
 
 impl Link {
     pub(super) fn new(peer: String, purpose: Purpose, runtime: Handle, tasks: Tasks) -> Self {
-        Self { peer, purpose, runtime, tasks, state: Mutex::default() }
+        Self { peer, purpose, runtime, tasks, state: Arc::default() }
     }
 
-    /// The open connection, if there is one and no other call is looking for one.
+    /// The open connection, if there is one.
     pub(super) fn current(&self) -> Option<Arc<PeerConnection>> {
-        let state = self.state.try_lock().ok()?;
-        state.connection.clone().filter(|connection| connection.is_open())
+        self.state().connection.clone().filter(|connection| connection.is_open())
     }
 
     /// Returns the open connection, or a new one to the first of `candidates` that accepts this broker.
@@ -68,64 +77,86 @@ impl Link {
         candidates: impl FnOnce() -> Vec<Candidate>,
         deadline: Instant,
     ) -> Result<Arc<PeerConnection>, PeerError> {
-        let Ok(mut state) = timeout_at(deadline, self.state.lock()).await else {
-            return Err(self.unreachable("other calls are still trying to connect"));
-        };
-        if let Some(connection) = state.connection.take_if(|connection| !connection.is_open()) {
-            tracing::debug!(peer = self.peer, purpose = ?self.purpose, broker = %connection.identity().broker, "connection to broker lost");
+        if let Some(connection) = self.current() {
+            return Ok(connection);
         }
-        if let Some(connection) = &state.connection {
-            return Ok(Arc::clone(connection));
-        }
-        if let Some(failure) = &state.failure {
-            sleep_until(failure.retry_at.min(deadline)).await;
-            if deadline <= failure.retry_at {
-                return Err(failure.error.clone());
+        let retry_at = self.state().failure.as_ref().map(|failure| failure.retry_at);
+        if let Some(retry_at) = retry_at {
+            sleep_until(retry_at.min(deadline)).await;
+            if deadline <= retry_at {
+                return Err(self.last_error());
             }
         }
-        match self.open(credentials, candidates(), deadline).await {
-            Ok(connection) => {
-                *state = State { connection: Some(Arc::clone(&connection)), failure: None };
-                Ok(connection)
-            }
-            Err(error) => {
-                state.failure = Some(self.failed(state.failure.take(), error.clone()));
-                Err(error)
-            }
+        let attempt = self.attempt(credentials, candidates());
+        match timeout_at(deadline, attempt.wait()).await {
+            Ok(opened) => opened.clone(),
+            Err(_elapsed) => Err(self.last_error()),
         }
     }
 
     /// Drops `connection` if it is still the current one.
-    pub(super) async fn close(&self, connection: &Arc<PeerConnection>) {
-        let mut state = self.state.lock().await;
-        state.connection.take_if(|current| Arc::ptr_eq(current, connection));
+    pub(super) fn close(&self, connection: &Arc<PeerConnection>) {
+        self.state().connection.take_if(|current| Arc::ptr_eq(current, connection));
     }
 
-    /// Drops the current connection and forgets failures.
-    pub(super) async fn reset(&self) {
-        *self.state.lock().await = State::default();
-    }
-
-    /// Opens a connection on the link's own runtime, where its task stays.
-    async fn open(
-        &self,
-        credentials: Credentials,
-        candidates: Vec<Candidate>,
-        deadline: Instant,
-    ) -> Result<Arc<PeerConnection>, PeerError> {
-        let (peer, purpose, tasks) = (self.peer.clone(), self.purpose, self.tasks.clone());
-        let runtime = self.runtime.clone();
-        let opening = async move {
-            let opened = open(&peer, &candidates, purpose, &credentials, deadline).await;
-            let (connection, driver) = opened?;
-            tasks.spawn("peer", &runtime, driver.run());
-            Ok(Arc::new(connection))
-        };
-        match self.tasks.spawn("connect", &self.runtime, opening).await {
-            Ok(Some(opened)) => opened,
-            // The attempt panicked, or the broker is stopping.
-            Ok(None) | Err(_) => Err(self.unreachable("the attempt was given up")),
+    /// Replaces the current connection, gives up a running attempt, and forgets failures.
+    pub(super) fn reset(&self, connection: Option<Arc<PeerConnection>>) {
+        let result = connection.clone().ok_or_else(|| self.unreachable("the attempt was given up"));
+        let state = State { connection, ..State::default() };
+        if let Some(attempt) = std::mem::replace(&mut *self.state(), state).attempt {
+            drop(attempt.set(result));
         }
+    }
+
+    /// The running attempt, or a new one on the link's own runtime, where the task of the connection stays.
+    fn attempt(&self, credentials: Credentials, candidates: Vec<Candidate>) -> Attempt {
+        let mut state = self.state();
+        if let Some(connection) = state.connection.take_if(|connection| !connection.is_open()) {
+            tracing::debug!(peer = self.peer, purpose = ?self.purpose, broker = %connection.identity().broker, "connection to broker lost");
+        }
+        if let Some(connection) = &state.connection {
+            return Arc::new(SetOnce::new_with(Some(Ok(Arc::clone(connection)))));
+        }
+        let begin = || {
+            let attempt = Attempt::default();
+            let opening = self.clone().open(credentials, candidates, Arc::clone(&attempt));
+            self.tasks.spawn("connect", &self.runtime, opening);
+            attempt
+        };
+        Arc::clone(state.attempt.get_or_insert_with(begin))
+    }
+
+    async fn open(self, credentials: Credentials, candidates: Vec<Candidate>, attempt: Attempt) {
+        let deadline = Instant::now() + OPENING_MAX;
+        let opening = open(&self.peer, &candidates, self.purpose, &credentials, deadline);
+        let opened = tokio::select! {
+            opened = self.tasks.watch("connect", opening) => opened,
+            _ = attempt.wait() => return,
+        };
+        let opened = opened.unwrap_or_else(|| Err(self.unreachable("the attempt has panicked")));
+        let mut state = self.state();
+        if state.attempt.take_if(|running| Arc::ptr_eq(running, &attempt)).is_none() {
+            return;
+        }
+        let opened = opened.map(|(connection, driver)| {
+            let driver = if self.purpose == Purpose::Broker { driver.pinging() } else { driver };
+            self.tasks.spawn("peer", &self.runtime, driver.run());
+            Arc::new(connection)
+        });
+        let last = state.failure.take();
+        state.failure = opened.clone().err().map(|error| self.failed(last, error));
+        state.connection = opened.clone().ok();
+        drop(attempt.set(opened));
+    }
+
+    /// The error for a call that cannot wait for the result of an attempt.
+    fn last_error(&self) -> PeerError {
+        let last = self.state().failure.as_ref().map(|failure| failure.error.clone());
+        last.unwrap_or_else(|| self.unreachable("the connection is still being opened"))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Notes a failed attempt. Repetitions of the same error are not logged.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use thalweg_protocol::native::{Api, ClusterCallRequest, Purpose};
+use thalweg_protocol::native::{Api, Purpose};
 use thalweg_protocol::{BrokerId, ClusterId};
 use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, watch};
@@ -130,9 +130,30 @@ impl PeerLinks {
     }
 
     /// Asks `broker` first for the controller from now on, and drops the connection to the previous one.
-    pub(in crate::server) async fn refer_to(&self, broker: BrokerId) {
+    pub(in crate::server) fn refer_to(&self, broker: BrokerId) {
         *self.referral() = self.known(broker);
-        self.controller.reset().await;
+        self.controller.reset(self.open_to(broker));
+    }
+
+    /// A connection for calls to `broker` that is open already.
+    fn open_to(&self, broker: BrokerId) -> Option<Arc<PeerConnection>> {
+        let own = self.controller.current().filter(|open| open.identity().broker == broker);
+        own.or_else(|| {
+            self.brokers.lock().unwrap_or_else(PoisonError::into_inner).get(&broker)?.current()
+        })
+    }
+
+    /// The connection to the broker that is asked for the controller next.
+    async fn controller_connection(
+        &self,
+        deadline: Instant,
+    ) -> Result<Arc<PeerConnection>, PeerError> {
+        if self.controller.current().is_none()
+            && let Some(open) = self.controllers().first().and_then(|it| self.open_to(it.broker?))
+        {
+            self.controller.reset(Some(open));
+        }
+        self.controller.connection(self.credentials(), || self.controllers(), deadline).await
     }
 
     pub(super) fn referral(&self) -> MutexGuard<'_, Vec<Candidate>> {
@@ -140,14 +161,14 @@ impl PeerLinks {
     }
 
     /// Turns to the next controller once the metadata names it. The former one may only be suspended, and keep its connection.
-    async fn follow_controller(&self) {
+    fn follow_controller(&self) {
         let Some(named) = self.image().map(|image| image.controller()) else { return };
         let former = {
             let mut last = self.named.lock().unwrap_or_else(PoisonError::into_inner);
             std::mem::replace(&mut *last, named)
         };
         if ![former, self.credentials().identity.broker].contains(&named) {
-            self.refer_to(named).await;
+            self.refer_to(named);
         }
     }
 
@@ -157,13 +178,10 @@ impl PeerLinks {
         timeout: Duration,
     ) -> Result<ClusterReply, PeerError> {
         let deadline = Instant::now() + timeout;
-        self.follow_controller().await;
-        let request = ClusterCallRequest { body: call.encode() };
+        self.follow_controller();
         let mut referred = None;
         for _ in 0..REFERRALS_MAX {
-            let candidates = || self.controllers();
-            let connection =
-                self.controller.connection(self.credentials(), candidates, deadline).await?;
+            let connection = self.controller_connection(deadline).await?;
             let asked = connection.identity().broker;
             if referred.is_some_and(|controller| controller != asked) {
                 return Err(unreachable(
@@ -171,12 +189,12 @@ impl PeerLinks {
                     format!("it does not answer, and broker {asked} names it"),
                 ));
             }
-            let answer = connection.call(&request, deadline).await?;
-            let reply = decode_reply(&connection, answer.body)?;
+            let answer = self.controller.call(&connection, self.credentials(), &call, deadline);
+            let reply = decode_reply(&connection, answer.await?)?;
             let ClusterReply::NotController { controller, endpoints } = reply else {
                 return Ok(reply);
             };
-            self.controller.close(&connection).await;
+            self.controller.close(&connection);
             *self.referral() = of(controller, &endpoints).collect();
             if controller.is_none() {
                 *self.clueless.lock().unwrap_or_else(PoisonError::into_inner) = asked;

@@ -16,6 +16,7 @@ mod link;
 mod links;
 mod open;
 mod probe;
+mod resolver;
 mod secret;
 mod socket;
 #[cfg(test)]
@@ -26,7 +27,7 @@ mod voters;
 pub(super) use accept::accept_broker;
 pub(super) use access::{BrokerAccess, Recovered};
 pub(super) use blank::BlankService;
-pub(super) use greeting::{ask_one, ask_others};
+pub(super) use greeting::{REACH_MAX, ask_one, ask_others};
 pub(super) use links::{PeerLinks, PeerOptions};
 pub(super) use secret::ClusterSecret;
 pub use secret::SecretError;

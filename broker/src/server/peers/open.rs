@@ -20,8 +20,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::authentication::Distrust;
 use super::caller::Caller;
-use super::connection::{Driver, PeerConnection};
+use super::connection::{Driver, Peer, PeerConnection};
 use super::hello::PeerIdentity;
+use super::resolver::{LookupError, Resolved, Resolver};
 use super::secret::ClusterSecret;
 use super::socket::FrameSocket;
 use super::versions::{NoCommonVersion, Versions};
@@ -30,7 +31,7 @@ use crate::transport::{PeerError, prepare};
 /// The largest response in bytes. Fetches ask for less, but a single batch is sent whole, however large it is.
 const ANSWER_BYTES_MAX: usize = 512 * 1024 * 1024;
 
-/// The time for an address to respond.
+/// The time for each step at one address: connecting, the handshake, and the authentication, which takes two round trips.
 pub(super) const ADDRESS_MAX: Duration = Duration::from_secs(2);
 
 /// After this time without a response, the next address is tried in parallel.
@@ -56,6 +57,8 @@ pub(super) struct Credentials {
 pub(super) enum Failed {
     #[error(transparent)]
     Io(#[from] io::Error),
+    #[error(transparent)]
+    Lookup(#[from] LookupError),
     #[error("its answer is no frame of the protocol: {0}")]
     Decode(#[from] DecodeError),
     #[error(transparent)]
@@ -82,8 +85,19 @@ struct Refusal {
     failed: Failed,
 }
 
-/// Connects to the first of `candidates` that accepts this broker. `peer` describes the wanted broker in messages. The next
-/// candidate is tried when the last one has failed or has not responded for a while: its address may be behind a firewall.
+/// An open connection, or the reason for each address that has failed.
+type Opened = Result<(PeerConnection, Driver), Vec<Refusal>>;
+
+/// The parameters of an attempt to open a connection.
+#[derive(Clone, Copy)]
+pub(super) struct Opening<'a> {
+    pub(super) purpose: Purpose,
+    pub(super) credentials: &'a Credentials,
+    pub(super) resolver: &'a Resolver,
+    pub(super) deadline: Instant,
+}
+
+/// Connects to the first of `candidates` that accepts this broker. `peer` describes the wanted broker in messages.
 pub(super) async fn open(
     peer: &str,
     candidates: &[Candidate],
@@ -91,43 +105,94 @@ pub(super) async fn open(
     credentials: &Credentials,
     deadline: Instant,
 ) -> Result<(PeerConnection, Driver), PeerError> {
-    if candidates.is_empty() {
-        return Err(PeerError::NoAddress { peer: peer.to_owned() });
-    }
-    let mut refusals = Vec::new();
-    let mut left = candidates.iter();
-    let mut attempts = FuturesUnordered::new();
-    loop {
-        let next = left.next();
-        attempts.extend(next.map(|it| open_candidate(it, purpose, credentials, deadline)));
-        let within = if left.len() > 0 { Instant::now() + HEAD_START } else { deadline };
-        match timeout_at(within, attempts.next()).await {
-            Ok(Some(Ok(open))) => return Ok(open),
-            Ok(Some(Err(refused))) => refusals.extend(refused),
-            Err(_elapsed) if left.len() > 0 => {}
-            Ok(None) | Err(_) => return Err(summary(peer, &refusals)),
+    let resolver = Resolver::system();
+    Opening { purpose, credentials, resolver, deadline }.any(peer, candidates).await
+}
+
+impl Opening<'_> {
+    pub(super) async fn any(
+        self,
+        peer: &str,
+        candidates: &[Candidate],
+    ) -> Result<(PeerConnection, Driver), PeerError> {
+        if candidates.is_empty() {
+            return Err(PeerError::NoAddress { peer: peer.to_owned() });
         }
+        let mut attempts = Vec::new();
+        for (index, candidate) in candidates.iter().enumerate() {
+            if !candidates.iter().take(index).any(|earlier| earlier == candidate) {
+                attempts.push(self.candidate(candidate));
+            }
+        }
+        first_opened(attempts).await.map_err(|refusals| summary(peer, &refusals))
+    }
+
+    async fn candidate(self, candidate: &Candidate) -> Opened {
+        let Candidate { host, port, broker } = candidate;
+        let refusal = |error: LookupError| Refusal {
+            address: format!("{host}:{port}"),
+            failed: error.into(),
+        };
+        // The lookup goes on without this attempt, and the next attempt gets its result.
+        let half = Instant::now() + self.deadline.saturating_duration_since(Instant::now()) / 2;
+        let resolved = self.resolver.resolve(host, *port, half).await;
+        let Resolved { addresses, outdated } = resolved.map_err(|error| vec![refusal(error)])?;
+        let attempt = |address: SocketAddr| async move {
+            let opened = self.address(address, *broker).await;
+            opened.map_err(|failed| vec![Refusal { address: address.to_string(), failed }])
+        };
+        let opened = first_opened(addresses.into_iter().map(attempt).collect()).await;
+        opened.map_err(|refusals| outdated.map(refusal).into_iter().chain(refusals).collect())
+    }
+
+    async fn address(
+        self,
+        address: SocketAddr,
+        expected: Option<BrokerId>,
+    ) -> Result<(PeerConnection, Driver), Failed> {
+        let Self { purpose, credentials, .. } = self;
+        let mut first = self.step(FirstCalls::connect(address)).await?;
+        let began = Instant::now();
+        let hello = self.step(first.handshake(purpose, credentials.identity.broker)).await?;
+        let round_trip = began.elapsed();
+        let versions = Versions::common(&hello.apis)?;
+        let identity = self.step(first.authenticate(address, expected, credentials)).await?;
+        if identity.incarnation == credentials.identity.incarnation {
+            return Err(Failed::Itself);
+        }
+        if expected.is_some_and(|expected| expected != identity.broker) {
+            return Err(Failed::OtherBroker(identity.broker));
+        }
+        let FirstCalls { stream, mut frames, .. } = first;
+        frames.set_bytes_max(ANSWER_BYTES_MAX);
+        // Records are read into a buffer that is reused; calls are small.
+        let frames = if purpose == Purpose::Replica { frames.trusting() } else { frames };
+        Ok(PeerConnection::new(Peer { identity, address, versions, round_trip }, stream, frames))
+    }
+
+    async fn step<T, E: Into<Failed>>(
+        self,
+        step: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, Failed> {
+        let ended = timeout_at(self.deadline.min(Instant::now() + ADDRESS_MAX), step).await;
+        ended.map_err(|_elapsed| Failed::Silent)?.map_err(Into::into)
     }
 }
 
-async fn open_candidate(
-    candidate: &Candidate,
-    purpose: Purpose,
-    credentials: &Credentials,
-    deadline: Instant,
-) -> Result<(PeerConnection, Driver), Vec<Refusal>> {
-    let (host, port) = (&candidate.host, candidate.port);
-    let addresses = resolve(host, port, deadline).await.map_err(|error| {
-        vec![Refusal { address: format!("{host}:{port}"), failed: Failed::Io(error) }]
-    })?;
+/// Returns the first success. The next attempt begins when an earlier one has failed, or when the last one has not ended for
+/// a while: its address may be behind a firewall.
+async fn first_opened<F: Future<Output = Opened>>(attempts: Vec<F>) -> Opened {
+    let (mut left, mut running) = (attempts.into_iter(), FuturesUnordered::new());
     let mut refusals = Vec::new();
-    for address in addresses {
-        match open_address(address, candidate.broker, purpose, credentials, deadline).await {
-            Ok(open) => return Ok(open),
-            Err(failed) => refusals.push(Refusal { address: address.to_string(), failed }),
+    loop {
+        running.extend(left.next());
+        match tokio::time::timeout(HEAD_START, running.next()).await {
+            Ok(Some(Ok(opened))) => return Ok(opened),
+            Ok(Some(Err(refused))) => refusals.extend(refused),
+            Ok(None) => return Err(refusals),
+            Err(_elapsed) => {}
         }
     }
-    Err(refusals)
 }
 
 /// The error if all addresses failed. The error of a broker that responded takes precedence.
@@ -136,53 +201,8 @@ fn summary(peer: &str, refusals: &[Refusal]) -> PeerError {
     not_accepted.unwrap_or_else(|| {
         let reason = |Refusal { address, failed }: &Refusal| format!("{address}: {failed}");
         let reasons: Vec<_> = refusals.iter().map(reason).collect();
-        let reason =
-            if reasons.is_empty() { Failed::Silent.to_string() } else { reasons.join("; ") };
-        PeerError::Unreachable { peer: peer.to_owned(), reason }
+        PeerError::Unreachable { peer: peer.to_owned(), reason: reasons.join("; ") }
     })
-}
-
-/// Resolves a host name to all of its addresses.
-pub(super) async fn resolve(
-    host: &str,
-    port: u16,
-    deadline: Instant,
-) -> io::Result<Vec<SocketAddr>> {
-    let found = timeout_at(deadline, tokio::net::lookup_host((host, port))).await;
-    let addresses: Vec<_> = found.map_err(|_elapsed| io::ErrorKind::TimedOut)??.collect();
-    if addresses.is_empty() {
-        return Err(io::Error::new(io::ErrorKind::NotFound, "the name has no address"));
-    }
-    Ok(addresses)
-}
-
-async fn open_address(
-    address: SocketAddr,
-    expected: Option<BrokerId>,
-    purpose: Purpose,
-    credentials: &Credentials,
-    deadline: Instant,
-) -> Result<(PeerConnection, Driver), Failed> {
-    let deadline = deadline.min(Instant::now() + ADDRESS_MAX);
-    let opened = timeout_at(deadline, async {
-        let mut first = FirstCalls::connect(address).await?;
-        let hello = first.handshake(purpose, credentials.identity.broker).await?;
-        let versions = Versions::common(&hello.apis)?;
-        let identity = first.authenticate(address, expected, credentials).await?;
-        if identity.incarnation == credentials.identity.incarnation {
-            return Err(Failed::Itself);
-        }
-        if expected.is_some_and(|expected| expected != identity.broker) {
-            return Err(Failed::OtherBroker(identity.broker));
-        }
-        let peer = format!("broker {} at {address}", identity.broker);
-        let FirstCalls { stream, mut frames, .. } = first;
-        frames.set_bytes_max(ANSWER_BYTES_MAX);
-        // Records are read into a buffer that is reused; calls are small.
-        let frames = if purpose == Purpose::Replica { frames.trusting() } else { frames };
-        Ok(PeerConnection::new(peer, identity, versions, stream, frames))
-    });
-    opened.await.map_err(|_elapsed| Failed::Silent)?
 }
 
 /// Sends the requests that open a connection, one at a time.
@@ -281,6 +301,7 @@ impl Refusal {
                 error.message.clone()
             }
             Failed::Io(_)
+            | Failed::Lookup(_)
             | Failed::Decode(_)
             | Failed::Refused(_)
             | Failed::NoBroker

@@ -8,7 +8,8 @@ use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{ProbeRequest, Purpose};
 use tokio::time::{Instant, timeout_at};
 
-use super::open::{Failed, FirstCalls, resolve};
+use super::open::{Failed, FirstCalls};
+use super::resolver::resolve;
 use crate::cluster::{Endpoint, Probed};
 
 /// Probes all addresses of `endpoint` at the same time.

@@ -2,6 +2,7 @@
 
 mod errors;
 mod followers;
+mod slow;
 mod voters;
 
 use std::collections::VecDeque;
@@ -60,7 +61,11 @@ impl CallHandler for Replies {
             }
             return Box::pin(std::future::ready(ClusterReply::Raft(message)));
         }
-        assert_eq!(call, a_call());
+        match call {
+            ClusterCall::DescribeController => return Box::pin(std::future::ready(done())),
+            ClusterCall::FetchMetadata { .. } => {}
+            _ => assert_eq!(call, a_call()),
+        }
         let reply = self.next.lock().unwrap().pop_front();
         Box::pin(std::future::ready(reply.unwrap_or_else(done)))
     }

@@ -1,28 +1,51 @@
 //! Calls certain brokers, whoever the controller is, and carries the messages between voters.
 //!
-//! These connections carry nothing else, so no message waits behind metadata or records.
+//! The connections to the voters stay open, so that an election, and the turn to its winner, need no lookup and no handshake.
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::BrokerId;
-use thalweg_protocol::native::{Api, ClusterCallRequest, Purpose};
-use tokio::time::{Instant, timeout_at};
+use thalweg_protocol::native::{Api, Purpose};
+use tokio::time::{Instant, MissedTickBehavior};
 
 use super::connection::PeerConnection;
 use super::link::Link;
 use super::links::{PeerLinks, at, decode_reply};
 use super::open::Candidate;
+use super::resolver::Resolver;
 use crate::cluster::{BrokerLink, ClusterCall, ClusterReply, Failure, VoterId, VoterLink};
 use crate::transport::PeerError;
 
-/// The time for opening a connection. That takes several round trips, and messages between voters must be answered sooner, so
-/// it continues after the call that began it has ended.
-const OPENING_MAX: Duration = Duration::from_secs(1);
+/// The interval in which connections to the voters are opened again.
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 impl PeerLinks {
+    /// Keeps connections to all voters open, and the addresses of all brokers at hand. Runs as long as the broker.
+    pub(in crate::server) async fn keep_connected(&self) {
+        let mut ticks = tokio::time::interval(RECONNECT_INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            ticks.tick().await;
+            let (image, own) =
+                (self.image().unwrap_or_default(), self.credentials().identity.broker);
+            let mut connecting = Vec::new();
+            for other in image.brokers().filter(|broker| broker.id != own) {
+                for endpoint in &other.endpoints {
+                    Resolver::system().prefetch(&endpoint.host);
+                }
+                if image.voters().of(other.id).is_some() {
+                    connecting
+                        .push(self.connection_to(other.id, Instant::now() + RECONNECT_INTERVAL));
+                }
+            }
+            // The links log their failures.
+            join_all(connecting).await;
+        }
+    }
+
     async fn call_one(
         &self,
         broker: BrokerId,
@@ -31,9 +54,11 @@ impl PeerLinks {
     ) -> Result<ClusterReply, PeerError> {
         let deadline = Instant::now() + timeout;
         let connection = self.connection_to(broker, deadline).await?;
-        let request = ClusterCallRequest { body: call.encode() };
-        let answer = connection.call(&request, deadline).await?;
-        decode_reply(&connection, answer.body)
+        let link = self.broker(broker);
+        decode_reply(
+            &connection,
+            link.call(&connection, self.credentials(), &call, deadline).await?,
+        )
     }
 
     async fn connection_to(
@@ -41,26 +66,13 @@ impl PeerLinks {
         broker: BrokerId,
         deadline: Instant,
     ) -> Result<Arc<PeerConnection>, PeerError> {
-        let link = self.broker(broker);
-        if let Some(connection) = link.current() {
-            return Ok(connection);
-        }
-        let (credentials, mut candidates) = (self.credentials(), self.known(broker));
-        // It may have moved before it could register its new address.
-        let joined = self.options.join.iter().map(at);
-        candidates.extend(joined.map(|it| Candidate { broker: Some(broker), ..it }));
-        let opening = async move {
-            let deadline = deadline.max(Instant::now() + OPENING_MAX);
-            link.connection(credentials, || candidates, deadline).await
+        let candidates = || {
+            // It may have moved before it could register its new address.
+            let joined = self.options.join.iter().map(at);
+            let joined = joined.map(|it| Candidate { broker: Some(broker), ..it });
+            self.known(broker).into_iter().chain(joined).collect()
         };
-        let opened = self.options.tasks.spawn("voter", &self.options.control, opening);
-        let reason = match timeout_at(deadline, opened).await {
-            Ok(Ok(Some(opened))) => return opened,
-            // The attempt panicked, or the broker is stopping.
-            Ok(_) => "the attempt was given up",
-            Err(_elapsed) => "the connection is still being opened",
-        };
-        Err(PeerError::Unreachable { peer: format!("broker {broker}"), reason: reason.to_owned() })
+        self.broker(broker).connection(self.credentials(), candidates, deadline).await
     }
 
     /// The link to a broker. Drops the links to brokers that have left the cluster.

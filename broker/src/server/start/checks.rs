@@ -11,10 +11,10 @@ use crate::cluster::{
     ClusterCall, ClusterReply, ControllerView, Endpoint, IdentityError, Image, MetadataIndex,
     Probe, Probed, forget_vote,
 };
-use crate::server::peers::{ask_one, ask_others};
+use crate::server::peers::{REACH_MAX, ask_one, ask_others};
 
-/// The time for other processes to report that they have this broker's metadata.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The time for other brokers to answer, beyond the round trips. Those that are starting, too, do not answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Joining<'_> {
     /// Checks that no other process uses this metadata. One may do so if the cluster was recovered without this broker, or
@@ -68,7 +68,7 @@ impl Joining<'_> {
         };
         let call = ClusterCall::CheckDirectory { broker, directory: registered(dir) };
         let secret = self.listening.brokers.secret();
-        let asked = ask_one(secret, image, broker, other, call, PROBE_TIMEOUT);
+        let asked = ask_one(secret, image, broker, other, call, ANSWER_TIMEOUT);
         matches!(self.listening.control.block_on(asked), Ok(ClusterReply::OlderCopy(true)))
     }
 
@@ -78,7 +78,7 @@ impl Joining<'_> {
         image: &Image,
         broker: BrokerId,
     ) -> Result<Vec<(BrokerId, ControllerView)>, StartError> {
-        let asked = ask_others(self.listening.brokers.secret(), image, broker, PROBE_TIMEOUT);
+        let asked = ask_others(self.listening.brokers.secret(), image, broker, ANSWER_TIMEOUT);
         let answers = self.listening.control.block_on(asked).into_iter();
         let views: Vec<_> = answers.filter_map(|(by, view)| Some((by, view.ok()?))).collect();
         let recovery = views.iter().map(|(_, view)| view.recovery).max().unwrap_or_default();
@@ -95,7 +95,7 @@ impl Joining<'_> {
     /// Checks that the registered start of this broker has ended. It may run if this data is a copy of its data.
     fn check_former_start(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
         let Some(former) = image.broker(broker) else { return Ok(()) };
-        let probe = |endpoint: &Endpoint| self.links.probe(endpoint.clone(), PROBE_TIMEOUT);
+        let probe = |endpoint: &Endpoint| self.links.probe(endpoint.clone(), REACH_MAX);
         let found = self.listening.control.block_on(join_all(former.endpoints.iter().map(probe)));
         if found.contains(&Probed::Incarnation(former.incarnation)) {
             return Err(IdentityError::running(former).into());

@@ -50,11 +50,17 @@ impl Parts {
             tasks: supervised(metrics),
             stop: stop.clone(),
         });
+        self.keep_connected();
         let (handle, stop) = (control.handle().clone(), stop.clone());
         assignment.open_all(&handle);
         self.threads
             .spawn_thread("assignment", move || assignment.run(&handle, &stop))
             .map_err(StartError::Thread)
+    }
+
+    fn keep_connected(&self) {
+        let links = Arc::clone(&self.links);
+        self.spawn("voter connections", async move { links.keep_connected().await });
     }
 
     pub(super) fn maintain(&self) -> Result<Maintenance, StartError> {

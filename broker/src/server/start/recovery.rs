@@ -30,7 +30,7 @@ impl Parts {
                 if service.is_controller() || service.votes(&metadata.image()) {
                     return retire_after_recovery(by);
                 }
-                links.refer_to(by.broker).await;
+                links.refer_to(by.broker);
             }
         };
         self.spawn("recoveries", meet);

@@ -15,20 +15,20 @@ pub(super) const UNANSWERED: &str = "unanswered";
 const SHORT: Duration = Duration::from_millis(100);
 
 /// Creates broker 1, whose metadata contains these addresses of other brokers.
-fn voter_links(brokers: &[(i32, SocketAddr)]) -> (PeerLinks, watch::Sender<Arc<Image>>) {
+pub(super) fn voter_links(brokers: &[(i32, SocketAddr)]) -> (PeerLinks, watch::Sender<Arc<Image>>) {
     let links = caller(CLUSTER, &ClusterSecret::default(), &[]);
     let images = watch::Sender::new(image(brokers));
     links.follow(images.subscribe());
     (links, images)
 }
 
-const CLUSTER: ClusterId = ClusterId::from_bytes([7; 16]);
+pub(super) const CLUSTER: ClusterId = ClusterId::from_bytes([7; 16]);
 
-fn start(id: i32) -> Called {
+pub(super) fn start(id: i32) -> Called {
     Called::start(id, CLUSTER, &ClusterSecret::default(), 0)
 }
 
-fn voter(id: i32) -> VoterId {
+pub(super) fn voter(id: i32) -> VoterId {
     VoterId { broker: BrokerId::new(id), number: 1 }
 }
 
@@ -56,24 +56,6 @@ async fn connection_to_removed_broker_is_closed() {
     links.send(voter(3), Bytes::new(), PATIENCE).await.unwrap();
     let gone = tokio::time::timeout(PATIENCE, removed.gone.recv()).await;
     assert_eq!(gone, Ok(Some(7)));
-}
-
-/// Regression: after a power cut no packet says that a connection has ended. Only calls of half a second noticed it.
-#[tokio::test]
-async fn short_calls_notice_a_silent_voter() {
-    let mut called = start(2);
-    let (links, _images) = voter_links(&[(2, called.address)]);
-    links.send(voter(2), Bytes::new(), PATIENCE).await.unwrap();
-    let calls = async {
-        loop {
-            links.send(voter(2), UNANSWERED.into(), SHORT).await.unwrap_err();
-        }
-    };
-    tokio::select! {
-        () = calls => {}
-        gone = tokio::time::timeout(PATIENCE, called.gone.recv()) => assert_eq!(gone, Ok(Some(7))),
-    }
-    links.send(voter(2), Bytes::new(), PATIENCE).await.unwrap();
 }
 
 /// Accepts connections and forwards each to `target` after a delay.
