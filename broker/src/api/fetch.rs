@@ -7,6 +7,7 @@ use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
 use super::in_pool::ITEMS_AT_ONCE;
+use super::superseded::refuse_doubted;
 use super::{Context, Failure, Services, Started};
 use crate::partition::{Fetched, Partition, PartitionError, ReadRequest, Reader, Table};
 
@@ -96,7 +97,13 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
             at_least_one,
         };
         let outcome = table.ask(item.partition, |partition| reading(partition, &wanted));
-        let outcome = outcome.transpose()?.map_err(Failure::from);
+        let outcome = outcome.transpose()?.map_err(Failure::from).and_then(|fetched| {
+            // Committed records are valid whoever leads now, but later ones may be on another broker.
+            if item.offset >= fetched.high_watermark {
+                refuse_doubted(table, item.partition)?;
+            }
+            Ok(fetched)
+        });
         match &outcome {
             Ok(fetched) => attempt.bytes += fetched.bytes(),
             Err(_) => attempt.failed = true,

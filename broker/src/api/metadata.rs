@@ -11,6 +11,7 @@ use super::named_topics::{by_name, check_size, size};
 use super::response::answer_all;
 use super::{Context, Failure, Services, Started, topics};
 use crate::cluster::{Image, OFFSETS_TOPIC, Topic};
+use crate::partition::Doubted;
 
 /// The time for creating topics. Clients ask again soon.
 const CREATE_MAX: Duration = Duration::from_secs(10);
@@ -52,6 +53,8 @@ pub(crate) struct Response {
     pub(crate) image: Arc<Image>,
     pub(crate) listener: Arc<str>,
     pub(crate) topics: Vec<Result<Arc<Topic>, Missing>>,
+    /// The leaderships of this broker for which the image may be outdated.
+    pub(crate) doubted: Arc<Doubted>,
 }
 
 pub(super) fn begin(services: Arc<Services>, request: Request, context: Context) -> Started {
@@ -89,5 +92,6 @@ fn answer(services: &Services, request: &Request, context: &Context) -> Result<R
         })
     }));
     check_size(services, topics.iter().map(|topic| size(topic, 0)))?;
-    Ok(Response { image, listener: Arc::clone(&context.listener), topics })
+    let doubted = services.table.doubts().get();
+    Ok(Response { image, listener: Arc::clone(&context.listener), topics, doubted })
 }

@@ -9,7 +9,7 @@ use thalweg_protocol::batch::Scratch;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 use thalweg_storage::{AppendError, CheckedBatch, Repetition};
 
-use super::superseded::may_have_other_leader;
+use super::superseded::{may_have_other_leader, refuse_doubted};
 use super::{Context, Failure, Services, Started};
 use crate::partition::{Accepted, Commit, Outcome, Partition, PartitionError};
 
@@ -151,6 +151,7 @@ impl Appending {
             let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
                 let partition = services.table.get(item.partition)?;
                 super::refuse_internal(&partition, "written to")?;
+                refuse_doubted(&services.table, item.partition)?;
                 let header = partition.check_briefly(&item.records, now, scratch)?;
                 Ok((partition, header))
             });

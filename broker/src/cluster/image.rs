@@ -15,6 +15,7 @@ use thalweg_protocol::{
 use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
 use super::request_id::{AnsweredRequest, RequestId};
+use super::sickness::Sickness;
 use super::voters::Voters;
 
 number! {
@@ -160,6 +161,8 @@ pub struct Broker {
     pub offline: Vec<DirectoryId>,
     /// Directories that are full or slow. Their replicas lead only if no other in-sync replica can.
     pub troubled: Vec<DirectoryId>,
+    /// Why it is in quarantine, in which all its directories count as troubled. Always `None` below metadata version 4.
+    pub sickness: Option<Sickness>,
     /// Whether it is excluded from leading and from ISRs, because its heartbeats stopped or because it has not caught
     /// up yet.
     pub fenced: bool,

@@ -17,8 +17,8 @@ use crate::base::Monotonic;
 /// The maximum age of a response.
 pub const LEASE_MAX: Duration = Duration::from_secs(1);
 
-/// The number of responses to keep. Fewer than these arrive within a lease.
-const ANSWERS_MAX: usize = 16;
+/// The number of responses to keep. They reach back for many seconds, so that a slow disk has the time to store an entry.
+const ANSWERS_MAX: usize = 64;
 
 /// The controller's recent responses to heartbeats.
 #[derive(Debug, Default)]
@@ -39,8 +39,17 @@ impl Lease {
     /// The time until which reads are current on a broker that has applied everything up to `applied`; `None` if they
     /// are not.
     pub fn until(&self, applied: MetadataIndex) -> Option<Monotonic> {
-        let included = self.answers.iter().filter(|(_, last)| *last <= applied);
-        included.map(|(sent, _)| sent.plus(LEASE_MAX)).max()
+        self.confirmed(applied).map(|sent| sent.plus(LEASE_MAX))
+    }
+
+    /// The latest time at which no entry after `applied` existed; `None` if no recent response shows such a time.
+    pub fn confirmed(&self, applied: MetadataIndex) -> Option<Monotonic> {
+        self.answers.iter().filter(|(_, last)| *last <= applied).map(|(sent, _)| *sent).max()
+    }
+
+    /// When the last heartbeat that was answered had been sent, and the controller's last entry at that time.
+    pub fn newest(&self) -> Option<(Monotonic, MetadataIndex)> {
+        self.answers.iter().max().copied()
     }
 }
 

@@ -44,6 +44,7 @@ mod replay;
 mod replay_error;
 mod request;
 mod request_id;
+mod sickness;
 mod snapshot;
 mod stored;
 mod stored_error;
@@ -57,7 +58,8 @@ pub use controller::{
     BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, IsrMember, NewTopic,
     OFFSETS_TOPIC, ProducerIdBlock, Refusal, RegisteredDirectory, Registration, RemovalReason,
     ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, UpgradeTimer, VoterSelection,
-    check_upgrade, directory_for, first_producer_id, is_healthy, plan_new_cluster, stored_defaults,
+    check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
+    stored_defaults,
 };
 pub use delta::Delta;
 pub use entry_id::{EntryId, LastEntry, MetadataIndex, Term};
@@ -70,12 +72,12 @@ pub use image::{
     ReplicaEnd, Topic,
 };
 pub use lease::{LEASE_MAX, Lease};
-pub use liveness::{HEARTBEAT_INTERVAL, Liveness, Verdict};
+pub use liveness::{HEARTBEAT_INTERVAL, Liveness, LivenessOptions, Verdict};
 pub use membership::{
     BrokerStatus, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
-    Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, Presence, Reports, choose_voters,
-    copy_metadata, hand_over_control, join_cluster, register_voter, take_part_in_elections,
-    watch_brokers,
+    Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence, Reports,
+    choose_voters, copy_metadata, find_other_controller, hand_over_control, join_cluster,
+    register_voter, take_part_in_elections, watch_brokers,
 };
 pub use metadata_error::MetadataError;
 pub use metadata_log::{
@@ -84,7 +86,7 @@ pub use metadata_log::{
 pub use observer::{Observer, ObserverStep};
 pub use peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
-    Heartbeat, HeartbeatReply, Probe, Probed,
+    Heartbeat, HeartbeatReply, Probe, Probed, Usage,
 };
 pub use publisher::Publisher;
 pub use raft::{
@@ -97,11 +99,13 @@ pub use record::{
     ClusterCreated, ClusterRecovered, ControllerChanged, DirectoryAssigned, DirectoryRegistered,
     LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE,
     PartitionChanged, PartitionsAdded, ProducerIdsReserved, QUORUM_SINCE, Record, RequestsAnswered,
-    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged, VotersChosen,
+    SicknessChanged, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged,
+    VotersChosen,
 };
 pub use record_error::RecordError;
 pub use replay_error::ReplayError;
 pub use request::{ControllerRequest, ControllerResponse, Random};
 pub use request_id::{AnsweredRequest, RequestId};
+pub use sickness::Sickness;
 pub use voters::{VoterId, Voters};
 pub use worker::{ControllerCore, MetadataOptions, MetadataWorker, RequestResult};

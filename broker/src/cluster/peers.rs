@@ -10,12 +10,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode};
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TimestampMs};
 
 use super::controller::RegisteredDirectory;
 use super::entry_id::{LastEntry, MetadataIndex};
 use super::forming::BlankBroker;
-use super::image::Endpoint;
+use super::image::{Endpoint, Image};
 use super::metadata_log::{MetadataPart, MetadataPosition};
 use super::request_id::RequestId;
 use super::voters::VoterId;
@@ -59,6 +59,8 @@ pub enum ClusterCall {
     Resigned,
     /// Asks any broker whether a log directory of `broker` is an older copy of the registered one.
     CheckDirectory { broker: BrokerId, directory: RegisteredDirectory },
+    /// Tells the controller how a broker is doing. Sent from metadata version 4 on.
+    ReportUsage(Usage),
 }
 
 /// A heartbeat of one start of a broker.
@@ -73,6 +75,25 @@ pub struct Heartbeat {
     pub offline: Vec<DirectoryId>,
     /// Log directories that are full or whose sync took too long.
     pub troubled: Vec<DirectoryId>,
+}
+
+impl Heartbeat {
+    /// The response of a controller with this image.
+    pub(super) fn reply(&self, image: &Image) -> HeartbeatReply {
+        let known = image.broker(self.broker).filter(|known| known.incarnation == self.incarnation);
+        let fenced = known.is_none_or(|known| known.fenced);
+        HeartbeatReply { registered: known.is_some(), fenced, last: image.index() }
+    }
+}
+
+/// The measurements of one start of a broker. The controller keeps them in memory only.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Usage {
+    pub broker: BrokerId,
+    /// The random number of this start.
+    pub incarnation: u64,
+    /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
+    pub sync_median: Option<Duration>,
 }
 
 /// The controller's view of a broker that sent a heartbeat.
@@ -142,6 +163,8 @@ pub enum ClusterReply {
     OlderCopy(bool),
     /// The registration has an older copy of a disk. The caller must repeat it with this epoch of the registered start.
     ConfirmOlderCopy(BrokerEpoch),
+    /// The usage was noted at this time of the controller's wall clock.
+    Time(TimestampMs),
 }
 
 /// Why the controller did not execute a call.

@@ -20,6 +20,7 @@ use super::image::{
 };
 use super::record_error::RecordError;
 use super::request_id::AnsweredRequest;
+use super::sickness::Sickness;
 use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for single brokers; 2
@@ -149,6 +150,8 @@ kinds! {
     VotersChosen = 20, versions [3];
     /// A broker never comes back.
     BrokerRemoved = 21, versions [3];
+    /// A broker is in quarantine, or has left it.
+    SicknessChanged = 24, versions [4];
 }
 
 fields! {
@@ -319,6 +322,15 @@ fields! {
         pub offline: Vec<DirectoryId>,
         /// Directories that are full or slow.
         pub troubled: Vec<DirectoryId>,
+    }
+
+    /// Why a broker is in quarantine. Replaces the previous reason.
+    pub struct SicknessChanged {
+        pub broker: BrokerId,
+        /// The epoch of its registration.
+        pub epoch: BrokerEpoch,
+        /// `None` if it is not.
+        pub sickness: Option<Sickness>,
     }
 
     /// Other voters keep the metadata. Replaces the previous ones.

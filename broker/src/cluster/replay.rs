@@ -92,6 +92,11 @@ impl Image {
                 Ok(())
             }
             Record::BrokerChanged(record) => self.change_broker(record),
+            Record::SicknessChanged(record) => {
+                self.registered_mut("SicknessChanged", record.broker, record.epoch)?.sickness =
+                    record.sickness;
+                Ok(())
+            }
             Record::ClusterRecovered(record) => self.recover(record),
         }
     }
@@ -146,6 +151,7 @@ impl Image {
             marks: record.marks.clone(),
             offline: record.offline.clone(),
             troubled: record.troubled.clone(),
+            sickness: None,
             fenced: record.fenced,
             was_unfenced: !record.fenced,
             stopping: record.stopping,

@@ -16,6 +16,7 @@ use super::field::{Field, variants};
 use super::image::Image;
 use super::metadata_log::{MetadataPart, MetadataPosition};
 use super::record::{ControllerChanged, METADATA_VERSION, Record};
+use super::sickness::Sickness;
 
 /// Random numbers for new ids, from the system or from a test's seed.
 pub type Random<'a> = &'a mut dyn FnMut() -> u128;
@@ -145,6 +146,14 @@ variants! {
         Upgrade {
             version: u16,
         } = 22,
+        /// Records why a broker is in quarantine. Only the controller itself submits this.
+        ReportSickness {
+            broker: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+            /// `None` at the end of the quarantine.
+            sickness: Option<Sickness>,
+        } = 24,
     }
 
     /// The result of a request. Lists are in the order of the request.
@@ -231,6 +240,9 @@ impl ControllerRequest {
             Self::ReportDirectories { broker, broker_epoch, offline, troubled } => {
                 let (broker, epoch) = (*broker, *broker_epoch);
                 controller::report_directories(image, broker, epoch, offline, troubled).map(done)
+            }
+            Self::ReportSickness { broker, broker_epoch, sickness } => {
+                controller::report_sickness(image, *broker, *broker_epoch, *sickness).map(done)
             }
             Self::AssignDirectories { broker, broker_epoch, replicas } => {
                 let (records, results) =

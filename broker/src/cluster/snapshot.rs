@@ -5,8 +5,8 @@ use std::sync::Arc;
 use super::image::{Image, Topic};
 use super::record::{
     BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered,
-    ProducerIdsReserved, Record, RequestsAnswered, TopicCreated, TopicsGone, VotersChanged,
-    VotersChosen,
+    ProducerIdsReserved, Record, RequestsAnswered, SicknessChanged, TopicCreated, TopicsGone,
+    VotersChanged, VotersChosen,
 };
 use super::voters::Voters;
 use thalweg_protocol::{BrokerId, ProducerId};
@@ -78,7 +78,13 @@ impl Image {
             let fenced =
                 BrokerFenceChanged { broker: broker.id, epoch: broker.epoch, fenced: true };
             let fenced_again = (broker.fenced && broker.was_unfenced).then(|| fenced.into());
-            std::iter::once(Record::from(registered)).chain(fenced_again)
+            let sick = SicknessChanged {
+                broker: broker.id,
+                epoch: broker.epoch,
+                sickness: broker.sickness,
+            };
+            let sick = broker.sickness.is_some().then(|| sick.into());
+            std::iter::once(Record::from(registered)).chain(fenced_again).chain(sick)
         };
         brokers.into_iter().flat_map(records).collect()
     }

@@ -53,6 +53,9 @@ settings! {
         /// The time without a heartbeat after which a broker is fenced and others lead its partitions.
         broker_session_timeout_ms: Millis = Millis::seconds(2),
             Allowed::Time(Millis::new(500), Millis::minutes(10));
+        /// How long a sick broker stays away from leaderships and ISRs after its last symptom. The time doubles with each
+        /// relapse within an hour, up to thirty times this value. The controller's setting applies.
+        quarantine_ms: Millis = Millis::seconds(30), Allowed::Time(Millis::new(0), Millis::hours(1));
         /// The time after which a replica that is behind its leader leaves the in-sync replicas (ISR). It stays while
         /// fewer than `min.insync.replicas` would be left: writes then wait for it.
         replica_lag_ms_max: Millis = Millis::seconds(10),

@@ -5,7 +5,7 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use thalweg_protocol::murmur2::partition_for_key;
-use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
+use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, oneshot};
@@ -240,8 +240,16 @@ impl Coordinator {
         let shard = shard_of(request.group(), topic.partitions.len());
         let entry = topic.partition(shard);
         let leader = entry.map_or(BrokerId::NONE, |entry| entry.leader);
+        // The shard's worker may outlive the leadership, and would answer with outdated offsets.
+        let is_doubted =
+            self.shared.options.table.doubts().contains(TopicPartition::new(topic.id, shard));
+        if leader == BrokerId::NONE || is_doubted {
+            return Err(NotQueued::Refused(CoordinatorError::NoLeader { shard }));
+        }
+        if leader != self.shared.me {
+            return Err(NotQueued::Refused(CoordinatorError::NotCoordinator { shard, leader }));
+        }
         if let Some(entry) = entry
-            && leader == self.shared.me
             && !self.shared.has_worker(shard, entry.leader_epoch)
         {
             // The image is new. The request must get into the queue at once, before later ones of its connection.
@@ -254,9 +262,7 @@ impl Coordinator {
                 CoordinatorError::Overloaded { shard, waiting: QUEUE_MAX }
             }
             // The leader has just changed.
-            _ if leader == self.shared.me => CoordinatorError::Loading { shard },
-            _ if leader == BrokerId::NONE => CoordinatorError::NoLeader { shard },
-            _ => CoordinatorError::NotCoordinator { shard, leader },
+            _ => CoordinatorError::Loading { shard },
         }))
     }
 

@@ -12,6 +12,7 @@ use super::connections::ConnectionMetrics;
 use super::coordinator::CoordinatorMetrics;
 use super::directories::DirectoryMetrics;
 use super::groups::GroupSeries;
+use super::health::HealthMetrics;
 use super::names;
 use super::process;
 use super::registry::Registry;
@@ -30,6 +31,7 @@ pub struct Metrics {
     pub connections: Arc<ConnectionMetrics>,
     pub compaction: Arc<CompactionMetrics>,
     pub replication: Arc<ReplicationMetrics>,
+    pub health: Arc<HealthMetrics>,
     pub coordinator: Arc<CoordinatorMetrics>,
     /// Of single groups, with their lag.
     pub groups: Arc<GroupSeries>,
@@ -82,6 +84,7 @@ impl Metrics {
             connections: Arc::new(ConnectionMetrics::new(&registry)),
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
             replication: Arc::new(ReplicationMetrics::new(&registry)),
+            health: Arc::new(HealthMetrics::new(&registry)),
             coordinator: Arc::new(CoordinatorMetrics::new(&registry)),
             groups: Arc::new(GroupSeries::new(
                 registry.clone(),

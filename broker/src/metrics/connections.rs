@@ -9,7 +9,7 @@ use super::names;
 use super::registry::Registry;
 
 /// The `reason` of closed connections.
-const CLOSE_REASONS: [&str; 16] = [
+const CLOSE_REASONS: [&str; 17] = [
     "answer_memory",
     "client",
     "connections_max",
@@ -25,6 +25,7 @@ const CLOSE_REASONS: [&str; 16] = [
     "slow_reader",
     "socket",
     "stopping",
+    "turned_away",
     "unanswerable",
 ];
 

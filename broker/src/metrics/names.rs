@@ -124,6 +124,10 @@ metrics! {
     // replication
     CONTROLLER_ANSWERS = Gauge, "thalweg_controller_answers", Count, [],
         "1 while the controller answers this broker; at 0 elections, ISR changes and changes of topics wait.";
+    SICK = Gauge, "thalweg_sick", Count, ["cause"],
+        "1 for the cause for which this broker is sick and not ready.";
+    CLOCK_DIFFERENCE = Gauge, "thalweg_clock_difference_seconds", Seconds, [],
+        "How far this broker's wall clock differs from the controller's, in either direction.";
     VOTERS = Gauge, "thalweg_voters", Count, [],
         "Brokers that keep the metadata together, as this broker knows: a majority must run for elections and changes of topics.";
     LIVE_VOTERS = Gauge, "thalweg_live_voters", Count, [],

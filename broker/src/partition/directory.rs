@@ -76,8 +76,13 @@ impl Directory {
 
     /// Whether a write or a sync takes so long that other replicas should lead.
     pub fn hangs(&self) -> bool {
+        self.waits_for() >= HANGS_AFTER
+    }
+
+    /// For how long the oldest write or sync has been running.
+    pub fn waits_for(&self) -> Duration {
         let now = self.flusher.now();
-        self.changes.running_for(now).max(self.flusher.hangs_for(now)) >= HANGS_AFTER
+        self.changes.running_for(now).max(self.flusher.hangs_for(now))
     }
 
     pub const fn metrics(&self) -> &Arc<DirectoryMetrics> {

@@ -82,6 +82,11 @@ impl Flusher {
         urgent.max(background)
     }
 
+    /// The median duration of the recent syncs for which requests wait; `None` if there were too few.
+    pub fn sync_median(&self) -> Option<Duration> {
+        self.shared.urgent.lock().round.sync_median(self.now())
+    }
+
     pub(super) fn now(&self) -> Monotonic {
         self.shared.clock.now()
     }

@@ -22,6 +22,7 @@ mod damage;
 mod decompressor;
 mod deletion;
 mod directory;
+mod doubts;
 mod effect;
 mod error;
 mod flusher;
@@ -64,6 +65,7 @@ pub use compactor::{Compactor, CompactorHandle, CompactorOptions, Standing, Step
 pub use decompressor::{Decompressor, DecompressorWorker};
 pub use deletion::{Deletion, delete_as_leaders};
 pub use directory::{Directory, SteppedDirectory, no_directory, refusal_of_all, too_little_space};
+pub use doubts::{Doubted, Doubts};
 pub use effect::Effect;
 pub use error::PartitionError;
 pub use flusher::{DueSync, Flusher, SteppedFlusher, Worker as FlusherWorker, WrittenSync};

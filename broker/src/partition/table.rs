@@ -7,6 +7,7 @@ use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartiti
 use tokio::sync::watch;
 
 use super::directory::Directory;
+use super::doubts::Doubts;
 use super::error::PartitionError;
 use super::partition::Partition;
 use super::placement::Placement;
@@ -41,14 +42,15 @@ pub struct Table {
     /// Changes whenever a partition is added, usable or not.
     inserted: watch::Sender<()>,
     placement: Option<Arc<dyn Placement>>,
+    doubts: Doubts,
 }
 
 impl Table {
     /// An empty table of broker `me`.
     pub fn new(me: BrokerId, directories: Vec<Arc<Directory>>) -> Self {
-        let (entries, topics, image_applied) = Default::default();
+        let (entries, topics, image_applied, doubts) = Default::default();
         let inserted = watch::Sender::new(());
-        Self { me, directories, entries, topics, image_applied, inserted, placement: None }
+        Self { me, directories, entries, topics, image_applied, inserted, placement: None, doubts }
     }
 
     /// Sets the source for leaders of partitions that the table does not have.
@@ -64,6 +66,11 @@ impl Table {
 
     pub fn directories(&self) -> &[Arc<Directory>] {
         &self.directories
+    }
+
+    /// The leaderships that another broker may have taken over.
+    pub const fn doubts(&self) -> &Doubts {
+        &self.doubts
     }
 
     /// The partition, or why it cannot be used.

@@ -44,6 +44,9 @@ pub(super) enum Closed {
         "the disk is nearly full, and the client read nothing within {0:?} of responses that pin deleted segments"
     )]
     PinsDeleted(Duration),
+    /// The broker is sick or out of touch, so that the client has to ask another one.
+    #[error("turned away: other brokers may lead this broker's partitions")]
+    TurnedAway,
     #[error("the broker is stopping")]
     Stopping,
     /// A produce request with `acks=none` failed. Only closing the connection can report that.
@@ -67,6 +70,7 @@ impl Closed {
             Self::NoMemory(_) => "answer_memory",
             Self::PinsDeleted(_) => "pins_deleted",
             Self::Stopping => "stopping",
+            Self::TurnedAway => "turned_away",
             Self::Unanswerable(_) => "unanswerable",
         }
     }

@@ -14,6 +14,7 @@ use futures_util::FutureExt;
 use thalweg_protocol::frame::FrameReader;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
+use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -42,7 +43,9 @@ const MEMORY_CHECK_PERIOD: Duration = Duration::from_millis(100);
 
 /// A connection after its handshake.
 pub(super) struct Connection {
-    stream: TcpStream,
+    reader: OwnedReadHalf,
+    /// Shared with the gate, which closes the socket from another thread.
+    writer: Arc<OwnedWriteHalf>,
     codec: ConnectionCodec,
     frames: FrameReader,
     /// Memory for the frame that is being received.
@@ -83,8 +86,10 @@ impl Connection {
         frames.set_bytes_max(limits.frame_bytes_max);
         let client = ClientInfo { name: peer.name.clone(), host: peer.address.ip().to_string() };
         let inactivity = Inactivity::new(Arc::clone(&limits), codec.reads_when_asked());
+        let (reader, writer) = stream.into_split();
         Self {
-            stream,
+            reader,
+            writer: Arc::new(writer),
             frames,
             memory: limits.memory.frame(),
             arrived: listener.clock.now(),
@@ -106,6 +111,10 @@ impl Connection {
             limits,
             _admitted: admitted,
         }
+    }
+
+    pub(super) fn socket(&self) -> Arc<OwnedWriteHalf> {
+        Arc::clone(&self.writer)
     }
 
     /// Serves the client until the connection has to end, and returns the reason.
@@ -145,7 +154,7 @@ impl Connection {
                     self.respond(finished.sequence, finished.request, finished.result)?;
                 }
                 // Before reading, so that a client that only sends cannot delay its own responses.
-                written = self.unsent.write_some(&self.stream, &*self.clock),
+                written = self.unsent.write_some(self.reader.as_ref(), &*self.clock),
                     if !self.unsent.is_empty() =>
                 {
                     self.metrics.sent_bytes.increment(written? as u64);
@@ -158,7 +167,7 @@ impl Connection {
                 // A large frame is received only with memory from the budget of all connections.
                 () = self.memory.take(self.frames.announced_bytes()), if reads && !has_memory => {}
                 // Past the limits for requests in flight the client's bytes stay in the socket: that slows it down.
-                ready = self.stream.readable(), if reads && has_memory => {
+                ready = self.reader.readable(), if reads && has_memory => {
                     ready?;
                     self.receive()?;
                 }
@@ -174,8 +183,7 @@ impl Connection {
     fn receive(&mut self) -> Result<(), Closed> {
         // `try_read_buf` would ask the socket once more after a read that did not fill the buffer. This one knows that such a
         // read has emptied the socket.
-        let (mut reader, _) = self.stream.split();
-        let Some(count) = reader.read_buf(self.frames.buffer()).now_or_never() else {
+        let Some(count) = self.reader.read_buf(self.frames.buffer()).now_or_never() else {
             return Ok(());
         };
         let count = count?;

@@ -130,7 +130,7 @@ impl Greeting {
     /// Completes the handshake of a client.
     pub(super) fn open(
         self,
-        ClientService { identity, services }: &ClientService,
+        ClientService { identity, services, .. }: &ClientService,
         listener: &ListenerContext,
         admitted: Admitted,
     ) -> Opened {

@@ -1,6 +1,7 @@
 //! Accepts connections, reads their handshakes, and moves each one to the runtime for its purpose.
 //!
 //! Accepts as soon as the broker listens, so that other brokers can probe it. Clients wait until the broker has started.
+//! Accepts on the runtime for control, so that a broker whose disk blocks all other threads still answers probes and votes.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -55,8 +56,17 @@ fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<ListenerContext>)
     let admitted = listener.limits.admission.admit(address.ip());
     let slots = if admitted.is_ok() { &listener.limits.handshakes } else { &listener.surplus };
     let slot = slots.occupy();
-    let task = serve(stream, address, admitted, slot, Arc::clone(listener), counted);
-    listener.connections.spawn("connection", &listener.data, task);
+    // The gate may be shut because no thread of the runtime for data is free.
+    let is_shut = listener.clients.get().is_some_and(|service| service.gate.is_shut());
+    let runtime = if is_shut { &listener.control } else { &listener.data };
+    let (stream, context) = (stream.into_std(), Arc::clone(listener));
+    let task = async move {
+        match stream.and_then(TcpStream::from_std) {
+            Ok(stream) => serve(stream, address, admitted, slot, is_shut, context, counted).await,
+            Err(error) => report(&context, counted, &address, &Closed::Socket(error)),
+        }
+    };
+    listener.connections.spawn("connection", runtime, task);
 }
 
 /// Counts a connection as open until it is dropped, then as closed, exactly once.
@@ -88,6 +98,7 @@ async fn serve(
     address: SocketAddr,
     admitted: Result<Admitted, Refused>,
     slot: Slot,
+    is_shut: bool,
     listener: Arc<ListenerContext>,
     counted: Counted,
 ) {
@@ -107,6 +118,9 @@ async fn serve(
     drop((slot, handshake));
     // Boxed: a task is as large as its largest state, and connections before their handshake should stay small.
     match (greeted, admitted) {
+        (Ok(greeting), _) if is_shut && !is_for_control(greeting.purpose) => {
+            report(&listener, counted, &greeting.peer, &Closed::TurnedAway);
+        }
         (Ok(greeting), admitted) if greeting.purpose.is_between_brokers() => {
             drop(admitted);
             Box::pin(serve_broker(stream, greeting, listener, counted)).await;
@@ -141,11 +155,8 @@ async fn serve_client(
     let purpose = greeting.purpose;
     let opened = greeting.open(service, &listener, admitted);
     let service = Service::Client(Arc::clone(&service.services));
-    let ready = Ready { opened, service, limits: Arc::clone(&listener.limits) };
-    match purpose {
-        Purpose::Control => move_to_control(stream, ready, listener, counted),
-        _ => run(stream, ready, listener, counted).await,
-    }
+    let ready = Ready { opened, service, limits: Arc::clone(&listener.limits), purpose };
+    run_for_purpose(stream, ready, listener, counted).await;
 }
 
 /// Serves another broker once it has authenticated itself.
@@ -168,12 +179,24 @@ async fn serve_broker(
         Ok(accepted) => accepted,
         Err(closed) => return report(&listener, counted, &peer, &closed),
     };
-    let ready = Ready { opened, service, limits };
-    match purpose {
-        Purpose::Broker | Purpose::Joining => {
-            move_to_control(stream, ready, listener, counted);
-        }
-        _ => run(stream, ready, listener, counted).await,
+    run_for_purpose(stream, Ready { opened, service, limits, purpose }, listener, counted).await;
+}
+
+/// Whether a connection is served on the runtime for control, which never touches a log.
+const fn is_for_control(purpose: Purpose) -> bool {
+    matches!(purpose, Purpose::Control | Purpose::Broker | Purpose::Joining)
+}
+
+async fn run_for_purpose(
+    stream: TcpStream,
+    ready: Ready,
+    listener: Arc<ListenerContext>,
+    counted: Counted,
+) {
+    if is_for_control(ready.purpose) {
+        move_to_control(stream, ready, listener, counted);
+    } else {
+        run(stream, ready, listener, counted).await;
     }
 }
 
@@ -192,6 +215,7 @@ struct Ready {
     opened: Opened,
     service: Service,
     limits: Arc<Limits>,
+    purpose: Purpose,
 }
 
 /// Serves the connection on the runtime for control.
@@ -219,10 +243,15 @@ fn move_to_control(
 }
 
 async fn run(stream: TcpStream, ready: Ready, listener: Arc<ListenerContext>, counted: Counted) {
-    let Ready { opened, service, limits } = ready;
+    let Ready { opened, service, limits, purpose } = ready;
     let peer = opened.peer.clone();
     let connection = Connection::new(stream, opened, service, limits, &listener);
+    let is_gated = !is_for_control(purpose) && !purpose.is_between_brokers();
+    let gate = listener.clients.get().filter(|_| is_gated).map(|service| &service.gate);
+    let pass = gate.map(|gate| gate.pass(connection.socket()));
     let closed = connection.serve(&listener.stop).await;
+    let closed =
+        if pass.is_some_and(|pass| pass.is_revoked()) { Closed::TurnedAway } else { closed };
     report(&listener, counted, &peer, &closed);
 }
 
@@ -234,7 +263,11 @@ fn report(
 ) {
     counted.end(closed.label());
     match closed {
-        Closed::ByClient | Closed::Stopping | Closed::Idle(_) | Closed::Socket(_) => {
+        Closed::ByClient
+        | Closed::Stopping
+        | Closed::TurnedAway
+        | Closed::Idle(_)
+        | Closed::Socket(_) => {
             tracing::debug!(%peer, reason = %closed, "connection closed");
         }
         _ => {

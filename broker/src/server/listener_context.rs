@@ -7,6 +7,7 @@ use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
 use super::broker_identity::BrokerIdentity;
+use super::client_gate::ClientGate;
 use super::connection_slots::ConnectionSlots;
 use super::limits::Limits;
 use super::log_rate_limiter::LogRateLimiter;
@@ -49,4 +50,5 @@ pub(super) struct ListenerContext {
 pub(super) struct ClientService {
     pub(super) identity: BrokerIdentity,
     pub(super) services: Arc<Services>,
+    pub(super) gate: Arc<ClientGate>,
 }

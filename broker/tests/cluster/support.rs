@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
-use thalweg_broker::base::ByteSize;
+use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::cluster::{Image, Voters};
 use thalweg_broker::config::{Address, BrokerConfig, Listener, Voter};
 use thalweg_broker::{Broker, StartError};
@@ -73,6 +73,7 @@ impl Cluster {
         }
         config.storage.free_bytes_min = ByteSize::mib(1);
         config.groups.offsets_partitions = 2;
+        config.quarantine_ms = Millis::new(0);
         config
     }
 

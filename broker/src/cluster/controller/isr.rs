@@ -8,9 +8,9 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Each, Refusal, brokers, election, replicas};
+use super::{Each, Refusal, brokers, election, replicas, trouble};
 use crate::cluster::field::{fields, variants};
-use crate::cluster::image::{Image, Partition, PartitionEpoch};
+use crate::cluster::image::{Image, Partition, PartitionEpoch, Topic};
 use crate::cluster::record::Record;
 
 variants! {
@@ -66,10 +66,10 @@ pub(in crate::cluster) fn change_isr(
         let known = image.topic(asked.partition.topic).zip(image.partition(asked.partition));
         results.push(match (current, known) {
             (Ok(()), Some((topic, partition))) if seen.insert(asked.partition) => {
-                let checked = check_members(image, leader, partition, asked);
+                let checked = check_members(image, leader, topic, partition, asked);
                 let mut draft = PartitionDraft::new(topic, partition);
                 if checked.is_ok() {
-                    accept(image, asked, &mut draft);
+                    accept(image, topic, asked, &mut draft);
                 }
                 draft.raise();
                 records.extend(draft.finish());
@@ -85,7 +85,7 @@ pub(in crate::cluster) fn change_isr(
     Ok((plan.into_records(), results))
 }
 
-fn accept(image: &Image, asked: &IsrChange, draft: &mut PartitionDraft<'_>) {
+fn accept(image: &Image, topic: &Topic, asked: &IsrChange, draft: &mut PartitionDraft<'_>) {
     let members: Vec<BrokerId> = asked.members.iter().map(|member| member.broker).collect();
     let joined: Vec<BrokerId> =
         members.iter().copied().filter(|one| !draft.entry().isr.contains(one)).collect();
@@ -100,6 +100,7 @@ fn accept(image: &Image, asked: &IsrChange, draft: &mut PartitionDraft<'_>) {
     draft.settle(&joined);
     if !joined.is_empty() {
         election::improve(image, draft);
+        trouble::shed_troubled(image, topic, draft);
     }
 }
 
@@ -129,6 +130,7 @@ const fn stale(asked: &IsrChange, current: PartitionEpoch) -> Refusal {
 fn check_members(
     image: &Image,
     leader: BrokerId,
+    topic: &Topic,
     partition: &Partition,
     asked: &IsrChange,
 ) -> Result<(), Refusal> {
@@ -152,8 +154,10 @@ fn check_members(
         if !planted(Defect::AcceptOldIncarnation) {
             brokers::check_epoch(image, member.broker, member.broker_epoch)?;
         }
-        if !partition.replica(member.broker).is_some_and(|it| election::is_healthy(image, it)) {
-            let reason = "a new member is fenced, about to stop, or has trouble with its disk";
+        let may_join = |replica| trouble::may_join_isr(image, topic, partition, replica);
+        if !partition.replica(member.broker).is_some_and(may_join) {
+            let reason =
+                "a new member is fenced, about to stop, sick, or has trouble with its disk";
             return Err(Refusal::Isr { partition: asked.partition, isr, reason });
         }
     }

@@ -23,6 +23,7 @@ mod rules;
 mod tests;
 mod topic_requests;
 mod topics;
+mod trouble;
 mod versions;
 mod voters;
 
@@ -41,6 +42,7 @@ pub use rules::Rules;
 pub use topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
+pub use trouble::may_join_isr;
 pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;
 
@@ -54,5 +56,6 @@ pub(super) use registration::{is_older_copy, register};
 pub(super) use removal::remove_broker;
 pub(super) use replicas::{elect, rebuild, replace_lost};
 pub(super) use topics::{alter, create, delete};
+pub(super) use trouble::report_sickness;
 pub(super) use versions::upgrade;
 pub(super) use voters::choose_voters;

@@ -1,6 +1,8 @@
 //! Tests sessions and verdicts with tables, then with random histories against a model that knows which brokers are
 //! alive.
 
+mod health;
+
 use std::collections::BTreeMap;
 
 use thalweg_protocol::ClusterId;
@@ -11,7 +13,8 @@ use crate::cluster::entry_id::{MetadataIndex, Term};
 use crate::cluster::image::Endpoint;
 use crate::cluster::record::METADATA_VERSION;
 
-const SESSION: Duration = Duration::from_secs(2);
+const OPTIONS: LivenessOptions =
+    LivenessOptions { session_max: Duration::from_secs(2), quarantine: Duration::from_secs(30) };
 
 /// A cluster with broker 1 as the controller. Requests of `Liveness` are executed with `execute`.
 struct World {
@@ -38,7 +41,7 @@ impl World {
     /// A cluster of live brokers 1 to `brokers`, each with its id as incarnation.
     fn of(brokers: i32) -> Self {
         let now = Monotonic::from_ms(77);
-        let liveness = Liveness::new(id(1), SESSION, now);
+        let liveness = Liveness::new(id(1), OPTIONS, now);
         let mut world = Self { image: Image::default(), liveness, now };
         for broker in 1..=brokers {
             world.start(broker, u64::try_from(broker).unwrap());
@@ -158,7 +161,7 @@ fn probes_decide_about_one_start() {
 #[test]
 fn broker_that_died_without_a_controller_is_fenced_at_once() {
     let mut world = World::of(3);
-    world.liveness = Liveness::new(id(1), SESSION, world.now);
+    world.liveness = Liveness::new(id(1), OPTIONS, world.now);
     assert_eq!(world.judge(2, 2, &[Probed::Refused]), Verdict::Dead);
     assert_eq!(world.tick(0), [world.fence(2)]);
 }
@@ -229,11 +232,10 @@ fn random_history(random: &mut fastrand::Rng) -> usize {
         }
         let pause = if random.u8(..20) == 0 { random.u64(250..100_000) } else { 250 };
         for request in world.tick(pause) {
-            let ControllerRequest::ChangeFence { broker, .. } = &request else {
-                panic!("{request:?}");
-            };
-            assert!(dead.contains_key(&broker.get()), "step {step}: {broker} is alive");
-            fenced += 1;
+            if let ControllerRequest::ChangeFence { broker, .. } = &request {
+                assert!(dead.contains_key(&broker.get()), "step {step}: {broker} is alive");
+                fenced += 1;
+            }
             world.execute(&request);
         }
         for (broker, looks) in &mut dead {

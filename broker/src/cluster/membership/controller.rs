@@ -16,7 +16,7 @@ use crate::cluster::controller::{Refusal, Registration, is_older_copy};
 use crate::cluster::handle::MetadataHandle;
 use crate::cluster::identity::IdentityError;
 use crate::cluster::image::{Broker, Image};
-use crate::cluster::liveness::{Liveness, Verdict};
+use crate::cluster::liveness::{Liveness, LivenessOptions, Verdict};
 use crate::cluster::metadata_error::MetadataError;
 use crate::cluster::metadata_log::{MetadataPart, MetadataPosition};
 use crate::cluster::peers::{
@@ -29,8 +29,8 @@ use crate::cluster::request_id::RequestId;
 use crate::cluster::voters::VoterId;
 use crate::transport::PeerError;
 
-/// The time for a response to a probe.
-const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The time for a response to a probe, which needs three round trips.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The time for a broker to create the log in which it votes.
 const PREPARE_MAX: Duration = Duration::from_secs(5);
@@ -44,8 +44,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct ControllerServiceOptions {
     pub broker: BrokerId,
-    /// The time without a heartbeat after which a broker is fenced.
-    pub session_max: Duration,
+    pub liveness: LivenessOptions,
     /// The metadata, original or copy.
     pub metadata: MetadataHandle,
     /// Asks which start of a broker answers at an address.
@@ -73,7 +72,7 @@ impl ControllerService {
     /// Creates the service. Sessions start now.
     pub fn new(options: ControllerServiceOptions) -> Self {
         let now = options.clock.now();
-        let liveness = Mutex::new(Liveness::new(options.broker, options.session_max, now));
+        let liveness = Mutex::new(Liveness::new(options.broker, options.liveness, now));
         let (registering, status) = Default::default();
         Self { options, liveness, registering, status }
     }
@@ -105,8 +104,7 @@ impl ControllerService {
 
     /// Probes a start of a broker at all its addresses. [`watch_brokers`](super::watch_brokers) acts on the verdict.
     pub async fn examine(&self, broker: &Broker) -> Verdict {
-        let probe = |endpoint| self.options.probe.probe(endpoint, PROBE_TIMEOUT);
-        let found: Vec<Probed> = join_all(broker.endpoints.iter().cloned().map(probe)).await;
+        let found = self.probe(broker).await;
         let id = broker.id;
         let verdict = self.liveness().judge(&self.image(), id, broker.incarnation, &found);
         tracing::debug!(broker = %id, ?found, ?verdict, "probed a broker");
@@ -117,6 +115,12 @@ impl ControllerService {
             tracing::info!(broker = %id, "broker has stopped: its port refuses connections or belongs to another process");
         }
         verdict
+    }
+
+    /// Asks which start answers at each address of a broker.
+    pub(super) async fn probe(&self, broker: &Broker) -> Vec<Probed> {
+        let probe = |endpoint| self.options.probe.probe(endpoint, PROBE_TIMEOUT);
+        join_all(broker.endpoints.iter().cloned().map(probe)).await
     }
 
     /// Probes a broker whose connection was lost, until the verdict is clear or a short timeout ends.
@@ -130,16 +134,21 @@ impl ControllerService {
         drop(tokio::time::timeout(PROBE_TIMEOUT, examine_again).await);
     }
 
-    /// The requests that are due now.
+    /// The requests that are due now. The image still names a controller that has resigned, but it can change nothing.
     pub(super) fn due(&self) -> Vec<ControllerRequest> {
-        self.liveness().tick(&self.image(), self.options.clock.now())
+        let due = self.liveness().tick(&self.image(), self.options.clock.now());
+        if self.quorum().is_in_charge() && !self.quorum().leads() { Vec::new() } else { due }
     }
 
     /// Submits the requests. A request that fails is due again after a second.
     pub(super) async fn submit_all(&self, requests: Vec<ControllerRequest>) {
         for request in requests {
             if let ControllerRequest::ChangeFence { broker, .. } = &request {
-                tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
+                if self.image().broker(*broker).is_some_and(|known| known.stopping) {
+                    tracing::info!(%broker, "broker has shut down: fencing it");
+                } else {
+                    tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
+                }
             }
             if let Err(error) = self.metadata().submit(request, REQUEST_TIMEOUT).await {
                 tracing::warn!(%error, "cannot change the state of a broker");
@@ -164,10 +173,15 @@ impl ControllerService {
         self.quorum().voter().is_some_and(|voter| image.voters().all().contains(&voter))
     }
 
-    /// Starts all sessions anew: this broker has just become the controller, and got no heartbeats before.
-    pub(super) fn start_sessions(&self) {
-        let now = self.options.clock.now();
-        *self.liveness() = Liveness::new(self.options.broker, self.options.session_max, now);
+    /// Starts all sessions anew: this broker has just become the controller after `former`, and got no heartbeats before.
+    pub(super) fn start_sessions(&self, former: BrokerId) {
+        let mut liveness = Liveness::new(self.options.broker, self.options.liveness, self.now());
+        liveness.succeed(&self.image(), former, self.quorum().leader_silence());
+        *self.liveness() = liveness;
+    }
+
+    pub(super) fn calls(&self) -> &dyn BrokerLink {
+        self.options.calls.as_ref()
     }
 
     pub(super) const fn broker(&self) -> BrokerId {
@@ -245,11 +259,17 @@ impl ControllerService {
     async fn control(&self, call: ClusterCall, timeout: Duration) -> ClusterReply {
         match call {
             ClusterCall::Heartbeat(heartbeat) => {
+                // The session continues in any case: the caller is alive.
+                self.liveness().heartbeat(&self.image(), heartbeat.clone());
                 // The reply lets the caller serve reads that must be current, so no other controller may exist by now.
-                let confirmed = self.quorum().confirm().await;
-                // Its session continues anyway: the caller is alive.
-                let reply = self.liveness().heartbeat(&self.image(), heartbeat);
-                confirmed.map_or_else(|_| self.refer(), |()| ClusterReply::Heartbeat(reply))
+                match self.quorum().confirm().await {
+                    Ok(()) => ClusterReply::Heartbeat(heartbeat.reply(&self.image())),
+                    Err(_) => self.refer(),
+                }
+            }
+            ClusterCall::ReportUsage(usage) => {
+                self.liveness().reported(&usage);
+                ClusterReply::Time(self.options.clock.wall())
             }
             ClusterCall::Submit { id, request } => self.submit(id, request, timeout).await,
             ClusterCall::FetchMetadata { position, wait_max, bytes_max } => {
@@ -283,6 +303,8 @@ impl ControllerService {
                     return ClusterReply::ConfirmOlderCopy(former);
                 }
                 let result = self.options.metadata.submit_as(id, request, timeout).await;
+                // A quarantine has to apply to the new start before that is unfenced.
+                self.submit_all(self.due()).await;
                 result.inspect_err(|error| {
                     tracing::warn!(%error, "refused the registration of a broker");
                 })
@@ -423,7 +445,7 @@ impl ControllerService {
         }
     }
 
-    fn liveness(&self) -> MutexGuard<'_, Liveness> {
+    pub(super) fn liveness(&self) -> MutexGuard<'_, Liveness> {
         // The state is consistent even after a panic, because no step leaves it half changed.
         self.liveness.lock().unwrap_or_else(PoisonError::into_inner)
     }

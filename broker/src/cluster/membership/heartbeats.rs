@@ -4,6 +4,8 @@ use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use thalweg_protocol::{BrokerId, DirectoryId};
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
@@ -16,8 +18,9 @@ use crate::cluster::lease::Lease;
 use crate::cluster::liveness::HEARTBEAT_INTERVAL;
 use crate::cluster::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat, HeartbeatReply};
 
-/// The timeout of a heartbeat. Afterwards the next one is sent.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+/// The timeout of a heartbeat. Its response needs two round trips, and may wait for a change to be committed. A connection
+/// to a silent controller ends sooner.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Unusable directories, and those that are full or slow.
 pub type DirectoryTrouble = (Vec<DirectoryId>, Vec<DirectoryId>);
@@ -68,9 +71,20 @@ impl Heartbeats {
             let mut newest = self.options.metadata.subscribe();
             let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
             ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            while newest.wait_for(|image| image.brokers().len() > 1).await.is_ok() {
-                ticks.tick().await;
-                self.beat().await;
+            // Heartbeats overlap, so that slow responses leave no gaps in the session or the lease. Their timeout bounds
+            // their number.
+            let mut sent = FuturesUnordered::new();
+            loop {
+                let due = async {
+                    let has_others =
+                        newest.wait_for(|image| image.brokers().len() > 1).await.is_ok();
+                    ticks.tick().await;
+                    has_others
+                };
+                tokio::select! {
+                    has_others = due => if has_others { sent.push(self.beat()) } else { return },
+                    Some(()) = sent.next() => {}
+                }
             }
         };
         stop.run_until_cancelled(beat).await;
@@ -112,6 +126,18 @@ impl Heartbeats {
         until.is_some_and(|until| self.options.clock.now() < until)
     }
 
+    /// The latest time at which this broker's image is known to have been complete.
+    pub fn confirmed(&self) -> Option<Monotonic> {
+        self.lease().confirmed(self.options.metadata.image().index())
+    }
+
+    /// Whether the controller answers, and has entries that this broker's image lacks.
+    pub fn is_behind(&self) -> bool {
+        let answers = *self.status.borrow() != BrokerStatus::NoResponse;
+        let index = self.options.metadata.image().index();
+        answers && self.lease().newest().is_some_and(|(_, last)| last > index)
+    }
+
     async fn beat(&self) {
         let options = &self.options;
         let (offline, troubled) = (options.directories)();
@@ -126,6 +152,7 @@ impl Heartbeats {
         let call = ClusterCall::Heartbeat(heartbeat);
         let status = match options.controller.call(call, ANSWER_TIMEOUT).await {
             Ok(ClusterReply::Heartbeat(reply)) => self.answered(sent, reply),
+            _ if self.lease().newest().is_some_and(|(answered, _)| answered > sent) => return,
             _ => BrokerStatus::NoResponse,
         };
         let before = self.status.send_replace(status);

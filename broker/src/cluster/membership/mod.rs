@@ -6,6 +6,7 @@
 mod controller;
 mod copying;
 mod heartbeats;
+mod inquiry;
 mod joining;
 mod presence;
 #[cfg(test)]
@@ -16,6 +17,7 @@ mod watching;
 pub use controller::{ControllerRoute, ControllerService, ControllerServiceOptions};
 pub use copying::copy_metadata;
 pub use heartbeats::{BrokerStatus, DirectoryTrouble, Heartbeats, HeartbeatsOptions};
+pub use inquiry::{OtherController, find_other_controller};
 pub use joining::{JoinError, JoinOptions, join_cluster, register_voter};
 pub use presence::{Presence, Reports};
 pub use voting::{choose_voters, hand_over_control, take_part_in_elections};

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{BrokerId, DirectoryId, ErrorCode};
 
-use super::{ClusterCall, ClusterReply, ControllerView, Failure, Heartbeat, HeartbeatReply};
+use super::{ClusterCall, ClusterReply, ControllerView, Failure, Heartbeat, HeartbeatReply, Usage};
 use crate::cluster::controller::RegisteredDirectory;
 use crate::cluster::entry_id::{LastEntry, MetadataIndex};
 use crate::cluster::field::Field;
@@ -31,6 +31,7 @@ impl ClusterCall {
             Self::SupportElection { .. } => "ask for an election",
             Self::Resigned => "resign as the controller",
             Self::CheckDirectory { .. } => "check a log directory",
+            Self::ReportUsage(_) => "report the usage",
         }
     }
 
@@ -55,7 +56,7 @@ impl ClusterCall {
             Self::FetchMetadata { position, wait_max, bytes_max } => {
                 writer.u8(2);
                 Field::encode(position, &mut writer);
-                writer.u32(u32::try_from(wait_max.as_millis()).unwrap_or(u32::MAX));
+                writer.u32(milliseconds(*wait_max));
                 writer.u32(u32::try_from(*bytes_max).unwrap_or(u32::MAX));
             }
             Self::DescribeController => writer.u8(3),
@@ -75,6 +76,12 @@ impl ClusterCall {
                 writer.u8(8);
                 broker.encode(&mut writer);
                 Field::encode(directory, &mut writer);
+            }
+            Self::ReportUsage(usage) => {
+                writer.u8(9);
+                usage.broker.encode(&mut writer);
+                writer.u64(usage.incarnation);
+                usage.sync_median.map(milliseconds).encode(&mut writer);
             }
         }
         writer.into_bytes()
@@ -116,6 +123,12 @@ impl ClusterCall {
                 broker: BrokerId::decode(&mut reader, "broker")?,
                 directory: <RegisteredDirectory as Field>::decode(&mut reader, "directory")?,
             },
+            9 => Self::ReportUsage(Usage {
+                broker: BrokerId::decode(&mut reader, "broker")?,
+                incarnation: reader.u64("incarnation")?,
+                sync_median: Option::<u32>::decode(&mut reader, "median sync")?
+                    .map(|ms| Duration::from_millis(ms.into())),
+            }),
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -190,6 +203,10 @@ impl ClusterReply {
                 writer.u8(12);
                 Field::encode(former, &mut writer);
             }
+            Self::Time(time) => {
+                writer.u8(13);
+                Field::encode(time, &mut writer);
+            }
         }
         writer.into_bytes()
     }
@@ -234,6 +251,7 @@ impl ClusterReply {
             10 => Self::Noted,
             11 => Self::OlderCopy(bool::decode(&mut reader, "whether it is an older copy")?),
             12 => Self::ConfirmOlderCopy(Field::decode(&mut reader, "broker epoch")?),
+            13 => Self::Time(Field::decode(&mut reader, "time")?),
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
         reader.finish(what)?;
@@ -247,6 +265,10 @@ fn versioned(body: Bytes, what: &'static str) -> Result<Reader, DecodeError> {
         VERSION => Ok(reader),
         found => Err(DecodeError::Value { what, found: i64::from(found) }),
     }
+}
+
+fn milliseconds(time: Duration) -> u32 {
+    u32::try_from(time.as_millis()).unwrap_or(u32::MAX)
 }
 
 fn index(reader: &mut Reader, what: &'static str) -> Result<MetadataIndex, DecodeError> {
@@ -267,7 +289,7 @@ fn decode_failure(reader: &mut Reader) -> Result<Failure, DecodeError> {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_protocol::BrokerEpoch;
+    use thalweg_protocol::{BrokerEpoch, TimestampMs};
 
     use super::*;
     use crate::cluster::entry_id::{EntryId, Term};
@@ -299,6 +321,11 @@ mod tests {
             ClusterCall::Raft { to: voter(), message: Bytes::from_static(b"message") },
             ClusterCall::PrepareVoter,
             ClusterCall::Resigned,
+            ClusterCall::ReportUsage(Usage {
+                broker: BrokerId::new(3),
+                incarnation: 7,
+                sync_median: Some(Duration::from_millis(250)),
+            }),
             ClusterCall::CheckDirectory {
                 broker: BrokerId::new(3),
                 directory: RegisteredDirectory::new(DirectoryId::from_bytes([7; 16])),
@@ -344,6 +371,7 @@ mod tests {
             ClusterReply::Voter(voter()),
             ClusterReply::Election(true),
             ClusterReply::Noted,
+            ClusterReply::Time(TimestampMs::new(1_700_000_000_000)),
             ClusterReply::OlderCopy(true),
             ClusterReply::ConfirmOlderCopy(BrokerEpoch::new(7)),
             ClusterReply::WithoutCluster(BlankBroker::Waits {

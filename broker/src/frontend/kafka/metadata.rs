@@ -6,7 +6,7 @@ use thalweg_protocol::kafka::metadata::{
     Broker, MetadataRequest, MetadataResponse, PartitionMetadata, TopicMetadata,
 };
 use thalweg_protocol::kafka::{self, ApiKey};
-use thalweg_protocol::{BrokerId, LeaderEpoch, TopicId};
+use thalweg_protocol::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
 
 use super::cluster::{
     CLUSTER_OPERATIONS, TOPIC_OPERATIONS, brokers, cluster_id, controller, operations,
@@ -51,11 +51,11 @@ fn describe(
     cluster_authorized_operations: i32,
     topic_authorized_operations: i32,
 ) -> Reply<MetadataResponse> {
-    let Response { image, listener, topics } = response;
+    let Response { image, listener, topics, .. } = response;
     let missing = topics.iter().filter_map(|topic| topic.as_ref().err());
     let error_codes = missing.map(|missing| missing.failure.code).collect();
     let topic = |topic: &Result<Arc<Topic>, Missing>| match topic {
-        Ok(topic) => describe_topic(image, listener, topic, topic_authorized_operations),
+        Ok(topic) => describe_topic(response, topic, topic_authorized_operations),
         Err(missing) => describe_missing(missing),
     };
     let broker = |(broker, endpoint): (&cluster::Broker, &Endpoint)| Broker {
@@ -76,12 +76,18 @@ fn describe(
 }
 
 fn describe_topic(
-    image: &Image,
-    listener: &str,
+    Response { image, listener, doubted, .. }: &Response,
     topic: &Topic,
     topic_authorized_operations: i32,
 ) -> TopicMetadata {
-    let partition = |partition: &Arc<Partition>| describe_partition(image, listener, partition);
+    let partition = |partition: &Arc<Partition>| {
+        // Kafka's clients would come back to this broker. Our own client asks the next broker by itself.
+        if doubted.is_disclaimed(TopicPartition::new(topic.id, partition.index)) {
+            let leaderless = Partition { leader: BrokerId::NONE, ..Partition::clone(partition) };
+            return describe_partition(image, listener, &leaderless);
+        }
+        describe_partition(image, listener, partition)
+    };
     TopicMetadata {
         error_code: kafka::ErrorCode::NONE,
         name: Some(topic.name.to_string()),

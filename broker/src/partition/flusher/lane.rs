@@ -1,6 +1,6 @@
 //! One lane of a flusher: the logs that wait for a sync, and the progress of the current round.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -10,6 +10,12 @@ use thalweg_storage::{Flush, FlushLimits, GroupCommit};
 use crate::base::{Clock, Monotonic};
 use crate::metrics::SyncMetrics;
 use crate::partition::sync_target::SyncTarget;
+
+/// The number of syncs by whose median a disk is judged.
+const RECENT_SYNCS: usize = 5;
+
+/// The age after which a sync says nothing about the disk.
+const RECENT_AGE_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Debug)]
 pub(super) struct Lane {
@@ -35,6 +41,8 @@ pub(super) struct Tally {
     began: Monotonic,
     /// The time when the last log of the round was synced; at first, when the round began.
     moved: Monotonic,
+    /// The end and the duration of the first sync of each recent round. The duration of a whole round would depend on its size.
+    recent: VecDeque<(Monotonic, Duration)>,
 }
 
 impl Lane {
@@ -81,7 +89,8 @@ impl State {
         let partition = |flush: &Flush<_>| self.partitions.get(&flush.log).map(Arc::clone);
         let round: Vec<_> = round.iter().filter_map(partition).collect();
         if !round.is_empty() {
-            self.round = Tally { logs: round.len(), done: 0, began: now, moved: now };
+            let recent = std::mem::take(&mut self.round.recent);
+            self.round = Tally { logs: round.len(), done: 0, began: now, moved: now, recent };
         }
         round
     }
@@ -105,10 +114,22 @@ impl Tally {
         self.moved = clock.now();
         if self.done == 1 {
             metrics.grouped(self.logs);
+            if self.recent.len() == RECENT_SYNCS {
+                self.recent.pop_front();
+            }
+            self.recent.push_back((self.moved, self.moved.since(self.began)));
         }
         if self.done == self.logs {
             metrics.took(self.moved.since(self.began));
         }
+    }
+
+    /// The median duration of the recent syncs; `None` if there were too few.
+    pub(super) fn sync_median(&self, now: Monotonic) -> Option<Duration> {
+        let recent = self.recent.iter().filter(|(ended, _)| now.since(*ended) < RECENT_AGE_MAX);
+        let mut durations: Vec<Duration> = recent.map(|(_, took)| *took).collect();
+        durations.sort_unstable();
+        durations.get(durations.len() / 2).copied().filter(|_| durations.len() > RECENT_SYNCS / 2)
     }
 
     /// How long ago a log of the current round was last synced.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
 
-use crate::cluster::{Delta, Image, Partition as PartitionEntry, Topic, is_healthy};
+use crate::cluster::{Delta, Image, Partition as PartitionEntry, Topic, may_join_isr};
 
 /// A replica that this broker should have.
 #[derive(Clone, Debug)]
@@ -32,7 +32,8 @@ impl Wanted {
     fn of(image: &Image, at: TopicPartition, me: BrokerId) -> Option<Self> {
         let (topic, entry) = (image.topic(at.topic)?, image.partition(at)?);
         let directory = entry.replica(me)?.directory;
-        let unfit = entry.replicas.iter().filter(|replica| !is_healthy(image, replica));
+        let unfit =
+            entry.replicas.iter().filter(|replica| !may_join_isr(image, topic, entry, replica));
         let unfit = unfit.map(|replica| replica.broker).collect();
         let is_only_copy = image.brokers().len() == 1 && entry.replicas.len() == 1;
         let (topic, entry) = (Arc::clone(topic), Arc::clone(entry));

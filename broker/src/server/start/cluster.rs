@@ -3,23 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{ClusterId, DirectoryId};
-use thalweg_storage::DirState;
+use thalweg_protocol::ClusterId;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::join::Membership;
 use super::listening::Listening;
 use super::parts::Parts;
-use super::pulse::Pulse;
 use super::supervision::supervised;
 use crate::api::peers::ReplicaServer;
 use crate::cluster::{
-    Broker, Claim, ControllerLink, ControllerService, DirectoryTrouble, Heartbeats,
-    HeartbeatsOptions, Image, Presence, choose_voters, copy_metadata, watch_brokers,
+    Claim, ControllerLink, ControllerService, Heartbeats, HeartbeatsOptions, Image, Presence,
+    choose_voters, copy_metadata, watch_brokers,
 };
-use crate::partition::Table;
 use crate::replication::{LeaderSessions, LogReports};
+use crate::server::health::Vitals;
 use crate::server::peers::{PeerLinks, PeerOptions};
 
 /// The time for the controller to reserve producer ids.
@@ -44,7 +42,7 @@ impl Listening {
 
 impl Parts {
     /// Handles calls of other brokers, as the controller or by naming it. Keeps this broker in its cluster.
-    pub(super) fn join_cluster(&self) -> Arc<Heartbeats> {
+    pub(super) fn join_cluster(&self, vitals: Arc<Vitals>) -> Arc<Heartbeats> {
         let service = Arc::clone(&self.membership.service);
         let (watching, stop) = (Arc::clone(&service), self.listening.stop.clone());
         let watch = async move { watch_brokers(&watching, &stop).await };
@@ -65,7 +63,7 @@ impl Parts {
         if self.membership.depends_on_others {
             self.reserve_producer_ids();
         }
-        self.follow_controller(&service, access.incarnation())
+        self.follow_controller(&service, access.incarnation(), vitals)
     }
 
     /// Reserves producer ids while the controller answers, so that new producers do not depend on it later.
@@ -116,20 +114,17 @@ impl Parts {
         &self,
         service: &Arc<ControllerService>,
         incarnation: u64,
+        vitals: Arc<Vitals>,
     ) -> Arc<Heartbeats> {
         let tasks = supervised(&self.listening.metrics);
         // A broker that cannot follow the metadata must not be elected.
         let follows = self.listening.stop.child_token();
         let controller = Arc::clone(&self.membership.controller);
         self.copy_metadata(Arc::clone(&controller), follows.clone());
-        let (table, metadata) = (Arc::clone(&self.table), self.membership.metadata.clone());
-        let broker = self.membership.broker;
-        let clock = Arc::clone(&self.listening.clock);
-        let data = Pulse::new(self.listening.data.handle().clone(), clock);
+        let (metadata, broker) = (self.membership.metadata.clone(), self.membership.broker);
         let directories = move || {
-            let (image, is_blocked) = (metadata.image(), data.is_blocked());
-            let known = image.broker(broker);
-            known.map(|known| directory_trouble(&table, known, is_blocked)).unwrap_or_default()
+            let image = metadata.image();
+            image.broker(broker).map(|known| vitals.directory_trouble(known)).unwrap_or_default()
         };
         let heartbeats = Arc::new(Heartbeats::new(HeartbeatsOptions {
             broker: self.membership.broker,
@@ -207,21 +202,4 @@ impl Parts {
         );
         sessions
     }
-}
-
-/// Returns the registered log directories that are missing or offline, and those that are full or hang. `is_blocked`: no
-/// thread serves clients, usually because one disk blocks all of them, so the partitions on the others hang as well.
-fn directory_trouble(table: &Table, known: &Broker, is_blocked: bool) -> DirectoryTrouble {
-    let find = |id: &DirectoryId| {
-        table.directories().iter().find(|directory| directory.dir().directory_id() == *id)
-    };
-    let (mut offline, mut troubled) = (Vec::new(), Vec::new());
-    for id in &known.directories {
-        match find(id).map(|directory| (directory.dir().state(), is_blocked || directory.hangs())) {
-            None | Some((DirState::Offline { .. }, _)) => offline.push(*id),
-            Some((DirState::ReadOnly { .. }, _) | (_, true)) => troubled.push(*id),
-            Some(_) => {}
-        }
-    }
-    (offline, troubled)
 }

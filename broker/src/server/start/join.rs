@@ -18,10 +18,10 @@ use crate::api::peers::CallServer;
 use crate::cluster::{
     Broker, Claim, ControllerLink, ControllerRequest, ControllerRoute, ControllerService,
     ControllerServiceOptions, Delta, FileMetadataLog, FileMetadataLogOptions, Found, Image,
-    JoinOptions, METADATA_VERSION, MetadataError, MetadataHandle, MetadataLog, MetadataOptions,
-    MetadataWorker, Publisher, Quorum, QuorumLog, QuorumOptions, RegisteredDirectory, Registration,
-    Rules, StartRole, copy_metadata, first_producer_id, has_vote, join_cluster, register_voter,
-    start_role, take_part_in_elections,
+    JoinOptions, LivenessOptions, METADATA_VERSION, MetadataError, MetadataHandle, MetadataLog,
+    MetadataOptions, MetadataWorker, Publisher, Quorum, QuorumLog, QuorumOptions,
+    RegisteredDirectory, Registration, Rules, StartRole, copy_metadata, first_producer_id,
+    has_vote, join_cluster, register_voter, start_role, take_part_in_elections,
 };
 use crate::server::peers::PeerLinks;
 
@@ -303,7 +303,10 @@ impl Joining<'_> {
         control.block_on(quorum.resume())?;
         let service = Arc::new(ControllerService::new(ControllerServiceOptions {
             broker,
-            session_max: self.listening.config.broker_session_timeout_ms.duration(),
+            liveness: LivenessOptions {
+                session_max: self.listening.config.broker_session_timeout_ms.duration(),
+                quarantine: self.listening.config.quarantine_ms.duration(),
+            },
             metadata: metadata.clone(),
             probe: Arc::<PeerLinks>::clone(self.links),
             clock: Arc::clone(clock),

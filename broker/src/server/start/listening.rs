@@ -19,6 +19,7 @@ use crate::base::{Clock, Readiness, SystemClock, Tasks};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
 use crate::server::admin_http;
+use crate::server::client_gate::ClientGate;
 use crate::server::connection_slots::ConnectionSlots;
 use crate::server::limits::Limits;
 use crate::server::listener::{SURPLUS_MAX, accept};
@@ -54,6 +55,7 @@ pub(super) struct Listening {
     pub(super) connections: Tasks,
     /// Set when the broker serves clients, which ends the wait of those that have connected.
     pub(super) clients: Arc<SetOnce<ClientService>>,
+    pub(super) gate: Arc<ClientGate>,
     pub(super) brokers: Arc<BrokerAccess>,
     /// Set when this broker retires.
     pub(super) retired: Retirement,
@@ -69,7 +71,7 @@ impl Listening {
         let config = Arc::new(config);
         let metrics = Metrics::new(&config);
         let (data, control) = runtimes()?;
-        let (sockets, listeners) = bind_all(&config, &data)?;
+        let (sockets, listeners) = bind_all(&config, &control)?;
         let incarnation = uuid::Uuid::new_v4().as_u64_pair().0;
         let brokers = BrokerAccess::new(secret, incarnation, &metrics.connections);
         let readiness = Readiness::new();
@@ -85,6 +87,7 @@ impl Listening {
             http_address: None,
             connections: supervised(&metrics),
             clients: Arc::new(SetOnce::new()),
+            gate: Arc::default(),
             brokers: Arc::new(brokers),
             retired: Retirement::default(),
             metrics,
@@ -130,7 +133,7 @@ impl Listening {
                 connections: self.connections.clone(),
                 stop: self.stop.clone(),
             };
-            tasks.spawn("accept", self.data.handle(), accept(socket, Arc::new(context)));
+            tasks.spawn("accept", self.control.handle(), accept(socket, Arc::new(context)));
         }
     }
 

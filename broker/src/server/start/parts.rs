@@ -142,7 +142,8 @@ impl Parts {
             broker: self.listening.config.broker_id(),
             broker_epoch: self.membership.epoch,
         };
-        let served = self.listening.clients.set(ClientService { identity, services });
+        let gate = Arc::clone(&self.listening.gate);
+        let served = self.listening.clients.set(ClientService { identity, services, gate });
         assert!(served.is_ok(), "the broker starts to serve clients once");
     }
 }

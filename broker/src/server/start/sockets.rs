@@ -17,10 +17,10 @@ pub(super) type Sockets = Vec<(Listener, SocketAddr)>;
 /// Binds all listeners. The sockets are in the same order.
 pub(super) fn bind_all(
     config: &BrokerConfig,
-    data: &Runtime,
+    runtime: &Runtime,
 ) -> Result<(Sockets, Vec<TcpListener>), StartError> {
     let bind = |listener: &Listener| {
-        let (socket, at) = bind_one(&listener.address, data)?;
+        let (socket, at) = bind_one(&listener.address, runtime)?;
         Ok(((listener.clone(), at), socket))
     };
     config.listeners.iter().map(bind).collect()

@@ -11,10 +11,10 @@ use thalweg_broker::base::{Clock, Monotonic, Readiness};
 use thalweg_broker::cluster::{
     ControllerLink, ControllerRoute, ControllerService, ControllerServiceOptions, Delta,
     FileMetadataLog, FileMetadataLogOptions, Found, Heartbeats, HeartbeatsOptions, Image,
-    JoinOptions, METADATA_VERSION, MetadataHandle, MetadataLog, MetadataOptions, MetadataWorker,
-    Presence, Publisher, Quorum, QuorumLog, QuorumOptions, RaftLog, RegisteredDirectory,
-    Registration, Rules, StartRole, choose_voters, copy_metadata, has_vote, join_cluster,
-    register_voter, start_role, take_part_in_elections, watch_brokers,
+    JoinOptions, LivenessOptions, METADATA_VERSION, MetadataHandle, MetadataLog, MetadataOptions,
+    MetadataWorker, Presence, Publisher, Quorum, QuorumLog, QuorumOptions, RaftLog,
+    RegisteredDirectory, Registration, Rules, StartRole, choose_voters, copy_metadata, has_vote,
+    join_cluster, register_voter, start_role, take_part_in_elections, watch_brokers,
 };
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId, TimestampMs};
 use thalweg_storage::defects::{Defect, plant};
@@ -230,7 +230,7 @@ impl Process {
         quorum.resume().await?;
         let service = ControllerService::new(ControllerServiceOptions {
             broker,
-            session_max: SESSION,
+            liveness: LivenessOptions { session_max: SESSION, quarantine: Duration::ZERO },
             metadata: metadata.clone(),
             probe: Arc::<Links>::clone(links),
             clock: Arc::clone(clock),

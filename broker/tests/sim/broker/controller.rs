@@ -6,8 +6,8 @@ use std::time::Duration;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::{
     Broker, ClusterCall, ClusterReply, ControllerCore, ControllerRequest, EntryId, Failure,
-    HEARTBEAT_INTERVAL, Image, Liveness, MetadataError, MetadataPart, MetadataPosition, Probed,
-    Registration, RequestId, RequestResult, Verdict,
+    HEARTBEAT_INTERVAL, Image, Liveness, LivenessOptions, MetadataError, MetadataPart,
+    MetadataPosition, Probed, Registration, RequestId, RequestResult, Verdict,
 };
 use thalweg_protocol::{BrokerId, ErrorCode};
 
@@ -18,6 +18,10 @@ use crate::quorum::QuorumHandle;
 
 /// The default of `broker.session.timeout.ms`.
 const SESSION_MAX: Duration = Duration::from_secs(2);
+
+/// Quarantines are short, so that a cluster settles soon after its last fault.
+const LIVENESS: LivenessOptions =
+    LivenessOptions { session_max: SESSION_MAX, quarantine: Duration::from_millis(500) };
 
 /// An observer's fetch that waits for a newer metadata entry.
 #[derive(Debug)]
@@ -47,7 +51,7 @@ impl Controller {
     pub fn new(quorum: QuorumHandle, last: EntryId, now: Monotonic) -> Self {
         Self {
             began: now,
-            liveness: Liveness::new(broker_of(quorum.broker), SESSION_MAX, now),
+            liveness: Liveness::new(broker_of(quorum.broker), LIVENESS, now),
             quorum,
             next_session_check: now,
             reads: Vec::new(),
@@ -108,11 +112,12 @@ impl Controller {
                 self.reads.push(WaitingRead { from, call: number, position, bytes_max, until });
                 return;
             }
-            // Only administrators and voters send these requests.
+            // No simulated broker sends these calls.
             ClusterCall::DescribeController
             | ClusterCall::Raft { .. }
             | ClusterCall::PrepareVoter
             | ClusterCall::Resigned
+            | ClusterCall::ReportUsage(_)
             | ClusterCall::CheckDirectory { .. }
             | ClusterCall::SupportElection { .. } => return,
         };

@@ -102,3 +102,22 @@ fn partitions_of_a_batch_fail_separately() {
     assert!(matches!(results[2], Err(Refusal::StalePartition { .. })));
     assert!(led.iter().all(|index| cluster.partition(*index).isr == [leader]));
 }
+
+/// Otherwise one quarantine and one failure would stop all writes.
+#[test]
+fn troubled_replica_is_in_the_isr_only_while_needed() {
+    let mut cluster = Cluster::with_partition(&[]);
+    let (broker_epoch, troubled) = (cluster.epoch(3), vec![directory(3)]);
+    let offline = Vec::new();
+    let report =
+        ControllerRequest::ReportDirectories { broker: id(3), broker_epoch, offline, troubled };
+    cluster.submit(&report).unwrap();
+    cluster.check(2, &[1, 2], &[]);
+    cluster.propose(&[1, 2, 3], &[]).unwrap_err();
+    cluster.fence(1);
+    cluster.propose(&[2, 3], &[]).unwrap();
+    cluster.check(2, &[2, 3], &[]);
+    cluster.unfence(1, &[]);
+    cluster.propose(&[1, 2, 3], &[]).unwrap();
+    cluster.check(2, &[1, 2], &[]);
+}

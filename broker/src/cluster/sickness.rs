@@ -1,0 +1,48 @@
+//! The reasons for which the controller keeps a running broker away from leaderships and ISRs.
+
+use std::fmt;
+
+use super::field::variants;
+
+variants! {
+    /// Why a broker is in quarantine. The variants are in the order of their harm, the worst first.
+    #[derive(Copy, PartialOrd, Ord)]
+    pub enum Sickness {
+        /// It sends heartbeats, but does not answer probes.
+        Unreachable = 1,
+        /// Its syncs take much longer than those of the other brokers.
+        SlowDisk = 2,
+        /// It was fenced repeatedly without a clean stop, or its disk had trouble repeatedly.
+        Flapping = 3,
+    }
+}
+
+impl Sickness {
+    /// A short name for programs, such as the label of a metric.
+    pub const fn code(self) -> &'static str {
+        match self {
+            Self::Unreachable => "unreachable",
+            Self::SlowDisk => "slow_disk",
+            Self::Flapping => "flapping",
+        }
+    }
+
+    /// What an operator should look at.
+    pub const fn advice(self) -> &'static str {
+        match self {
+            Self::Unreachable => "check its firewall and its advertised address",
+            Self::SlowDisk => "check its disks",
+            Self::Flapping => "look in its log for crashes, pauses and hanging disks",
+        }
+    }
+}
+
+impl fmt::Display for Sickness {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Unreachable => "its peers cannot connect to it",
+            Self::SlowDisk => "its disk syncs far more slowly than those of the other brokers",
+            Self::Flapping => "it has failed repeatedly within ten minutes",
+        })
+    }
+}

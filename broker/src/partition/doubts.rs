@@ -1,0 +1,46 @@
+//! The partitions that this broker leads by its own metadata, although another broker may have taken them over.
+//!
+//! There are doubts only after the broker has been out of touch with the controller for seconds. Clients are then sent
+//! away, so that they ask another broker for the leader.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use arc_swap::ArcSwap;
+use thalweg_protocol::TopicPartition;
+
+/// The doubted leaderships at one moment.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Doubted {
+    pub partitions: HashSet<TopicPartition>,
+    /// Whether another controller may exist. If not, this broker still names itself as the leader, so that its records stay
+    /// readable.
+    pub may_be_replaced: bool,
+}
+
+impl Doubted {
+    /// Whether this broker must not name itself as the leader of the partition.
+    pub fn is_disclaimed(&self, at: TopicPartition) -> bool {
+        self.may_be_replaced && self.partitions.contains(&at)
+    }
+}
+
+/// The current doubts. Requests read them without a lock.
+#[derive(Debug, Default)]
+pub struct Doubts(ArcSwap<Doubted>);
+
+impl Doubts {
+    pub fn contains(&self, at: TopicPartition) -> bool {
+        self.0.load().partitions.contains(&at)
+    }
+
+    pub fn get(&self) -> Arc<Doubted> {
+        self.0.load_full()
+    }
+
+    pub fn set(&self, doubted: Doubted) {
+        if **self.0.load() != doubted {
+            self.0.store(Arc::new(doubted));
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Tests each row of the table, and when connections are closed.
+
+use super::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn healthy() -> Symptoms {
+    Symptoms { image_age: Some(Duration::ZERO), ..Symptoms::default() }
+}
+
+fn hanging(seconds: u32) -> Symptoms {
+    Symptoms { hang: Some(("/data".to_owned(), SECOND * seconds)), ..healthy() }
+}
+
+fn out_of_touch(other: OtherController) -> Symptoms {
+    Symptoms { image_age: Some(SECOND * 5), other_controller: Some(other), ..healthy() }
+}
+
+fn quarantined(sickness: Sickness) -> Symptoms {
+    Symptoms { quarantine: Some(Ailment::Quarantine(Some(sickness))), ..healthy() }
+}
+
+/// The seconds, of the first thirty, at which connections are closed.
+fn closings(symptoms: impl Fn(u32) -> Symptoms) -> Vec<u32> {
+    let mut diagnosis = Diagnosis::new(SECOND * 2);
+    let closes = |at: &u32| diagnosis.step(&symptoms(*at), Monotonic::new(SECOND * *at)).closes;
+    (0..30).filter(closes).collect()
+}
+
+#[test]
+fn symptoms_decide_about_readiness_and_doubts() {
+    use OtherController::{Exists, Impossible, Unknown};
+    let unconfirmed = |may_be_replaced| Doubt::Unconfirmed { may_be_replaced };
+    let rows = [
+        (healthy(), None, Doubt::None),
+        (Symptoms { image_age: Some(SECOND * 4), ..out_of_touch(Exists) }, None, Doubt::None),
+        (out_of_touch(Exists), Some("cut_off"), Doubt::All),
+        (out_of_touch(Unknown), None, unconfirmed(true)),
+        (out_of_touch(Impossible), None, unconfirmed(false)),
+        (hanging(2), Some("hanging_disk"), Doubt::None),
+        (Symptoms { behind_for: STUCK_AFTER, ..hanging(2) }, Some("hanging_disk"), Doubt::All),
+        (Symptoms { is_blocked: true, ..healthy() }, Some("hanging_disk"), Doubt::All),
+        (Symptoms { is_blocked: true, ..Symptoms::default() }, Some("hanging_disk"), Doubt::None),
+        (
+            Symptoms { behind_for: STUCK_AFTER, ..healthy() },
+            Some("stuck_metadata"),
+            unconfirmed(true),
+        ),
+        (quarantined(Sickness::SlowDisk), Some("slow_disk"), Doubt::None),
+    ];
+    for (symptoms, code, doubt) in rows {
+        let treatment = Diagnosis::new(SECOND * 2).step(&symptoms, Monotonic::ZERO);
+        let found = (treatment.ailment.as_ref().map(Ailment::code), treatment.doubt);
+        assert_eq!(found, (code, doubt), "{symptoms:?}");
+    }
+}
+
+#[test]
+fn clients_of_a_doubted_leader_are_sent_away_soon() {
+    let symptoms = |at| Symptoms {
+        image_age: Some(SECOND * at),
+        has_doubts: at > 5,
+        ..out_of_touch(OtherController::Unknown)
+    };
+    assert_eq!(closings(symptoms), [5, 8, 11, 14, 17, 29]);
+}
+
+#[test]
+fn lost_majority_closes_nothing_without_doubts() {
+    assert_eq!(closings(|_| out_of_touch(OtherController::Impossible)), [0; 0]);
+}
+
+#[test]
+fn long_hang_and_blocked_port_close_connections_once() {
+    assert_eq!(closings(hanging), [6]);
+    assert_eq!(closings(|_| quarantined(Sickness::Unreachable)), [0]);
+    assert_eq!(closings(|_| quarantined(Sickness::Flapping)), [0; 0]);
+    assert_eq!(closings(|at| Symptoms { image_age: None, ..hanging(at) }), [0; 0], "it is alone");
+}

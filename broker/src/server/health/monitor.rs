@@ -1,0 +1,220 @@
+//! Collects this broker's symptoms, and carries out what `diagnosis` decides.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use thalweg_protocol::{DirectoryId, TopicPartition};
+use thalweg_storage::DirState;
+use tokio::sync::watch;
+
+use super::diagnosis::{Ailment, Diagnosis, Doubt, Symptoms};
+use super::pulse::Pulse;
+use crate::base::{Clock, Monotonic, Readiness};
+use crate::cluster::{
+    Broker, BrokerStatus, ControllerService, DirectoryTrouble, HEARTBEAT_INTERVAL, Heartbeats,
+    Image, MetadataHandle, MetadataIndex, OPERATIONS_SINCE, OtherController, find_other_controller,
+};
+use crate::metrics::HealthMetrics;
+use crate::partition::{Doubted, Table};
+use crate::replication::LeaderSessions;
+use crate::server::client_gate::ClientGate;
+
+/// The interval between two checks on a broker that is alone, and between two inquiries about the controller.
+const SLOW_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The part of the readiness.
+const HEALTH: &str = "health";
+
+/// The state of the disks, which heartbeats report, too.
+pub(in crate::server) struct Vitals {
+    table: Arc<Table>,
+    data: Pulse,
+    /// Whether the broker fails to store the controller's entries.
+    is_stuck: AtomicBool,
+}
+
+impl Vitals {
+    /// `data` is the runtime that serves clients.
+    pub(in crate::server) fn new(
+        table: Arc<Table>,
+        data: tokio::runtime::Handle,
+        clock: Arc<dyn Clock>,
+    ) -> Self {
+        Self { table, data: Pulse::new(data, clock), is_stuck: AtomicBool::new(false) }
+    }
+
+    /// Returns the registered log directories that are missing or offline, and those that are full or hang. All of them
+    /// count as hanging if no thread serves clients, or if the broker cannot follow the metadata.
+    pub(in crate::server) fn directory_trouble(&self, known: &Broker) -> DirectoryTrouble {
+        let all_hang = self.data.is_blocked() || self.is_stuck.load(Ordering::Relaxed);
+        let find = |id: &DirectoryId| {
+            self.table.directories().iter().find(|directory| directory.dir().directory_id() == *id)
+        };
+        let (mut offline, mut troubled) = (Vec::new(), Vec::new());
+        for id in &known.directories {
+            match find(id).map(|directory| (directory.dir().state(), all_hang || directory.hangs()))
+            {
+                None | Some((DirState::Offline { .. }, _)) => offline.push(*id),
+                Some((DirState::ReadOnly { .. }, _) | (_, true)) => troubled.push(*id),
+                Some(_) => {}
+            }
+        }
+        (offline, troubled)
+    }
+
+    /// A directory that hangs, and for how long.
+    fn hang(&self) -> Option<(String, Duration)> {
+        let directory = self.table.directories().iter().find(|directory| directory.hangs())?;
+        Some((directory.dir().path().display().to_string(), directory.waits_for()))
+    }
+}
+
+/// The parts of the broker that show its health, and those that act on it.
+pub(in crate::server) struct Monitor {
+    pub(in crate::server) vitals: Arc<Vitals>,
+    pub(in crate::server) metadata: MetadataHandle,
+    pub(in crate::server) heartbeats: Arc<Heartbeats>,
+    pub(in crate::server) service: Arc<ControllerService>,
+    pub(in crate::server) followers: Arc<LeaderSessions>,
+    pub(in crate::server) gate: Arc<ClientGate>,
+    pub(in crate::server) readiness: Readiness,
+    pub(in crate::server) metrics: Arc<HealthMetrics>,
+    pub(in crate::server) clock: Arc<dyn Clock>,
+    pub(in crate::server) session_max: Duration,
+}
+
+/// What the symptoms need of earlier checks.
+struct Memory {
+    /// When the image was last known to be complete.
+    confirmed: Monotonic,
+    /// The image's index, and since when the controller has had further entries.
+    behind: Option<(MetadataIndex, Monotonic)>,
+    /// When the broker last had a troubled directory by its own observation.
+    troubled: Monotonic,
+}
+
+impl Monitor {
+    /// Runs as long as the broker.
+    pub(in crate::server) async fn run(&self) {
+        let (found, other_controller) = watch::channel(None);
+        tokio::join!(self.check_regularly(other_controller), self.inquire(found));
+    }
+
+    async fn check_regularly(&self, other_controller: watch::Receiver<Option<OtherController>>) {
+        let now = self.clock.now();
+        let mut memory = Memory { confirmed: now, behind: None, troubled: now };
+        let (mut diagnosis, mut ailment) = (Diagnosis::new(self.session_max), None);
+        loop {
+            let (image, now) = (self.metadata.image(), self.clock.now());
+            let other_controller = *other_controller.borrow();
+            let symptoms = self.symptoms(&image, other_controller, &mut memory, now);
+            self.vitals.is_stuck.store(symptoms.is_stuck(), Ordering::Relaxed);
+            let treatment = diagnosis.step(&symptoms, now);
+            self.doubt(&image, treatment.doubt, now);
+            self.gate.set_shut(treatment.doubt == Doubt::All);
+            if treatment.closes {
+                self.gate.close_connections();
+            }
+            if treatment.ailment != ailment {
+                ailment = treatment.ailment;
+                self.report(ailment.as_ref());
+            }
+            let is_alone = symptoms.image_age.is_none();
+            tokio::time::sleep(if is_alone { SLOW_INTERVAL } else { HEARTBEAT_INTERVAL }).await;
+        }
+    }
+
+    fn symptoms(
+        &self,
+        image: &Image,
+        other_controller: Option<OtherController>,
+        memory: &mut Memory,
+        now: Monotonic,
+    ) -> Symptoms {
+        let is_alone = image.brokers().len() == 1;
+        let confirmed = if is_alone { Some(now) } else { self.heartbeats.confirmed() };
+        memory.confirmed = memory.confirmed.max(confirmed.unwrap_or_default());
+        let unchanged = memory.behind.filter(|(index, _)| *index == image.index());
+        memory.behind =
+            self.heartbeats.is_behind().then(|| unchanged.unwrap_or((image.index(), now)));
+        Symptoms {
+            image_age: (!is_alone).then(|| now.since(memory.confirmed)),
+            hang: self.vitals.hang(),
+            is_blocked: self.vitals.data.is_blocked(),
+            behind_for: memory.behind.map_or(Duration::ZERO, |(_, since)| now.since(since)),
+            other_controller,
+            has_doubts: !self.vitals.table.doubts().get().partitions.is_empty(),
+            quarantine: self.quarantine(image, memory, now),
+        }
+    }
+
+    fn quarantine(&self, image: &Image, memory: &mut Memory, now: Monotonic) -> Option<Ailment> {
+        let known = image.broker(self.vitals.table.me()).filter(|_| image.brokers().len() > 1)?;
+        if image.metadata_version() >= OPERATIONS_SINCE {
+            return known.sickness.map(|sickness| Ailment::Quarantine(Some(sickness)));
+        }
+        // An older version shows a quarantine only as trouble that this broker has not reported recently.
+        if !self.vitals.directory_trouble(known).1.is_empty() {
+            memory.troubled = now;
+        }
+        let is_imposed =
+            !known.troubled.is_empty() && now.since(memory.troubled) >= self.session_max;
+        is_imposed.then_some(Ailment::Quarantine(None))
+    }
+
+    fn doubt(&self, image: &Image, doubt: Doubt, now: Monotonic) {
+        let table = &self.vitals.table;
+        let may_be_replaced = match doubt {
+            Doubt::None => return table.doubts().set(Doubted::default()),
+            Doubt::Unconfirmed { may_be_replaced } => may_be_replaced,
+            Doubt::All => true,
+        };
+        let led =
+            image.partitions().filter(|(_, it)| it.leader == table.me() && it.replicas.len() > 1);
+        let led = led.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
+        let doubted =
+            led.filter(|at| doubt == Doubt::All || self.followers.may_be_superseded(*at, now));
+        table.doubts().set(Doubted { partitions: doubted.collect(), may_be_replaced });
+    }
+
+    fn report(&self, ailment: Option<&Ailment>) {
+        self.metrics.set_cause(ailment.map(Ailment::code));
+        if let Some(reason) = ailment {
+            tracing::warn!(%reason, "this broker is sick, and not ready");
+            self.readiness.not_ready(HEALTH, reason.to_string());
+        } else {
+            tracing::info!("this broker is well again");
+            self.readiness.ready(HEALTH);
+        }
+    }
+
+    /// Asks the other brokers for their controller while the heartbeats get no response.
+    async fn inquire(&self, found: watch::Sender<Option<OtherController>>) {
+        let (mut status, mut newest) = (self.heartbeats.status(), self.metadata.subscribe());
+        let is_unanswered = |status: &BrokerStatus| *status == BrokerStatus::NoResponse;
+        // The channels close only when the broker shuts down.
+        while newest.wait_for(|image| image.brokers().len() > 1).await.is_ok()
+            && status.wait_for(is_unanswered).await.is_ok()
+        {
+            let ask = async {
+                let mut last = None;
+                loop {
+                    tokio::time::sleep(SLOW_INTERVAL).await;
+                    let answer = Some(find_other_controller(&self.service).await);
+                    // Other brokers may find a new controller a moment before this broker does.
+                    if std::mem::replace(&mut last, answer) == answer
+                        || answer != Some(OtherController::Exists)
+                    {
+                        found.send_replace(answer);
+                    }
+                }
+            };
+            tokio::select! {
+                () = ask => {}
+                _ = status.wait_for(|status| !is_unanswered(status)) => {}
+            }
+            found.send_replace(None);
+        }
+    }
+}

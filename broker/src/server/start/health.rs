@@ -1,0 +1,52 @@
+//! Starts the tasks that watch this broker's health.
+
+use std::sync::Arc;
+
+use super::parts::Parts;
+use super::supervision::supervised;
+use crate::cluster::Heartbeats;
+use crate::replication::LeaderSessions;
+use crate::server::health::{Monitor, UsageReporter, Vitals};
+
+impl Parts {
+    pub(super) fn vitals(&self) -> Arc<Vitals> {
+        let (data, clock) =
+            (self.listening.data.handle().clone(), Arc::clone(&self.listening.clock));
+        Arc::new(Vitals::new(Arc::clone(&self.table), data, clock))
+    }
+
+    pub(super) fn watch_health(
+        &self,
+        vitals: Arc<Vitals>,
+        heartbeats: &Arc<Heartbeats>,
+        followers: &Arc<LeaderSessions>,
+    ) {
+        let Self { listening, membership, table, .. } = self;
+        let monitor = Monitor {
+            vitals,
+            metadata: membership.metadata.clone(),
+            heartbeats: Arc::clone(heartbeats),
+            service: Arc::clone(&membership.service),
+            followers: Arc::clone(followers),
+            gate: Arc::clone(&listening.gate),
+            readiness: listening.readiness.clone(),
+            metrics: Arc::clone(&listening.metrics.health),
+            clock: Arc::clone(&listening.clock),
+            session_max: listening.config.broker_session_timeout_ms.duration(),
+        };
+        let usage = UsageReporter {
+            incarnation: listening.brokers.incarnation(),
+            table: Arc::clone(table),
+            metadata: membership.metadata.clone(),
+            controller: Arc::clone(&membership.controller),
+            readiness: listening.readiness.clone(),
+            metrics: Arc::clone(&listening.metrics.health),
+            clock: Arc::clone(&listening.clock),
+        };
+        let stop = listening.stop.clone();
+        let watch = async move {
+            stop.run_until_cancelled(async { tokio::join!(monitor.run(), usage.run()) }).await
+        };
+        supervised(&listening.metrics).spawn("health", listening.control.handle(), watch);
+    }
+}
