@@ -132,6 +132,7 @@ async fn change_voters(
         return Ok(());
     }
     quorum.change_voters(voters).await.map_err(|error| error.to_string())?;
-    tracing::info!(brokers = ?wanted, "these brokers keep the metadata together now");
+    let brokers = wanted.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    tracing::info!(brokers, "these brokers keep the metadata together now");
     Ok(())
 }
