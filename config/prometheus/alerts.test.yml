@@ -854,6 +854,61 @@ tests:
               summary: 'Broker one has had no controller for a minute.'
               description: 'Elections, groups and changes of topics wait, and so do writes with acks=all where an in-sync replica is down. Start the voters that are down, or mend the network between them.'
 
+  - name: ThalwegBrokerSick is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_sick{job="thalweg",instance="one",cause="slow_disk"}'
+        values: '0x89 1 0x29'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegBrokerSick
+        exp_alerts: []
+
+  - name: ThalwegBrokerSick rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_sick{job="thalweg",instance="one",cause="slow_disk"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegBrokerSick
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+              cause: slow_disk
+            exp_annotations:
+              summary: 'Broker one is sick: slow_disk.'
+              description: 'Other brokers take over its partitions as far as they can. /readyz and `thalweg cluster status` give the details.'
+
+  - name: ThalwegClocksDiffer is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_clock_difference_seconds{job="thalweg",instance="one"}'
+        values: '4x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegClocksDiffer
+        exp_alerts: []
+
+  - name: ThalwegClocksDiffer rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_clock_difference_seconds{job="thalweg",instance="one"}'
+        values: '60x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegClocksDiffer
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'The clock of broker one differs from that of the controller.'
+              description: 'Timestamps and retention depend on the clocks. Synchronise them with NTP.'
+
   - name: ThalwegVoterDown is silent
     interval: 1m
     input_series:

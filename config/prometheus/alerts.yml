@@ -188,6 +188,24 @@ groups:
           summary: 'Broker {{ $labels.instance }} has had no controller for a minute.'
           description: 'Elections, groups and changes of topics wait, and so do writes with acks=all where an in-sync replica is down. Start the voters that are down, or mend the network between them.'
 
+      - alert: ThalwegBrokerSick
+        expr: 'thalweg_sick == 1'
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: 'Broker {{ $labels.instance }} is sick: {{ $labels.cause }}.'
+          description: 'Other brokers take over its partitions as far as they can. /readyz and `thalweg cluster status` give the details.'
+
+      - alert: ThalwegClocksDiffer
+        expr: 'thalweg_clock_difference_seconds >= 5'
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'The clock of broker {{ $labels.instance }} differs from that of the controller.'
+          description: 'Timestamps and retention depend on the clocks. Synchronise them with NTP.'
+
       # The controller replaces a voter after five minutes, if another broker can take its place.
       - alert: ThalwegVoterDown
         expr: 'max by (job) (thalweg_voters - thalweg_live_voters) > 0'

@@ -50,7 +50,8 @@ impl Nodes {
         })?;
         let listen = format!("127.0.0.1:0?advertised={}", self.address(place));
         let join = format!("join={}", self.address(0));
-        let mut settings = vec![FREE_BYTES_MIN];
+        // The demo strikes a broker several times, and would otherwise wait for the end of its quarantine.
+        let mut settings = vec![FREE_BYTES_MIN, "quarantine_ms=0"];
         if place > 0 {
             settings.push(&join);
         }
