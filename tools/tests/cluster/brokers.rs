@@ -10,6 +10,7 @@ use thalweg_client::{Admin, BrokerId, Client, DescribedTopic, DescribedVoter, Le
 use tokio::time::{interval, timeout};
 
 use crate::network::{Direction, Network, Peer, Process};
+use crate::support::shim::Shim;
 use crate::support::{Broker, ClosedPort, DEADLINE, Ran, Turn, run, say, thalweg};
 
 pub const BROKERS: usize = 3;
@@ -28,6 +29,8 @@ pub struct Cluster {
     files: Vec<(PathBuf, PathBuf)>,
     /// The settings of all brokers.
     settings: Vec<String>,
+    /// One for each broker, or none.
+    shims: Vec<Shim>,
     /// Deleted with the brokers, unless a test fails.
     folder: Option<TempDir>,
     /// With several clusters at a time, two cores would be too slow for meaningful results.
@@ -37,34 +40,38 @@ pub struct Cluster {
 impl Cluster {
     /// Starts three brokers with these settings.
     pub fn start(settings: &[&str]) -> Self {
-        Self::start_logging(settings, |_, log| log.to_owned())
+        Self::start_logging(None, settings, Vec::new())
     }
 
-    /// Starts three brokers with their data in these folders.
-    pub fn start_in(data: &[PathBuf], settings: &[&str]) -> Self {
-        Self::start_logging(settings, |place, _| data[place].clone())
+    /// Starts three brokers whose syncs and clocks a [`Shim`] controls, with their data in these folders or in temporary ones.
+    pub fn start_with_shims(data: Option<&[PathBuf]>, settings: &[&str]) -> Self {
+        Self::start_logging(data, settings, (0..BROKERS).map(|_| Shim::build()).collect())
     }
 
-    /// Starts three brokers with their logs in a temporary folder. `data` returns the data folder of a broker from its index and
-    /// the path of its log.
-    fn start_logging(settings: &[&str], data: impl Fn(usize, &Path) -> PathBuf) -> Self {
+    /// Starts three brokers with their logs in a temporary folder.
+    fn start_logging(data: Option<&[PathBuf]>, settings: &[&str], shims: Vec<Shim>) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let files = (0..BROKERS).map(|place| {
             let log = folder.path().join(format!("broker-{}", id(place)));
-            (data(place, &log), log)
+            (data.map_or(&log, |data| &data[place]).clone(), log)
         });
-        let mut cluster = Self::start_on(files.collect(), settings);
+        let mut cluster = Self::start_all(files.collect(), settings, shims);
         cluster.folder = Some(folder);
         cluster
     }
 
     /// Starts three brokers with these data folders and log files.
     pub fn start_on(files: Vec<(PathBuf, PathBuf)>, settings: &[&str]) -> Self {
+        Self::start_all(files, settings, Vec::new())
+    }
+
+    fn start_all(files: Vec<(PathBuf, PathBuf)>, settings: &[&str], shims: Vec<Shim>) -> Self {
         let mut cluster = Self {
             brokers: (0..BROKERS).map(|_| None).collect(),
             network: Network::new(BROKERS),
             files,
             settings: settings.iter().map(ToString::to_string).collect(),
+            shims,
             folder: None,
             _turn: Turn::take(),
         };
@@ -102,8 +109,11 @@ impl Cluster {
         let mut command = thalweg();
         // A planted defect must make tests fail.
         command.envs(std::env::var("DEFECT").map(|defect| ("THALWEG_DEFECT", defect)));
+        command.envs(self.shims.get(place).into_iter().flat_map(Shim::variables));
         command.args(["serve", "--output", "json", "--http", "127.0.0.1:0"]);
         command.args(["--set", "storage.free_bytes_min=1MiB", "--set", &listener]);
+        // Tests fail the same broker again and again.
+        command.args(["--set", "quarantine_ms=0"]);
         command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
         if place != CONTROLLER {
             command.args(["--join", &self.network.address(CONTROLLER).to_string()]);
@@ -118,6 +128,12 @@ impl Cluster {
         self.network.set(place, None);
         self.broker(place).kill();
         self.brokers[place] = None;
+    }
+
+    /// Sends SIGKILL to all brokers at the same moment, and waits for their ends.
+    pub fn kill_all(&mut self) {
+        (0..BROKERS).for_each(|place| self.broker(place).signal(Signal::KILL));
+        (0..BROKERS).for_each(|place| self.kill(place));
     }
 
     /// Sends SIGTERM, and waits for the end of the process.
@@ -163,6 +179,27 @@ impl Cluster {
         self.network.block(directions);
     }
 
+    /// Blocks a broker's port for these callers, as a firewall does. Its own connections work. [`Self::block`] ends this.
+    pub fn block_port(&self, place: usize, callers: &[Peer]) {
+        self.network.block_port(place, callers);
+    }
+
+    /// Lets another broker answer at the address of one that is down.
+    pub fn redirect(&mut self, place: usize, other: usize) {
+        let other = self.broker(other);
+        let process = Process { id: other.pid(), address: other.address.parse().unwrap() };
+        self.network.set(place, Some(process));
+    }
+
+    pub fn shim(&self, place: usize) -> &Shim {
+        &self.shims[place]
+    }
+
+    /// The address at which clients and brokers reach a broker.
+    pub fn address(&self, place: usize) -> String {
+        self.network.address(place).to_string()
+    }
+
     /// Sends SIGTERM to one broker after the other.
     pub fn stop(&mut self) {
         for place in (0..BROKERS).rev() {
@@ -190,7 +227,7 @@ impl Cluster {
 
     /// The addresses of all brokers, so that a client finds the cluster even if some are down.
     pub fn addresses(&self) -> String {
-        let addresses = (0..BROKERS).map(|place| self.network.address(place).to_string());
+        let addresses = (0..BROKERS).map(|place| self.address(place));
         addresses.collect::<Vec<_>>().join(",")
     }
 

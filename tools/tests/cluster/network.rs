@@ -1,7 +1,8 @@
 //! The network between the brokers and their clients: a proxy in front of each broker.
 //!
 //! Data can be blocked between any two brokers, or a broker and the clients, in one direction or both. Connections then stay
-//! open, as with a broken cable. The proxy port of a broker that is down refuses connections, as the broker's own port would.
+//! open, as with a broken cable. A broker's port can be blocked, too, while its own connections to others work.
+//! The proxy port of a broker that is down refuses connections, as the broker's own port would.
 //! The proxies run on a separate thread, so that tests may block.
 
 use std::collections::HashSet;
@@ -50,6 +51,8 @@ struct State {
     brokers: Vec<Option<Process>>,
     /// The directions in which no data arrives.
     blocked: Vec<Direction>,
+    /// The callers whose connections to a broker carry no data, each with that broker.
+    shut_out: Vec<Direction>,
     /// The brokers whose acknowledgements are held back.
     held: Vec<usize>,
 }
@@ -77,7 +80,12 @@ impl Network {
             .enable_all()
             .build()
             .unwrap();
-        let state = State { brokers: vec![None; brokers], blocked: Vec::new(), held: Vec::new() };
+        let state = State {
+            brokers: vec![None; brokers],
+            blocked: Vec::new(),
+            shut_out: Vec::new(),
+            held: Vec::new(),
+        };
         let state = watch::Sender::new(state);
         let within = runtime.enter();
         let proxy = |place| {
@@ -108,7 +116,16 @@ impl Network {
 
     /// Blocks data in these directions only.
     pub fn block(&self, directions: &[Direction]) {
-        self.state.send_modify(|state| state.blocked = directions.to_vec());
+        self.state.send_modify(|state| {
+            state.blocked = directions.to_vec();
+            state.shut_out.clear();
+        });
+    }
+
+    /// Blocks the connections that these callers have opened or open to a broker, until the next call of [`Self::block`].
+    pub fn block_port(&self, place: usize, callers: &[Peer]) {
+        let shut_out = callers.iter().map(|caller| (*caller, Peer::Broker(place)));
+        self.state.send_modify(|state| state.shut_out = shut_out.collect());
     }
 
     /// Holds back the acknowledgements of these brokers.
@@ -265,12 +282,19 @@ impl Line {
 
     fn takes_requests(&self, state: &State) -> bool {
         let broker = Peer::Broker(self.port.place);
-        state.blocked.is_empty() || !state.blocked.contains(&(self.caller(state), broker))
+        !self.is_shut_out(state)
+            && (state.blocked.is_empty() || !state.blocked.contains(&(self.caller(state), broker)))
     }
 
     fn takes_responses(&self, state: &State) -> bool {
         let broker = Peer::Broker(self.port.place);
-        state.blocked.is_empty() || !state.blocked.contains(&(broker, self.caller(state)))
+        !self.is_shut_out(state)
+            && (state.blocked.is_empty() || !state.blocked.contains(&(broker, self.caller(state))))
+    }
+
+    fn is_shut_out(&self, state: &State) -> bool {
+        let broker = Peer::Broker(self.port.place);
+        !state.shut_out.is_empty() && state.shut_out.contains(&(self.caller(state), broker))
     }
 
     /// The side that opened the connection. Looked up on demand, because the process of a starting broker is not known yet.

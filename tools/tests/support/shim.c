@@ -3,7 +3,8 @@
  *
  *   0  1: fdatasync and fsync fail                 8  how often they failed
  *  16  seconds by which the wall clock is shifted  24  how often the wall clock was read
- *  32  1: fdatasync and fsync block forever
+ *  32  1: fdatasync and fsync block               40  milliseconds by which they are delayed
+ *  48  how often they were blocked or delayed
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -28,10 +29,13 @@ __attribute__((constructor)) static void begin(void) {
     close(file);
 }
 
-/* Blocks like a disk that no longer responds. Only the end of the process ends this. */
+/* Blocks like a disk that is slow, or no longer responds. */
 static void hold(void) {
-    while (board && board[4])
-        pause();
+    if (!board || !(board[4] || board[5]))
+        return;
+    __sync_fetch_and_add(&board[6], 1);
+    for (int64_t waited_ms = 0; board[4] || waited_ms < board[5]; waited_ms += 10)
+        usleep(10 * 1000);
 }
 
 static int fails(void) {

@@ -51,9 +51,24 @@ impl Shim {
         self.read(8)
     }
 
-    /// Blocks all syncs that begin from now on, until the process ends.
+    /// Blocks all syncs that begin from now on, until they are released.
     pub fn hold_syncs(&self) {
         self.write(32, 1);
+    }
+
+    /// Makes each sync take this much longer, until they are released.
+    pub fn delay_syncs(&self, delay_ms: i64) {
+        self.write(40, delay_ms);
+    }
+
+    pub fn release_syncs(&self) {
+        self.write(32, 0);
+        self.write(40, 0);
+    }
+
+    /// The number of syncs that were held or delayed.
+    pub fn hindered_syncs(&self) -> i64 {
+        self.read(48)
     }
 
     /// Shifts the wall clock by this many seconds.

@@ -79,10 +79,8 @@ async fn clients_see_no_anomaly() {
     let mut random = Rng::with_seed(seed);
     let disks = Disks::create();
     let settings = ["storage.free_bytes_min=4MiB"];
-    let mut cluster = match &disks {
-        Some(disks) => Cluster::start_in(&disks.folders(), &settings),
-        None => Cluster::start(&settings),
-    };
+    let folders = disks.as_ref().map(Disks::folders);
+    let mut cluster = Cluster::start_with_shims(folders.as_deref(), &settings);
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
     let client = cluster.client();
     create_topics(&client).await;
