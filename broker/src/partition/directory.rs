@@ -94,8 +94,7 @@ impl Directory {
         self.metrics.log_bytes.set(amount(log_bytes));
         self.metrics.pinned_bytes.set(amount(self.dir.pinned_bytes()));
         self.metrics.set_state(DirectoryState::from(&self.dir.state()));
-        // If the disk does not respond, the metrics keep their last values.
-        if let Ok(space) = self.dir.fs().space(self.dir.path()) {
+        if let Some(space) = self.dir.last_space() {
             self.metrics.free_bytes.set(amount(space.free));
             self.metrics.size_bytes.set(amount(space.total));
         }

@@ -6,8 +6,9 @@ use std::sync::atomic::Ordering;
 use super::error::DirRefusal;
 use super::last_stop::distrust_page_cache;
 use super::open::LogDir;
-use super::state::{DirState, FULL, MARKED, OFFLINE};
+use super::state::{DirState, FULL, MARKED, OFFLINE, lock};
 use crate::defects::{self, Defect};
+use crate::fs::Space;
 
 impl LogDir {
     pub fn state(&self) -> DirState {
@@ -126,10 +127,18 @@ impl LogDir {
         false
     }
 
+    /// The size and free space of the disk at the last [check](Self::check_space); `None` if that failed. Never waits for the
+    /// disk.
+    pub fn last_space(&self) -> Option<Space> {
+        *lock(&self.last_space)
+    }
+
     /// Checks the free space and updates the state. Call this every few seconds. Returns the free bytes, or `None` if
     /// the check failed, which takes the directory offline.
     pub fn check_space(&self) -> Option<u64> {
-        let free = match self.fs.space(&self.path) {
+        let space = self.fs.space(&self.path);
+        *lock(&self.last_space) = space.as_ref().ok().copied();
+        let free = match space {
             Ok(space) => space.free,
             Err(error) => {
                 self.fail(&format!("cannot determine the free space: {error}"));

@@ -16,7 +16,7 @@ use super::last_stop::{LastStop, find_last_stop, trust_page_cache};
 use super::points::{Kind, Points};
 use super::reserve::{self, Reserve};
 use super::state::{Gate, lock};
-use crate::fs::{FileSystem, is_full};
+use crate::fs::{FileSystem, Space, is_full};
 use crate::open_files::OpenFiles;
 use crate::segment::DeletedFiles;
 use crate::state::FolderName;
@@ -54,6 +54,8 @@ pub struct LogDir {
     pub(super) gate: Gate,
     /// Bytes that logs may still allocate before the free space has to be checked again.
     pub(super) free_bytes_left: AtomicU64,
+    /// The result of the last check of the free space.
+    pub(super) last_space: Mutex<Option<Space>>,
     /// The most bytes that a log could not allocate since writes stopped.
     pub(super) refused_bytes: AtomicU64,
     /// Locked while the clean mark is removed or written.
@@ -112,6 +114,7 @@ impl LogDir {
             restored_strays: Mutex::default(),
             gate: Gate::new(fs.exists(&path.join(CLEAN_FILE))),
             free_bytes_left: AtomicU64::new(0),
+            last_space: Mutex::default(),
             refused_bytes: AtomicU64::new(0),
             properties: Mutex::new(properties),
             is_new,
