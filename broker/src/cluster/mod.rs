@@ -16,6 +16,7 @@
 //! decides which brokers are dead. `membership` runs this.
 
 mod appended_file;
+mod check;
 mod controller;
 mod delta;
 mod entry_id;
@@ -53,6 +54,7 @@ mod tests;
 mod voters;
 mod worker;
 
+pub use check::{CheckResult, Finding, cause_of_sickness};
 pub use controller::recover as plan_recovery;
 pub use controller::{
     BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, IsrMember, NewTopic,
@@ -74,10 +76,10 @@ pub use image::{
 pub use lease::{LEASE_MAX, Lease};
 pub use liveness::{HEARTBEAT_INTERVAL, Liveness, LivenessOptions, Verdict};
 pub use membership::{
-    BrokerStatus, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
-    Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence, Reports,
-    choose_voters, copy_metadata, find_other_controller, hand_over_control, join_cluster,
-    register_voter, take_part_in_elections, watch_brokers,
+    BrokerStatus, ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions,
+    DirectoryTrouble, Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions,
+    OtherController, Presence, Reports, choose_voters, copy_metadata, find_other_controller,
+    hand_over_control, join_cluster, register_voter, take_part_in_elections, watch_brokers,
 };
 pub use metadata_error::MetadataError;
 pub use metadata_log::{

@@ -3,8 +3,10 @@
 //! The controller answers the calls of other brokers and monitors their sessions. Every other broker copies the
 //! metadata and sends heartbeats. All tasks run on the control runtime and never touch a partition's log.
 
+mod checking;
 mod controller;
 mod copying;
+mod downtime;
 mod heartbeats;
 mod inquiry;
 mod joining;
@@ -14,8 +16,10 @@ mod tests;
 mod voting;
 mod watching;
 
+pub use checking::ClusterChecker;
 pub use controller::{ControllerRoute, ControllerService, ControllerServiceOptions};
 pub use copying::copy_metadata;
+pub use downtime::Downtimes;
 pub use heartbeats::{BrokerStatus, DirectoryTrouble, Heartbeats, HeartbeatsOptions};
 pub use inquiry::{OtherController, find_other_controller};
 pub use joining::{JoinError, JoinOptions, join_cluster, register_voter};
