@@ -25,6 +25,7 @@ mod membership;
 mod quorum;
 mod recovery;
 mod removal;
+mod slow;
 mod support;
 mod upgrade;
 mod voters;

@@ -106,6 +106,24 @@ fn older_snapshot_changes_nothing() {
     });
 }
 
+/// Raft asks for the snapshot several times a second while a voter is down.
+#[test]
+fn snapshot_is_encoded_only_when_one_is_built() {
+    let mut log = open(&disk(1), NEVER).unwrap();
+    propose(&mut log, &[cluster(), registered(1)]).unwrap();
+    let (_, mut state_machine) = shared(log);
+    run(async {
+        let first = state_machine.get_current_snapshot().await.unwrap().unwrap();
+        state_machine.apply(entries(1, vec![EntryPayload::Blank])).await.unwrap();
+        let again = state_machine.get_current_snapshot().await.unwrap().unwrap();
+        assert_eq!(again.snapshot.as_ptr(), first.snapshot.as_ptr());
+        let built = state_machine.build_snapshot().await.unwrap();
+        assert!(built.meta.last_log_id > first.meta.last_log_id);
+        let current = state_machine.get_current_snapshot().await.unwrap().unwrap();
+        assert_eq!(current.meta, built.meta);
+    });
+}
+
 #[test]
 fn unfitting_change_is_refused_before_it_is_proposed() {
     let mut log = open(&disk(1), NEVER).unwrap();

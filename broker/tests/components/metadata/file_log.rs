@@ -251,3 +251,20 @@ fn propose_topic(log: &mut FileMetadataLog, number: u32) -> Result<(), MetadataL
     }
     propose(log, &[record]).map(drop)
 }
+
+/// On slow links the metadata changes between two pieces. Each observer then made the other one start anew.
+#[test]
+fn observers_share_a_snapshot_while_the_log_grows() {
+    let mut log = open(&disk(1), NEVER).unwrap();
+    propose(&mut log, &[cluster(), registered(1)]).unwrap();
+    let mut observers = [2, 3].map(|seed| open(&disk(seed), NEVER).unwrap());
+    for number in 1..=100 {
+        // Too small for the first entry, so that a snapshot is sent.
+        let observer = &mut observers[usize::from(number % 2)];
+        if observer.image().is_empty() {
+            observer.take_over(log.read_after(observer.position(), 32)).unwrap();
+        }
+        propose(&mut log, &[topic(number, &format!("t{number}"))]).unwrap();
+    }
+    assert!(observers.iter().any(|observer| !observer.image().is_empty()));
+}

@@ -11,6 +11,8 @@ mod network;
 mod observed;
 mod process;
 mod scenarios;
+mod slow;
+mod sync_delays;
 mod world;
 
 use std::time::Duration;

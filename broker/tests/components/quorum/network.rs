@@ -50,6 +50,8 @@ impl Links {
             return Err(PeerError::NoAddress { peer });
         }
         let committed = self.observer.get().committed();
+        let one_way = self.observer.get().round_trip / 2;
+        delay(one_way).await;
         let connected = tokio::time::timeout(CONNECT_MAX, TcpStream::connect((host(to), PORT)));
         let Ok(Ok(mut stream)) = connected.await else {
             return Err(PeerError::Unreachable { peer, reason: "no connection".to_owned() });
@@ -60,6 +62,7 @@ impl Links {
         };
         let broken = |error: io::Error| PeerError::Broken { peer, api, reason: error.to_string() };
         let reply = ClusterReply::decode(answered.await.map_err(broken)?).unwrap();
+        delay(one_way).await;
         match reply {
             ClusterReply::Heartbeat(reply) => {
                 self.observer.get().heartbeat_answered(committed, reply.last);
@@ -72,6 +75,12 @@ impl Links {
             _ => {}
         }
         Ok(reply)
+    }
+}
+
+async fn delay(time: Duration) {
+    if !time.is_zero() {
+        tokio::time::sleep(time).await;
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use thalweg_broker::cluster::{Image, MetadataIndex, ProducerIdBlock};
 use thalweg_protocol::{BrokerId, ProducerId};
@@ -27,6 +28,8 @@ pub struct Observed {
     pub supported: BTreeSet<BrokerId>,
     /// The broker whose requests for support get lost.
     pub muted: Option<BrokerId>,
+    /// The time that each call takes in addition.
+    pub round_trip: Duration,
     /// Images that skipped entries, because they came from a snapshot.
     pub snapshots: u64,
     /// The first broken invariant.

@@ -20,7 +20,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId, TimestampM
 use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -48,6 +48,8 @@ pub struct Machine {
     /// Planted on that thread, too.
     pub defect: Option<Defect>,
     pub observer: Arc<Observer>,
+    /// Makes the voter step down for an hour.
+    pub step_down: Notify,
 }
 
 impl Machine {
@@ -228,6 +230,13 @@ impl Process {
             worker.run();
         }));
         quorum.resume().await?;
+        let (asked, voter) = (Arc::clone(machine), quorum.clone());
+        tokio::spawn(async move {
+            loop {
+                asked.step_down.notified().await;
+                voter.step_down(Duration::from_hours(1));
+            }
+        });
         let service = ControllerService::new(ControllerServiceOptions {
             broker,
             liveness: LivenessOptions { session_max: SESSION, quarantine: Duration::ZERO },

@@ -81,6 +81,13 @@ fn controller_that_is_cut_off_fences_nobody() {
     let scenario: Scenario = |world, controller, others| {
         world.isolate(controller);
         world.until_served(&others)?;
+        // Without heartbeats the controller plans no change by itself.
+        let (broker, replicas) = (others[0], Vec::new());
+        let broker_epoch = world.image().broker(broker).unwrap().epoch;
+        let fence = ControllerRequest::ChangeFence { broker, broker_epoch, fenced: true, replicas };
+        let id = RequestId { broker, incarnation: 0, sequence: 0 };
+        let request = fence.encode(METADATA_VERSION);
+        world.call_from_outside(controller, ClusterCall::Submit { id, request });
         world.pass(A_WHILE)
     };
     check(scenario, Defect::FenceWithoutMajority, "another image");

@@ -8,12 +8,14 @@ use thalweg_broker::cluster::{BrokerLink, ClusterCall, ClusterReply, Image};
 use thalweg_protocol::BrokerId;
 use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::sim::{Crash, SimDisk};
+use tokio::sync::Notify;
 use turmoil::{Builder, Sim};
 
 use super::Totals;
 use super::network::{BROKERS, Links, host};
 use super::observed::Observer;
 use super::process::{self, Machine, blank_disk};
+use super::sync_delays::SyncDelays;
 use crate::histories::Verdict;
 
 /// The simulated time between two steps of the simulation.
@@ -31,6 +33,7 @@ pub struct World {
     pub random: fastrand::Rng,
     pub observer: Arc<Observer>,
     machines: Vec<Arc<Machine>>,
+    sync_delays: Arc<SyncDelays>,
     power_cuts: u64,
     lost_disks: u64,
     outside_calls: u64,
@@ -44,12 +47,14 @@ impl World {
     pub fn with_defect(seed: u64, defect: Option<Defect>) -> Self {
         let mut builder = Builder::new();
         builder.rng_seed(seed).tick_duration(TICK).max_message_latency(DELAY_MAX);
+        // A link that was held delivers all its new connections at once.
+        builder.tcp_capacity(4_096);
         let mut sim = builder.simulation_duration(Duration::MAX).build();
         let observer = Arc::<Observer>::default();
         let machines = BROKERS.map(|broker| {
             let (disk, thread) = (Mutex::new(blank_disk(seed)), Mutex::default());
-            let observer = Arc::clone(&observer);
-            let machine = Arc::new(Machine { broker, disk, thread, defect, observer });
+            let (observer, step_down) = (Arc::clone(&observer), Notify::new());
+            let machine = Arc::new(Machine { broker, disk, thread, defect, observer, step_down });
             let started = Arc::clone(&machine);
             sim.host(host(broker), move || process::run(Arc::clone(&started)));
             machine
@@ -60,6 +65,7 @@ impl World {
             random,
             observer,
             machines: machines.into(),
+            sync_delays: Arc::default(),
             power_cuts: 0,
             lost_disks: 0,
             outside_calls: 0,
@@ -71,6 +77,7 @@ impl World {
         let end = self.sim.elapsed() + time;
         while self.sim.elapsed() < end {
             self.sim.step().map_err(|error| format!("a broker has stopped: {error}"))?;
+            self.sync_delays.advance(self.sim.elapsed());
             // The threads that write the logs need real time.
             std::thread::yield_now();
         }
@@ -165,6 +172,7 @@ impl World {
         }
         let disk = self.disk(broker);
         disk.crash_at_sync(1);
+        self.delay_syncs(broker, Duration::ZERO);
         self.sim.crash(host(broker));
         let thread = self.machine(broker).thread.lock().unwrap().take();
         // It panics if it has just started a timer of the runtime that is gone.
@@ -187,6 +195,20 @@ impl World {
         if !self.sim.is_host_running(host(broker)) {
             self.sim.bounce(host(broker));
         }
+    }
+
+    pub fn delay_syncs(&self, broker: BrokerId, delay: Duration) {
+        self.sync_delays.set(broker, &self.disk(broker), delay);
+    }
+
+    pub fn delayed_syncs(&self) -> u64 {
+        self.sync_delays.delayed()
+    }
+
+    /// Makes a voter step down for an hour.
+    pub fn step_down(&mut self, broker: BrokerId) -> Verdict {
+        self.machine(broker).step_down.notify_one();
+        self.pass(TICK)
     }
 
     /// Keeps a voter from getting support for its elections, or ends that.
@@ -260,6 +282,9 @@ impl World {
 impl Drop for World {
     /// Leaves no thread behind.
     fn drop(&mut self) {
+        for broker in BROKERS {
+            self.delay_syncs(broker, Duration::ZERO);
+        }
         if !std::thread::panicking() {
             for broker in BROKERS {
                 self.cut_power(broker);
