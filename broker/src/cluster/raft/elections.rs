@@ -39,8 +39,9 @@ const TURN: Duration = Duration::from_millis(75);
 /// The time for a supported candidate to sync its own vote and ask for the others.
 const PROMISE: Duration = Duration::from_millis(1_500);
 
-/// The time in which the voter with the first turn refuses to give way. It may be the one whose requests get lost.
-const INSISTING_MAX: Duration = Duration::from_secs(1);
+/// The time in which the voter with the first turn refuses to give way: enough for both to open their connections, and
+/// limited, because it may be the voter whose requests get lost.
+const INSISTING_MAX: Duration = Duration::from_millis(1_500);
 
 /// The longest time for an election. It usually ends earlier, with the last answer.
 const STANDING_MAX: Duration = Duration::from_secs(10);
@@ -258,7 +259,7 @@ mod tests {
             elections
         };
         assert!(!asking().support(at(1_150), request(0), 0.0));
-        assert!(asking().support(at(2_000), request(0), 0.0), "its own requests get lost");
+        assert!(asking().support(at(2_500), request(0), 0.0), "its own requests get lost");
         let longer = SupportRequest { theirs: last(3, 11), ..request(0) };
         assert!(asking().support(at(1_150), longer, 0.0));
         let mut second = asking();

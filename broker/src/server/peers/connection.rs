@@ -164,11 +164,11 @@ impl PeerConnection {
         give_up: impl Future<Output = ()>,
     ) -> Result<R::Response, PeerError> {
         let mut sent = self.send(request, deadline).await?;
-        tokio::select! {
+        let reason = tokio::select! {
             answer = &mut sent.answer => return self.read_answer::<R>(answer.ok()),
-            () = sleep_until(deadline) => {}
-            () = give_up => {}
-        }
+            () = sleep_until(deadline) => None,
+            () = give_up => Some("the first connection to that broker has ended".to_owned()),
+        };
         let mut reads = sent.reads;
         while self.calls.reads() != reads {
             reads = self.calls.reads();
@@ -176,7 +176,12 @@ impl PeerConnection {
                 return self.read_answer::<R>(answer.ok());
             }
         }
-        Err(self.overdue::<R>(&sent))
+        Err(match reason {
+            Some(reason) => {
+                PeerError::Broken { peer: self.name.clone(), api: R::API.name(), reason }
+            }
+            None => self.overdue::<R>(&sent),
+        })
     }
 
     /// Queues a request behind earlier ones.

@@ -120,7 +120,7 @@ async fn silence_ends_calls_and_transfers_early() {
     let both = async { tokio::join!(send(Bytes::new()), send(large)) };
     let (small, large) = timeout(PATIENCE, both).await.unwrap();
     assert!(matches!(small, Err(PeerError::Broken { .. })), "{small:?}");
-    assert!(matches!(large, Err(PeerError::TimedOut { .. })), "{large:?}");
+    assert!(matches!(large, Err(PeerError::Broken { .. })), "{large:?}");
     cut.send_replace(false);
     let again = async { while send(Bytes::new()).await.is_err() {} };
     timeout(PATIENCE, again).await.unwrap();
