@@ -9,9 +9,9 @@
 //! | at least seven live brokers | five |
 //! | an operator has chosen voters | these |
 //!
-//! New voters are spread over racks. A voter stays until its broker is removed, or is fenced for [`REPLACED_AFTER`] while a
-//! live broker can take its place. A voter may restart without its disk and then needs a new Raft log, so the same set is
-//! returned again after each restart of a voter.
+//! A voter stays until its broker is removed, or a live broker can take its place and either the voter has been fenced for
+//! [`REPLACED_AFTER`] or the other broker spreads the voters better over racks. A voter may restart without its disk and then
+//! needs a new Raft log, so the same set is returned again after each restart of a voter.
 //!
 //! Invariants: only live brokers become voters; more than half of a new set is live.
 
@@ -89,7 +89,8 @@ impl VoterSelection {
         }
     }
 
-    /// Chooses one broker after the other: the controller, other voters, live brokers, and last the voters to replace.
+    /// Chooses one broker after the other: the controller first, the voters to replace last. In between, the rack with the fewest
+    /// voters goes first, and within equal racks a broker that votes already.
     fn best(&self, image: &Image, current: &[BrokerId], now: Monotonic) -> Vec<BrokerId> {
         let is_voter = |broker: &Broker| current.contains(&broker.id);
         let is_lost = |broker: &Broker| {
@@ -106,11 +107,12 @@ impl VoterSelection {
                 let rank = match (is_voter(one), is_lost(one)) {
                     _ if one.id == image.controller() => 0,
                     (true, false) => 1,
+                    (false, _) if one.troubled.is_empty() => 1,
                     (false, _) => 2,
                     (true, true) => 3,
                 };
                 let same_rack = chosen.iter().filter(|it| it.rack.is_some() && it.rack == one.rack);
-                (rank, one.fenced, same_rack.count(), one.id)
+                (rank, same_rack.count(), !is_voter(one), one.fenced, one.id)
             };
             let Some((place, _)) = open.iter().enumerate().min_by_key(cost) else { break };
             chosen.push(open.swap_remove(place));

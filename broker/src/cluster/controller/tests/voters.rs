@@ -93,7 +93,7 @@ fn parse(row: &str) -> (Cluster, VoterSelection) {
 
 #[test]
 fn next_voters() {
-    let table: [(&str, &str, &[i32]); 28] = [
+    let table: [(&str, &str, &[i32]); 33] = [
         ("one broker", "1*", &[]),
         ("two brokers", "1* 2", &[]),
         ("a third one that is not live yet", "1* 2 3-", &[]),
@@ -102,9 +102,14 @@ fn next_voters() {
         ("a settled quorum", "1* 2* 3* 4 5 6", &[]),
         ("one rack for each", "1a* 2a 3a 4b 5c", &[1, 4, 5]),
         ("more voters than racks", "1a* 2a 3b 4b 5b", &[1, 2, 3]),
-        ("racks do not move voters", "1a* 2a* 3a* 4b 5c", &[]),
+        ("racks that join later", "1a* 2a* 3a* 4b 5c", &[1, 4, 5]),
+        ("a third rack that joins later", "1a* 2a* 3b* 4c", &[1, 3, 4]),
+        ("a third rack that is not live", "1a* 2a* 3b* 4c-", &[]),
+        ("no rack would be added", "1a* 2a* 3b* 4b 5a", &[]),
+        ("the only voter of a rack restarts", "1a* 2a 3b* 4c*-", &[]),
+        ("a voter restarts beside a broker of its rack", "1a* 2b* 3c*- 4c", &[]),
         ("seven live brokers", "1* 2* 3* 4 5 6 7", &[1, 2, 3, 4, 5]),
-        ("five voters in three racks", "1a* 2a* 3a* 4a 5b 6b 7c", &[1, 2, 3, 5, 7]),
+        ("five voters in three racks", "1a* 2a* 3a* 4a 5b 6b 7c", &[1, 2, 5, 6, 7]),
         ("six of seven live", "1* 2* 3* 4 5 6 7-", &[]),
         ("five voters stay when brokers stop", "1* 2* 3* 4* 5* 6- 7-", &[]),
         ("a voter that restarts", "1* 2* 3*- 4", &[]),
