@@ -8,7 +8,7 @@ use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicPartition};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Context, Failure, Services};
-use crate::cluster::{CreatedTopic, Image, NewTopic, Refusal, TopicChange, TopicSelector};
+use crate::cluster::{CreatedTopic, Each, Image, NewTopic, Refusal, TopicChange, TopicSelector};
 use crate::config::{BrokerConfig, LikelySeconds};
 use crate::partition::refusal_of_all;
 
@@ -75,8 +75,7 @@ pub(super) async fn create(
         .collect();
     let no_space = no_space(&services);
     let validate_only = request.validate_only || no_space.is_some();
-    let results =
-        services.metadata.create_topics(request.topics, validate_only, context.timeout).await?;
+    let results = create_once_formed(&services, request.topics, validate_only, deadline).await?;
     let mut topics = Vec::with_capacity(names.len());
     for ((name, likely_seconds), result) in names.into_iter().zip(likely_seconds).zip(results) {
         let created = result.map_err(Failure::from);
@@ -90,6 +89,35 @@ pub(super) async fn create(
         topics.push((name, created));
     }
     Ok(Created { topics, config: Arc::clone(&services.config) })
+}
+
+/// The number of brokers from which a cluster can give a topic its default number of replicas.
+const FORMED_BROKERS: usize = 3;
+
+/// Asks the controller. While the cluster is being formed, it refuses topics that need more brokers. Kafka's admin clients do not
+/// repeat such a request, so this waits for the brokers, for up to half of the time.
+async fn create_once_formed(
+    services: &Services,
+    topics: Vec<NewTopic>,
+    validate_only: bool,
+    deadline: Instant,
+) -> Result<Each<CreatedTopic>, Failure> {
+    let metadata = &services.metadata;
+    let left = || deadline.saturating_duration_since(Instant::now());
+    let is_formed = |image: &Arc<Image>| image.brokers().len() >= FORMED_BROKERS;
+    if services.config.join.is_empty() || is_formed(&metadata.image()) {
+        return Ok(metadata.create_topics(topics, validate_only, left()).await?);
+    }
+    let needs_brokers = |result: &Result<CreatedTopic, Refusal>| {
+        result.as_ref().is_err_and(|refusal| refusal.code() == ErrorCode::LeaderNotAvailable)
+    };
+    let (mut newest, waiting_ends) = (metadata.subscribe(), deadline - left() / 2);
+    while metadata.create_topics(topics.clone(), true, left()).await?.iter().any(needs_brokers) {
+        if !matches!(timeout_at(waiting_ends, newest.changed()).await, Ok(Ok(()))) {
+            break;
+        }
+    }
+    Ok(metadata.create_topics(topics, validate_only, left()).await?)
 }
 
 /// How long other responses of a connection may wait for one that creates topics.

@@ -9,12 +9,19 @@
 //! Two brokers never form separate clusters. If each has found the other's current incarnation, only the lower one may form
 //! a cluster. If A decided while it knew an earlier incarnation of B, the new B cannot form one: it waits until A has found
 //! it, and A stops asking once it has decided.
+//!
+//! The list may be one name with the addresses of all brokers, which appear one after the other. A broker that sees more addresses
+//! than others asks these, too, so it waits for them or joins them. Nothing says when the addresses are complete, so such a list
+//! needs [`SHARED_NAME_BROKERS_MIN`] brokers.
+
+mod names;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, ClusterId};
 
+pub use self::names::{JoinEntry, broker_count, listed_brokers};
 use super::entry_id::MetadataIndex;
 use super::field::variants;
 use super::identity::{IdentityError, StartRole};
@@ -25,6 +32,9 @@ use crate::transport::PeerError;
 /// The time for which two brokers must find different sets of brokers before their lists count as different. Until then,
 /// one of the brokers may just have restarted.
 const DIFFERENCE_MAX: Duration = Duration::from_secs(3);
+
+/// The number of brokers that form a cluster under one name. Two could be blank brokers of a cluster whose third one is away.
+const SHARED_NAME_BROKERS_MIN: usize = 3;
 
 variants! {
     /// The plan of a broker that belongs to no cluster, as it tells it to others.
@@ -92,6 +102,16 @@ pub enum Waiting {
         "{0} only joins a cluster that others have formed: start it with the same `join` list as this broker, and without `cluster_id`"
     )]
     OnlyJoins(String),
+    /// This broker does not form clusters, and the others have none either.
+    #[error(
+        "no broker of `join` has a cluster, and with `cluster_id` this broker only joins one: to form a new cluster, start all of them without `cluster_id`"
+    )]
+    ClusterId,
+    /// The only name of the list leads to too few brokers.
+    #[error(
+        "the name in `join` leads to {0} of the {SHARED_NAME_BROKERS_MIN} brokers that form a cluster under one name: start more; for a smaller cluster, name each broker in `join`, or start the first one without `join`"
+    )]
+    TooFew(usize),
     /// A broker has not found all brokers of its own list.
     #[error("{address} has no answer from {missing} yet")]
     Incomplete {
@@ -141,6 +161,10 @@ pub struct Forming {
     plan: BlankBroker,
     /// Whether it has found itself in its list.
     is_listed: bool,
+    /// Whether the list is one name, whose addresses may still change.
+    has_shared_name: bool,
+    /// The cluster in the configuration. The broker then forms none: its disk may only be unmounted.
+    configured: Option<ClusterId>,
     /// The sets of brokers found by another broker and by this one, if they differ, and since when.
     difference: Option<(BTreeSet<u64>, BTreeSet<u64>, Monotonic)>,
 }
@@ -150,7 +174,20 @@ impl Forming {
     pub fn new(incarnation: u64, list: impl IntoIterator<Item = String>) -> Self {
         let list = list.into_iter().map(|address| (address, None)).collect();
         let plan = BlankBroker::Waits { list };
-        Self { incarnation, plan, is_listed: false, difference: None }
+        let (configured, difference) = (None, None);
+        Self { incarnation, plan, is_listed: false, has_shared_name: false, configured, difference }
+    }
+
+    /// The same broker if its list is one name for all brokers.
+    #[must_use]
+    pub fn with_shared_name(self) -> Self {
+        Self { has_shared_name: true, ..self }
+    }
+
+    /// The same broker if it may only join this cluster.
+    #[must_use]
+    pub fn only_joining(self, cluster: ClusterId) -> Self {
+        Self { configured: Some(cluster), plan: BlankBroker::OnlyJoins, ..self }
     }
 
     /// The description of this broker for others. After each step it must be published before the step is carried out.
@@ -165,7 +202,9 @@ impl Forming {
 
     /// Decides on the next step once all addresses were asked.
     pub fn step(&mut self, list: &[(String, ListedBroker)], now: Monotonic) -> FormingStep {
-        let step = join(list).unwrap_or_else(|| self.form(list, now));
+        let is_configured = |(_, found): &(String, ListedBroker)| matches!(found, ListedBroker::Member { cluster, .. } if Some(*cluster) == self.configured);
+        let joins = list.iter().position(is_configured).map(FormingStep::Join);
+        let step = joins.or_else(|| join(list)).unwrap_or_else(|| self.form(list, now));
         if matches!(step, FormingStep::Join(_) | FormingStep::Form) {
             self.plan = BlankBroker::Decided;
         }
@@ -178,6 +217,10 @@ impl Forming {
         let is_complete = ours.iter().all(|(_, incarnation)| incarnation.is_some());
         let is_listed = list.iter().any(|(_, found)| *found == ListedBroker::Itself);
         self.is_listed |= is_listed;
+        if self.configured.is_some() {
+            let waiting = absent(list).unwrap_or(Waiting::ClusterId);
+            return FormingStep::Wait(waiting);
+        }
         let found = incarnations(&ours);
         let waiting = obstacle(list, is_listed);
         let difference = difference(list, &ours).filter(|_| waiting.is_none());
@@ -194,11 +237,15 @@ impl Forming {
             let is_same = |(a, b, _): &(_, _, Monotonic)| (a, b) == (&theirs, &found);
             let since = since.filter(is_same).map_or(now, |(.., since)| since);
             self.difference = Some((theirs, found, since));
-            return if now.since(since) < DIFFERENCE_MAX {
+            // Brokers learn of new addresses of a name at different times.
+            return if self.has_shared_name || now.since(since) < DIFFERENCE_MAX {
                 FormingStep::Wait(Waiting::Different(difference))
             } else {
                 FormingStep::Refuse(FormingError::Different(difference))
             };
+        }
+        if self.has_shared_name && found.len() < SHARED_NAME_BROKERS_MIN {
+            return FormingStep::Wait(Waiting::TooFew(found.len()));
         }
         if found.len() == 1 {
             return FormingStep::Refuse(FormingError::Alone);
@@ -253,13 +300,8 @@ fn obstacle(list: &[(String, ListedBroker)], is_listed: bool) -> Option<Waiting>
     if let Some(address) = plan_is(&BlankBroker::Decided) {
         return Some(Waiting::Decided(address));
     }
-    let absent = list.iter().filter_map(|(address, found)| match found {
-        ListedBroker::Absent(reason) => Some((address.clone(), reason.clone())),
-        _ => None,
-    });
-    let absent: Vec<_> = absent.collect();
-    if !absent.is_empty() {
-        return Some(Waiting::Absent(absent));
+    if let Some(absent) = absent(list) {
+        return Some(absent);
     }
     if !is_listed {
         return Some(Waiting::NotListed);
@@ -272,6 +314,16 @@ fn obstacle(list: &[(String, ListedBroker)], is_listed: bool) -> Option<Waiting>
         let missing = joined(missing.map(|(address, _)| address));
         (!missing.is_empty()).then(|| Waiting::Incomplete { address: address.clone(), missing })
     })
+}
+
+/// The addresses without an answer, if there are any.
+fn absent(list: &[(String, ListedBroker)]) -> Option<Waiting> {
+    let absent = list.iter().filter_map(|(address, found)| match found {
+        ListedBroker::Absent(reason) => Some((address.clone(), reason.clone())),
+        _ => None,
+    });
+    let absent: Vec<_> = absent.collect();
+    (!absent.is_empty()).then_some(Waiting::Absent(absent))
 }
 
 /// The first broker whose set of found brokers differs from this broker's, with that set.

@@ -15,6 +15,7 @@
 //! and elects it (`raft`). The other brokers copy its log (`observer`). All send it heartbeats, from which `liveness`
 //! decides which brokers are dead. `membership` runs this.
 
+mod address_problems;
 mod appended_file;
 mod check;
 mod controller;
@@ -54,6 +55,7 @@ mod tests;
 mod voters;
 mod worker;
 
+pub use address_problems::{AddressProblem, Advertised, address_problems};
 pub use check::{CheckResult, Finding, cause_of_sickness};
 pub use controller::recover as plan_recovery;
 pub use controller::{
@@ -66,7 +68,10 @@ pub use controller::{
 pub use delta::Delta;
 pub use entry_id::{EntryId, LastEntry, MetadataIndex, Term};
 pub use file_log::{FileMetadataLog, FileMetadataLogOptions};
-pub use forming::{BlankBroker, Forming, FormingError, FormingStep, ListedBroker, continue_alone};
+pub use forming::{
+    BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
+    continue_alone, listed_brokers,
+};
 pub use handle::MetadataHandle;
 pub use identity::{Claim, Found, IdentityError, StartRole, start_role};
 pub use image::{

@@ -59,6 +59,8 @@ pub enum ClusterCall {
     Resigned,
     /// Asks any broker whether a log directory of `broker` is an older copy of the registered one.
     CheckDirectory { broker: BrokerId, directory: RegisteredDirectory },
+    /// Tells any broker the addresses of the caller, which the metadata may not have yet. Since metadata version 4.
+    Announce { broker: BrokerId, endpoints: Vec<Endpoint> },
     /// Tells the controller how a broker is doing. Sent from metadata version 4 on.
     ReportUsage(Usage),
 }
@@ -163,6 +165,8 @@ pub enum ClusterReply {
     OlderCopy(bool),
     /// The registration has an older copy of a disk. The caller must repeat it with this epoch of the registered start.
     ConfirmOlderCopy(BrokerEpoch),
+    /// The registered and announced addresses of all brokers, including the one that replies.
+    Addresses(Vec<(BrokerId, Vec<Endpoint>)>),
     /// The usage was noted at this time of the controller's wall clock.
     Time(TimestampMs),
 }

@@ -1,7 +1,7 @@
 //! The addresses in the configuration: listeners, brokers to join, and voters.
 
 use std::fmt;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
 
 use thalweg_protocol::BrokerId;
@@ -25,6 +25,21 @@ pub struct AddressError(pub String);
 impl Address {
     pub fn new(host: impl Into<String>, port: u16) -> Self {
         Self { host: host.into(), port }
+    }
+
+    /// The host, unless it is a name.
+    pub fn ip(&self) -> Option<IpAddr> {
+        self.host.parse().ok().map(|ip: IpAddr| ip.to_canonical())
+    }
+
+    /// Whether the host means the machine of whoever connects to it.
+    pub fn is_loopback(&self) -> bool {
+        self.host.eq_ignore_ascii_case("localhost") || self.ip().is_some_and(|ip| ip.is_loopback())
+    }
+
+    /// Whether the host means all addresses of a machine, as `0.0.0.0` does.
+    pub fn is_unspecified(&self) -> bool {
+        self.host == "0" || self.ip().is_some_and(|ip| ip.is_unspecified())
     }
 }
 

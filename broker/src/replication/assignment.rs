@@ -11,6 +11,7 @@
 mod changes;
 mod create;
 mod folders;
+mod former_disks;
 mod lost_groups;
 mod plan;
 mod strays;
@@ -62,6 +63,8 @@ pub struct Assignment {
     pending: BTreeSet<TopicPartition>,
     /// Lost partitions of groups that the operator gives up, until the controller has ordered new ones.
     lost_groups: BTreeSet<TopicPartition>,
+    /// The replicas that were on this broker's former disks when it started with other ones.
+    former_replicas: BTreeSet<TopicPartition>,
     /// Folders whose files must be removed.
     deleted: Vec<(Arc<LogDir>, PathBuf)>,
     /// The replicas whose leader has changed since [`Assignment::take_followed`], with the new leader.
@@ -79,8 +82,18 @@ struct Created {
 impl Assignment {
     pub fn new(options: AssignmentOptions) -> Self {
         let (done, created, pending, lost_groups) = Default::default();
-        let (deleted, followed, changes) = Default::default();
-        Self { options, done, created, pending, lost_groups, deleted, followed, changes }
+        let (former_replicas, deleted, followed, changes) = Default::default();
+        Self {
+            options,
+            done,
+            created,
+            pending,
+            lost_groups,
+            former_replicas,
+            deleted,
+            followed,
+            changes,
+        }
     }
 
     /// Applies an image. The returned requests commit the directories of new replicas; a later image that contains
@@ -108,6 +121,7 @@ impl Assignment {
         }
         if self.done.is_empty() {
             self.compare_folders(image);
+            self.find_former_disks(image);
         }
         let pending = std::mem::take(&mut self.pending);
         let plan = Plan::between(&self.done, image, me, pending, |at| self.local(at));
@@ -145,13 +159,17 @@ impl Assignment {
         self.changes.log();
         self.done = Arc::clone(image);
         self.options.table.notify_image_applied(image.index().get());
-        let requests = [self.to_replace(), self.to_report(image), self.to_assign()];
+        let requests =
+            [self.to_replace(), self.to_copy_again(image), self.to_report(image), self.to_assign()];
         requests.into_iter().flatten().collect()
     }
 
     /// Whether work for the last applied image remains.
     pub fn is_pending(&self) -> bool {
-        !self.pending.is_empty() || !self.created.is_empty() || !self.lost_groups.is_empty()
+        !self.pending.is_empty()
+            || !self.created.is_empty()
+            || !self.lost_groups.is_empty()
+            || self.to_copy_again(&self.done).is_some()
     }
 
     /// The replicas whose leader has changed since the last call, with the broker from which to fetch now, or

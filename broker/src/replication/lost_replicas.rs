@@ -1,5 +1,6 @@
-//! Finds the replicas of this broker that it cannot use until an operator acts.
+//! Finds the replicas of this broker that it cannot use until they are copied again, or their disk is back.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_protocol::{DirectoryId, TopicPartition};
@@ -21,4 +22,30 @@ pub fn lost_replicas<'a>(
         replica.directory != DirectoryId::NONE
             && (known.offline.contains(&replica.directory) || table.is_offline(at))
     })
+}
+
+/// The replicas that other brokers have, too, if this broker has started without every one of them: all its disks were exchanged.
+/// Empty if only some disks are missing. Call this before the broker creates folders.
+pub fn replicas_on_former_disks(image: &Image, table: &Table) -> BTreeSet<TopicPartition> {
+    let mut former = BTreeSet::new();
+    for (topic, partition) in image.partitions().filter(|(_, it)| it.replicas.len() > 1) {
+        if is_on_missing_disk(partition, table) {
+            former.insert(TopicPartition::new(topic.id, partition.index));
+        } else if directory(partition, table).is_some() {
+            return BTreeSet::new();
+        }
+    }
+    former
+}
+
+/// Whether this broker's replica is in a log directory that this start does not have.
+pub(super) fn is_on_missing_disk(partition: &Partition, table: &Table) -> bool {
+    let is_missing = |id| table.directories().iter().all(|it| it.dir().directory_id() != id);
+    directory(partition, table).is_some_and(is_missing)
+}
+
+/// The log directory of this broker's replica, if it has one.
+fn directory(partition: &Partition, table: &Table) -> Option<DirectoryId> {
+    let directory = partition.replica(table.me())?.directory;
+    (directory != DirectoryId::NONE).then_some(directory)
 }

@@ -35,7 +35,7 @@ pub use isr_reporter::{IsrBatch, IsrReporter, isr_changes};
 pub use leader_sessions::{LeaderSessions, OlderIncarnation, OpenFetch, Reads, Started};
 pub use leaders::Leaders;
 pub use log_reports::LogReports;
-pub use lost_replicas::lost_replicas;
+pub use lost_replicas::{lost_replicas, replicas_on_former_disks};
 pub use messages::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced, SyncedEnd,
 };

@@ -1,6 +1,7 @@
 //! Starts a broker in this order: listen and respond to probes of other brokers, open the log directories, read the
 //! metadata, register, recover the partitions, serve clients.
 
+mod addresses;
 mod checks;
 mod cluster;
 mod directories;
@@ -16,6 +17,7 @@ mod recovery;
 mod removal;
 mod sockets;
 mod standing;
+mod succession;
 mod supervision;
 mod upgrade;
 
@@ -106,6 +108,8 @@ impl Broker {
         show_controller(&lease, &parts.listening.metrics);
         parts.follow_recoveries();
         parts.retire_if_removed();
+        parts.report_succession();
+        parts.report_addresses();
         parts.upgrade_after_delay();
         let assignment = parts.assign()?;
         let followers = parts.serve_followers();

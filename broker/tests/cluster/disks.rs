@@ -105,13 +105,15 @@ async fn power_cut_moves_leadership_to_others() {
 }
 
 #[tokio::test]
-async fn blank_disk_counts_only_after_a_rebuild() {
+async fn blank_disk_counts_only_once_it_has_the_records() {
     let mut cluster = Cluster::start_with_sole_controller(3);
     let client = cluster.client_of(1);
     let topic = topic_on(&client, &[2, 3], &[]).await;
     partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
     publish(&client, &topic, "kept").await;
     cluster.abandon_broker(2);
+    partition_until(&client, &topic, "in sync on the other", |it| it.isr.len() == 1).await;
+    assert!(cluster.stop_broker(3));
     std::fs::remove_dir_all(&cluster.config(2).data_dirs[0]).unwrap();
     let mut blank = cluster.config(2);
     blank.node_id = Some(BrokerId::new(2));
@@ -129,16 +131,10 @@ async fn blank_disk_counts_only_after_a_rebuild() {
         }
     })
     .await;
-    partition_until(&client, &topic, "led by the other", |it| it.leader.get() == 3).await;
-
-    assert!(cluster.stop_broker(3));
     let nobody = |it: &DescribedPartition| it.leader.get() < 0 && it.isr == [BrokerId::new(3)];
     partition_until(&client, &topic, "without a leader", nobody).await;
-    cluster.start_broker(3);
-    partition_until(&client, &topic, "led again", |it| it.leader.get() == 3).await;
 
-    let ordered = within(client.admin().rebuild_replicas(BrokerId::new(2))).await.unwrap();
-    assert!(ordered.replicas >= 1 && ordered.without_copy == 0, "{ordered:?}");
+    cluster.start_broker(3);
     partition_until(&client, &topic, "in sync on both again", |it| it.isr.len() == 2).await;
     within(async { while !cluster.ready(2).await.contains("200 OK") {} }).await;
     assert!(cluster.stop_broker(3));

@@ -2,15 +2,19 @@
 
 use std::net::SocketAddr;
 
-use thalweg_broker::config::{Address, BrokerConfig};
+use thalweg_broker::config::{Address, BrokerConfig, Protocol};
 
 /// Returns the command, or says what is missing. Without a secret, brokers accept each other over loopback only.
 pub(super) fn command(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
-    let first = config.listeners.first().zip(listen.first());
-    let Some((listener, bound)) = first else { return String::new() };
+    let mut listeners = config.listeners.iter().zip(listen);
+    let Some((listener, bound)) = listeners.find(|(it, _)| it.protocol != Protocol::Kafka) else {
+        return "not without a listener for brokers: add one without kafka://".to_owned();
+    };
     let bound_at = Address::new(&listener.address.host, bound.port());
     let join = listener.advertised.as_ref().unwrap_or(&bound_at);
-    let is_local = listen.iter().all(|address| address.ip().is_loopback());
+    let is_local = join.is_loopback()
+        || join.is_unspecified()
+        || *join == bound_at && bound.ip().is_loopback();
     let secret = config.cluster_secret_file.as_ref().map(|file| file.display());
     match (is_local, secret) {
         (true, None) => format!("thalweg serve --join {join}"),
@@ -18,15 +22,27 @@ pub(super) fn command(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
             format!("thalweg serve --join {join} --cluster-secret-file {secret}")
         }
         (false, Some(secret)) => format!(
-            "thalweg serve --join {join} --listen HOST:{} --cluster-secret-file {secret}\n           \
+            "thalweg serve --join {join} {} --cluster-secret-file {secret}\n           \
              with the other machine's address for HOST, and a copy of the secret file",
-            join.port
+            same_listeners(config, listen)
         ),
         (false, None) => {
             "not without a secret: start this broker, too, with --cluster-secret-file FILE"
                 .to_owned()
         }
     }
+}
+
+/// The options that give another machine listeners like those of this broker. Their number and order must be the same.
+fn same_listeners(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
+    let listeners = config.listeners.iter().zip(listen).map(|(listener, bound)| {
+        let port = listener.advertised.as_ref().map_or(bound.port(), |address| address.port);
+        match listener.protocol {
+            Protocol::Auto => format!("--listen HOST:{port}"),
+            protocol => format!("--listen {protocol}://HOST:{port}"),
+        }
+    });
+    listeners.collect::<Vec<_>>().join(" ")
 }
 
 #[cfg(test)]
@@ -44,6 +60,19 @@ mod tests {
         };
         let found = command(&config, &[bound.parse().unwrap()]);
         assert_eq!(found.lines().next(), Some(expected));
+    }
+
+    #[test]
+    fn command_repeats_the_listeners_in_their_order() {
+        let at = |port| Listener::at(Address::new("10.0.0.1", port));
+        let config = BrokerConfig {
+            listeners: vec![Listener { protocol: Protocol::Kafka, ..at(9092) }, at(9093)],
+            cluster_secret_file: Some("secret".into()),
+            ..BrokerConfig::default()
+        };
+        let found = command(&config, &[9092, 9093].map(|port| ([10, 0, 0, 1], port).into()));
+        let expected = "--join 10.0.0.1:9093 --listen kafka://HOST:9092 --listen HOST:9093 ";
+        assert!(found.contains(expected), "{found}");
     }
 
     #[test]

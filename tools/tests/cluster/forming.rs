@@ -164,6 +164,7 @@ async fn broker_with_a_cluster_id_forms_nothing() {
     let list = group.list(&[0, 1]);
     let free = group.start(0, &list, &[]);
     let cluster = "cluster_id=6f3f2e0c-7c2a-4a57-9d0b-0c7a2c1f5b11";
-    let _bound = group.start(1, &list, &["--set", cluster]);
+    let bound = group.start(1, &list, &["--set", cluster]);
     free.says(&format!("{} only joins a cluster", group.ports[1].address), 1).await;
+    bound.says("start all of them without `cluster_id`", 1).await;
 }

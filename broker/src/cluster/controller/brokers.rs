@@ -7,7 +7,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, 
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Each, Refusal, Rules, election, replicas};
+use super::{Each, Refusal, Rules, coordinators, election, replicas};
 use crate::cluster::field::fields;
 use crate::cluster::image::{Broker, Image, Replica};
 use crate::cluster::record::{
@@ -72,6 +72,7 @@ pub(in crate::cluster) fn change_fence(
     )?;
     if !fenced {
         replicas::grow_internal_topics(&mut plan, rules)?;
+        coordinators::spread(&mut plan)?;
     }
     Ok(plan.into_records())
 }

@@ -5,6 +5,7 @@
 
 mod brokers;
 mod configs;
+mod coordinators;
 mod election;
 mod isr;
 mod manual_placement;
@@ -19,6 +20,7 @@ mod registration;
 mod removal;
 mod replicas;
 mod rules;
+mod succession;
 #[cfg(test)]
 mod tests;
 mod topic_requests;
@@ -55,6 +57,7 @@ pub(super) use producer_ids::reserve;
 pub(super) use registration::{is_older_copy, register};
 pub(super) use removal::remove_broker;
 pub(super) use replicas::{elect, rebuild, replace_lost};
+pub(super) use succession::predecessor;
 pub(super) use topics::{alter, create, delete};
 pub(super) use trouble::report_sickness;
 pub(super) use versions::upgrade;

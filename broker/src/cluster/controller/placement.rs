@@ -1,16 +1,23 @@
 //! Places replicas evenly on brokers, racks and log directories.
+//!
+//! Leaders and replicas are counted within their topic first, and in the whole cluster only to break ties. Otherwise a new
+//! broker would lead all partitions of the next topic, and the idle partitions of one topic would outweigh a busy topic.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, DirectoryId, PartitionIndex};
 
-use crate::cluster::image::{Broker, Image, Partition, Replica};
+use crate::cluster::image::{Broker, Image, Partition, Replica, Topic};
+use crate::cluster::record::QUORUM_SINCE;
 
 /// The load of each broker, updated with each placed partition.
 #[derive(Debug)]
 pub(super) struct Placement {
     brokers: Vec<Load>,
+    /// For each first and second replica, the number of such partitions in the topic. The second replica leads when the first
+    /// one fails.
+    successions: BTreeMap<(BrokerId, BrokerId), usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,23 +25,49 @@ struct Load {
     broker: BrokerId,
     rack: Option<String>,
     is_live: bool,
+    /// Whether it is the controller, and no other broker can replace it now.
     is_controller: bool,
+    /// Whether it will remain such a controller. No leader could be elected for its partitions while it is down.
+    leads_last: bool,
+    in_topic: Counts,
+    in_cluster: Counts,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Counts {
+    /// The partitions of which the broker is the preferred leader.
     leaders: usize,
     replicas: usize,
 }
 
 impl Placement {
-    /// The load according to the image.
+    /// The load according to the image, for placing the partitions of a new topic.
     pub(super) fn new(image: &Image) -> Self {
-        let sole_controller = image.sole_controller();
-        let none = |broker: &Arc<Broker>| Load::none(broker, sole_controller);
-        let loads: BTreeMap<BrokerId, Load> =
-            image.brokers().map(|broker| (broker.id, none(broker))).collect();
-        let mut placement = Self { brokers: loads.into_values().collect() };
+        let brokers = image.brokers().map(|broker| Load::none(image, broker)).collect();
+        let mut placement = Self { brokers, successions: BTreeMap::new() };
         for (_, partition) in image.partitions() {
-            placement.count(partition.brokers());
+            let replicas: Vec<BrokerId> = partition.brokers().collect();
+            placement.count_in(&replicas, 1, |load| &mut load.in_cluster);
         }
         placement
+    }
+
+    /// The load according to the image, for adding partitions or replicas to one of its topics.
+    pub(super) fn of_topic(image: &Image, topic: &Topic) -> Self {
+        let mut placement = Self::new(image);
+        placement.turn_to(topic);
+        placement
+    }
+
+    /// Continues with another topic of the image.
+    pub(super) fn turn_to(&mut self, topic: &Topic) {
+        self.successions.clear();
+        for load in &mut self.brokers {
+            load.in_topic = Counts::default();
+        }
+        for partition in &topic.partitions {
+            self.count_in_topic(&partition.brokers().collect::<Vec<_>>(), 1);
+        }
     }
 
     /// The number of brokers, including fenced ones: a broker that is only restarting gets replicas if there are too
@@ -56,7 +89,7 @@ impl Placement {
     pub(super) fn place(&mut self, index: PartitionIndex, replicas: usize) -> Arc<Partition> {
         assert!(replicas <= self.brokers.len(), "the replication factor was checked before");
         let chosen = self.choose(&[], replicas);
-        self.count(chosen.iter().copied());
+        self.count(&chosen, 1);
         self.place_on(index, &chosen)
     }
 
@@ -75,74 +108,131 @@ impl Placement {
         let held: Vec<BrokerId> = partition.brokers().collect();
         let chosen = self.choose(&held, more);
         // The existing replicas are already counted, so count only the difference.
-        self.uncount(&held);
-        self.count(held.iter().chain(&chosen).copied());
+        self.count(&held, -1);
+        self.count(&[held, chosen.clone()].concat(), 1);
         chosen.into_iter().map(unassigned).collect()
     }
 
     /// Chooses the brokers for `more` replicas besides those in `held`, the preferred leader first.
-    ///
-    /// The preferred leader is the broker that leads the fewest partitions, and a controller that nobody can replace only
-    /// if no other is left. Each other replica is placed on an unused rack if possible, then on the broker with the fewest
-    /// replicas.
     fn choose(&self, held: &[BrokerId], more: usize) -> Vec<BrokerId> {
-        let mut all = held.to_vec();
-        let is_replicated = held.len() + more > 1;
+        let mut chosen = held.to_vec();
+        let factor = held.len() + more;
         for _ in 0..more {
-            let racks: Vec<&Option<String>> =
-                all.iter().filter_map(|broker| self.find(*broker)).map(|load| &load.rack).collect();
-            let leads = !all.iter().any(|one| self.find(*one).is_some_and(|it| !it.is_controller));
-            let cost = |load: &&Load| {
-                let rack_used = load.rack.is_some() && racks.contains(&&load.rack);
-                let leaders = if leads { load.leaders } else { 0 };
-                let leads_last = leads && is_replicated && load.is_controller;
-                (!load.is_live, leads_last, rack_used, leaders, load.replicas, load.broker)
+            let may_lead = |load: &Load| load.is_live && !load.leads_last;
+            let has_leader = chosen.iter().any(|one| self.find(*one).is_some_and(may_lead));
+            let open = self.brokers.iter().filter(|load| !chosen.contains(&load.broker));
+            let next = if has_leader {
+                open.min_by_key(|load| self.cost_of_follower(load, &chosen))
+            } else {
+                open.min_by_key(|load| self.cost_of_leader(load, &chosen, factor))
             };
-            let open = self.brokers.iter().filter(|load| !all.contains(&load.broker));
-            all.extend(open.min_by_key(cost).map(|load| load.broker));
+            chosen.extend(next.map(|load| load.broker));
         }
-        all.split_off(held.len())
+        chosen.split_off(held.len())
+    }
+
+    /// Prefers the broker that leads the fewest partitions. If every broker gets a replica, even one that is down gets its
+    /// share: it leads once it is in sync.
+    fn cost_of_leader(&self, load: &Load, chosen: &[BrokerId], factor: usize) -> impl Ord + use<> {
+        let is_first_of_all = chosen.is_empty() && factor == self.brokers.len();
+        let is_replicated = factor > 1;
+        (
+            !load.is_live && !is_first_of_all,
+            is_replicated && load.leads_last,
+            self.is_rack_used(load, chosen),
+            load.in_topic.leaders,
+            !load.is_live,
+            is_replicated && load.is_controller,
+            load.in_cluster.leaders,
+            load.in_topic.replicas,
+            load.in_cluster.replicas,
+            load.broker,
+        )
+    }
+
+    /// Prefers an unused rack, then the broker with the fewest replicas.
+    fn cost_of_follower(&self, load: &Load, chosen: &[BrokerId]) -> impl Ord + use<> {
+        let successions = match chosen {
+            [leader] => self.successions.get(&(*leader, load.broker)).copied().unwrap_or(0),
+            _ => 0,
+        };
+        (
+            !load.is_live,
+            self.is_rack_used(load, chosen),
+            load.in_topic.replicas,
+            successions,
+            load.in_cluster.replicas,
+            load.broker,
+        )
+    }
+
+    fn is_rack_used(&self, load: &Load, chosen: &[BrokerId]) -> bool {
+        let mut others = chosen.iter().filter_map(|broker| self.find(*broker));
+        load.rack.is_some() && others.any(|other| other.rack == load.rack)
     }
 
     fn find(&self, broker: BrokerId) -> Option<&Load> {
         self.brokers.iter().find(|load| load.broker == broker)
     }
 
-    fn count(&mut self, replicas: impl Iterator<Item = BrokerId>) {
-        let replicas: Vec<BrokerId> = replicas.collect();
-        let leader = self.preferred(&replicas);
-        for load in self.brokers.iter_mut().filter(|load| replicas.contains(&load.broker)) {
-            load.replicas += 1;
-            load.leaders += usize::from(Some(load.broker) == leader);
+    /// Adds a partition of the topic to all counts, or subtracts it if `change` is -1.
+    fn count(&mut self, replicas: &[BrokerId], change: isize) {
+        self.count_in(replicas, change, |load| &mut load.in_cluster);
+        self.count_in_topic(replicas, change);
+    }
+
+    fn count_in_topic(&mut self, replicas: &[BrokerId], change: isize) {
+        self.count_in(replicas, change, |load| &mut load.in_topic);
+        if let [first, second, ..] = *replicas {
+            let count = self.successions.entry((first, second)).or_default();
+            *count = count.saturating_add_signed(change);
         }
     }
 
-    fn uncount(&mut self, replicas: &[BrokerId]) {
+    fn count_in(
+        &mut self,
+        replicas: &[BrokerId],
+        change: isize,
+        scope: fn(&mut Load) -> &mut Counts,
+    ) {
         let leader = self.preferred(replicas);
         for load in self.brokers.iter_mut().filter(|load| replicas.contains(&load.broker)) {
-            load.replicas -= 1;
-            load.leaders -= usize::from(Some(load.broker) == leader);
+            let leads = Some(load.broker) == leader;
+            let counts = scope(load);
+            counts.replicas = counts.replicas.saturating_add_signed(change);
+            if leads {
+                counts.leaders = counts.leaders.saturating_add_signed(change);
+            }
         }
     }
 
     /// The leader if all replicas are in sync.
     fn preferred(&self, replicas: &[BrokerId]) -> Option<BrokerId> {
-        let is_other = |one: &&BrokerId| self.find(**one).is_some_and(|it| !it.is_controller);
+        let is_other = |one: &&BrokerId| self.find(**one).is_some_and(|it| !it.leads_last);
         replicas.iter().find(is_other).or(replicas.first()).copied()
     }
 }
 
 impl Load {
-    fn none(broker: &Arc<Broker>, controller: BrokerId) -> Self {
+    fn none(image: &Image, broker: &Broker) -> Self {
+        let is_controller = broker.id == image.sole_controller();
         Self {
             broker: broker.id,
             rack: broker.rack.clone(),
             is_live: !broker.fenced && !broker.stopping && has_room(broker),
-            is_controller: broker.id == controller,
-            leaders: 0,
-            replicas: 0,
+            is_controller,
+            leads_last: is_controller && !expects_quorum(image),
+            in_topic: Counts::default(),
+            in_cluster: Counts::default(),
         }
     }
+}
+
+/// Whether the cluster has several voters, or gets them as soon as its brokers are live.
+fn expects_quorum(image: &Image) -> bool {
+    image.brokers().len() >= 3
+        && image.chosen_voters().len() != 1
+        && image.metadata_version() >= QUORUM_SINCE
 }
 
 /// Whether one of its log directories accepts new replicas.

@@ -18,6 +18,11 @@ use crate::cluster::voters::Voters;
 /// The number of broker epochs to skip: more than the lost changes can have assigned.
 const BROKER_EPOCHS_SKIPPED: i64 = 1_000_000;
 
+/// Whether the broker has not registered since the cluster was last recovered.
+pub(super) fn predates_recovery(image: &Image, broker: &Broker) -> bool {
+    broker.epoch.get() < i64::from(image.recovery()) * BROKER_EPOCHS_SKIPPED
+}
+
 /// Makes `broker` the controller. The operator has confirmed that the previous one is lost.
 pub fn recover(image: &Image, broker: BrokerId) -> Result<Vec<Record>, Refusal> {
     if image.broker(broker).is_none() {

@@ -62,6 +62,11 @@ pub enum Refusal {
         "topic {name}: replication factor {asked} is not from 1 to {brokers}, the number of brokers: start more, or ask for fewer replicas"
     )]
     ReplicationFactor { name: TopicName, asked: i16, brokers: usize },
+    /// The cluster is being formed, and the topic needs brokers that have not joined yet.
+    #[error(
+        "topic {name} needs {factor} brokers, and only {brokers} of the {expected} in the controller's `join` list have joined: start the others and try again, or ask for fewer replicas"
+    )]
+    BrokersAwaited { name: TopicName, factor: i16, brokers: usize, expected: usize },
     /// The brokers that the request names for a partition cannot hold it.
     #[error("topic {name}, partition {partition}: {reason}")]
     Placement { name: TopicName, partition: PartitionIndex, reason: String },
@@ -283,7 +288,7 @@ impl Refusal {
             Self::OldRelease { .. } | Self::OldBroker { .. } | Self::NotUpgraded { .. } => {
                 ErrorCode::UnsupportedVersion
             }
-            Self::NoBroker { .. } => ErrorCode::LeaderNotAvailable,
+            Self::NoBroker { .. } | Self::BrokersAwaited { .. } => ErrorCode::LeaderNotAvailable,
             Self::Forwarded { code, .. } => *code,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
             Self::StaleLeader { .. } | Self::StaleReplica { .. } => ErrorCode::FencedLeaderEpoch,

@@ -5,7 +5,7 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Refusal, Rules, configs, election, producer_ids, versions};
+use super::{Refusal, Rules, configs, election, producer_ids, succession, versions};
 use crate::cluster::field::fields;
 use crate::cluster::image::{Broker, Endpoint, Image, Topic};
 use crate::cluster::record::{BrokerRegistered, ClusterCreated, LeaderEpochsRaised, Record};
@@ -103,7 +103,8 @@ pub(in crate::cluster) fn register(
     Ok((plan.into_records(), broker, epoch))
 }
 
-/// The number that the broker requests, or that of the owner of its directories, or the next free one.
+/// The number that the broker requests, or that of the owner of its directories, or that of the dead broker at its addresses, or
+/// the next free one.
 fn broker_id(image: &Image, asked: &Registration) -> Result<BrokerId, Refusal> {
     let mut asked_for = asked.broker;
     for directory in &asked.directories {
@@ -118,6 +119,9 @@ fn broker_id(image: &Image, asked: &Registration) -> Result<BrokerId, Refusal> {
     }
     if asked_for != BrokerId::NONE {
         return Ok(asked_for);
+    }
+    if let Some(dead) = succession::predecessor(image, asked).filter(|known| known.fenced) {
+        return Ok(dead.id);
     }
     // Do not reuse the number of a removed broker, so that logs and messages remain unambiguous.
     let removed = image.removed_brokers().iter().map(|one| one.id);

@@ -74,9 +74,12 @@ fn is_last_copy(partition: &Partition, broker: BrokerId) -> bool {
 /// replicas with and without a new broker.
 fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Refusal> {
     let image = plan.image().clone();
-    let mut placement = Placement::new(&image);
+    let (mut placement, mut placed_topic) = (Placement::new(&image), None);
     let (mut records, mut replaced, mut not_replaced) = (Vec::new(), 0, 0);
     for (topic, partition) in image.partitions().filter(|(_, it)| it.replica(removed).is_some()) {
+        if placed_topic.replace(topic.id) != Some(topic.id) {
+            placement.turn_to(topic);
+        }
         let successor = placement.extend(partition, 1).pop();
         if successor.is_some() {
             replaced += 1;

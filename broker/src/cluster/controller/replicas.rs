@@ -23,7 +23,7 @@ pub(super) fn check_removal(topic: &Topic, factor: usize) -> Result<(), Refusal>
 
 /// Gives each partition of a topic `factor` replicas. New ones start empty and join the ISR once they have caught up.
 pub(super) fn set_factor(image: &Image, topic: &Topic, factor: usize) -> Vec<Record> {
-    let mut placement = Placement::new(image);
+    let mut placement = Placement::of_topic(image, topic);
     let mut records = Vec::new();
     for partition in &topic.partitions {
         let has = partition.replicas.len();

@@ -17,6 +17,8 @@ pub struct Rules {
     pub partitions_default: i32,
     /// The replication factor if the request does not specify it; `None` derives it from the number of brokers.
     pub replication_factor_default: Option<usize>,
+    /// The number of brokers in the `join` list while the cluster is being formed; 0 if there is no such list.
+    pub brokers_listed: usize,
     /// The maximum number of topics, including internal ones.
     pub topics_max: usize,
     /// The maximum number of partitions of one topic.
@@ -42,6 +44,7 @@ impl Rules {
             replication_factor_default: usize::try_from(config.default_replication_factor)
                 .ok()
                 .filter(|factor| *factor > 1),
+            brokers_listed: 0,
             topics_max: usize::try_from(limits.topics_max).unwrap_or(usize::MAX),
             partitions_per_topic_max: PARTITIONS_PER_TOPIC_MAX,
             partitions_max: usize::try_from(limits.partitions_max).unwrap_or(usize::MAX),

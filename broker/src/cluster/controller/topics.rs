@@ -45,8 +45,7 @@ pub(in crate::cluster) fn create(
     let partitions = if asked.replicas.is_empty() {
         let partitions = asked.partitions.unwrap_or(rules.partitions_default);
         let count = check_partitions(image, &name, 0, partitions, rules)?;
-        let default = i16::try_from(rules.replication_factor(placement.broker_count()));
-        let replication_factor = asked.replication_factor.unwrap_or(default.unwrap_or(i16::MAX));
+        let replication_factor = factor_of_new_topic(image, &name, asked, rules)?;
         let replicas = check_replication_factor(&name, replication_factor, &placement)?;
         place(&mut placement, 0, count, replicas)
     } else {
@@ -66,6 +65,24 @@ pub(in crate::cluster) fn create(
     };
     let record = TopicCreated { topic: id, name, internal: asked.internal, configs, partitions };
     Ok((vec![record.into()], created))
+}
+
+/// The replication factor that the request names, or the default. While brokers of the `join` list are still to register, the
+/// topic waits for those that it needs: it would keep fewer replicas for good.
+fn factor_of_new_topic(
+    image: &Image,
+    name: &TopicName,
+    asked: &NewTopic,
+    rules: &Rules,
+) -> Result<i16, Refusal> {
+    let brokers = image.brokers().len();
+    let expected = rules.brokers_listed.saturating_sub(image.removed_brokers().len()).max(brokers);
+    let default = i16::try_from(rules.replication_factor(expected)).unwrap_or(i16::MAX);
+    let factor = asked.replication_factor.unwrap_or(default);
+    if usize::try_from(factor).is_ok_and(|factor| brokers < factor && factor <= expected) {
+        return Err(Refusal::BrokersAwaited { name: name.clone(), factor, brokers, expected });
+    }
+    Ok(factor)
 }
 
 /// The topic's name in Kafka's metrics.
@@ -162,7 +179,7 @@ fn grow(
         return Ok(None);
     }
     let replicas = replication_factor(&topic.partitions);
-    let mut placement = Placement::new(image);
+    let mut placement = Placement::of_topic(image, topic);
     let partitions = if asked.new_replicas.is_empty() {
         let factor = i16::try_from(replicas).unwrap_or(i16::MAX);
         check_replication_factor(&topic.name, factor, &placement)?;

@@ -115,6 +115,55 @@ fn list_of_one_broker_forms_nothing() {
 }
 
 #[test]
+fn shared_name_needs_three_brokers_that_agree() {
+    use ListedBroker::Itself;
+    let mut forming = Forming::new(5, []).with_shared_name();
+    let mut at = |list: &[_], ms| forming.step(list, Monotonic::from_ms(ms));
+    assert_eq!(at(&list([Itself]), 0), FormingStep::Wait(Waiting::TooFew(1)));
+    let two = || blank(6, [Some(5), Some(6)]);
+    assert_eq!(at(&list([Itself, two()]), 0), FormingStep::Wait(Waiting::TooFew(2)));
+    let all = |incarnation| blank(incarnation, [Some(5), Some(6), Some(7)]);
+    for ms in [0, 60_000] {
+        let step = at(&list([Itself, two(), all(7)]), ms);
+        assert!(matches!(step, FormingStep::Wait(Waiting::Different(_))), "{step:?}");
+    }
+    assert_eq!(at(&list([Itself, all(6), all(7)]), 60_000), FormingStep::Form);
+}
+
+#[test]
+fn broker_with_a_cluster_id_names_the_setting() {
+    use ListedBroker::Itself;
+    let mut forming = Forming::new(5, []).only_joining(ClusterId::from_bytes([2; 16]));
+    let others = list([Itself, planning(6, BlankBroker::OnlyJoins)]);
+    assert_eq!(forming.step(&others, Monotonic::ZERO), FormingStep::Wait(Waiting::ClusterId));
+    assert_eq!(*forming.plan(), BlankBroker::OnlyJoins);
+    let two_clusters = list([member(1), member(2)]);
+    assert_eq!(forming.step(&two_clusters, Monotonic::ZERO), FormingStep::Join(1));
+}
+
+#[test]
+fn addresses_of_a_name_become_brokers() {
+    use ListedBroker::Itself;
+    let name = |found: &[(&str, ListedBroker)]| -> JoinEntry {
+        let found = found.iter().map(|(at, broker)| (at.parse().unwrap(), broker.clone()));
+        ("name:1".to_owned(), Ok(found.collect()))
+    };
+    let check = |entries: Vec<JoinEntry>, expected: &str, count| {
+        let listed = listed_brokers(entries);
+        let addresses = joined(listed.iter().map(|(address, _)| address));
+        assert_eq!((addresses.as_str(), broker_count(&listed)), (expected, count));
+    };
+    let half_started = || name(&[("127.0.0.1:1", Itself), ("127.0.0.2:1", absent())]);
+    check(vec![half_started()], "127.0.0.1:1,127.0.0.2:1", 2);
+    let unresolved = ("late:1".to_owned(), Err("no address".to_owned()));
+    check(vec![half_started(), unresolved], "127.0.0.1:1,late:1", 2);
+    check(vec![name(&[("[::1]:1", absent()), ("127.0.0.1:1", Itself)])], "127.0.0.1:1", 1);
+    let twice = name(&[("[::1]:1", member(1)), ("127.0.0.1:1", member(1))]);
+    check(vec![twice], "[::1]:1,127.0.0.1:1", 1);
+    check(vec![name(&[("127.0.0.1:1", Itself)])], "name:1", 1);
+}
+
+#[test]
 fn lone_broker_continues_if_it_is_listed() {
     use ListedBroker::Itself;
     let own = ClusterId::from_bytes([1; 16]);

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use super::heartbeats::BrokerStatus;
 use crate::base::{Clock, Monotonic};
-use crate::cluster::controller::{Refusal, Registration, is_older_copy};
+use crate::cluster::controller::{Refusal, Registration, is_older_copy, predecessor};
 use crate::cluster::handle::MetadataHandle;
 use crate::cluster::identity::IdentityError;
 use crate::cluster::image::{Broker, Image};
@@ -346,6 +346,15 @@ impl ControllerService {
         registration: &Registration,
     ) -> Result<tokio::sync::MutexGuard<'_, ()>, Failure> {
         let image = self.image();
+        // A probe proves nothing here: if two brokers share their addresses, it may reach either of them.
+        if let Some(other) = predecessor(&image, registration).filter(|other| !other.fenced) {
+            let (broker, addresses) = (other.id, other.addresses());
+            let message = format!(
+                "broker {broker} has the same addresses, {addresses}, and its session has not ended; if it still runs, give \
+                 each broker addresses of its own in `listeners`"
+            );
+            return Err(Failure { code: ErrorCode::TimedOut, message });
+        }
         let former = former_start(&image, registration);
         // This broker has checked its own former start before it took part in the election.
         let is_own = registration.incarnation == self.options.metadata.incarnation();
@@ -512,7 +521,8 @@ fn former_start<'a>(image: &'a Image, registration: &Registration) -> Option<&'a
         broker.id == registration.broker
             || directories.any(|one| broker.directories.contains(&one.id))
     };
-    image.brokers().filter(|known| known.incarnation != registration.incarnation).find(holds)
+    let mut others = image.brokers().filter(|known| known.incarnation != registration.incarnation);
+    others.find(holds).or_else(|| predecessor(image, registration))
 }
 
 fn failed(code: ErrorCode, message: String) -> ClusterReply {

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::BrokerId;
+use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
 use super::controller::ControllerService;
-use crate::cluster::VoterSelection;
+use crate::cluster::controller::{OFFSETS_TOPIC, VoterSelection};
 use crate::cluster::image::{Broker, Image};
 use crate::cluster::request::ControllerRequest;
 
@@ -93,6 +93,9 @@ async fn tend_voters(service: &ControllerService) {
         };
         if let (Some(wanted), Ok(())) = (&wanted, &changed) {
             choice.done(&image, wanted);
+            if image.sole_controller() != BrokerId::NONE && wanted.len() > 1 {
+                elect_coordinators(service).await;
+            }
         }
         if let Err(problem) = changed {
             tracing::warn!(problem, "cannot change the voters yet");
@@ -100,6 +103,18 @@ async fn tend_voters(service: &ControllerService) {
         }
         // A voter may have to be replaced although nothing changes. The channel closes only when the broker shuts down.
         drop(tokio::time::timeout(CHOICE_INTERVAL, newest.changed()).await);
+    }
+}
+
+/// Gives the controller its share of the coordinators. It led last while no other broker could replace it.
+async fn elect_coordinators(service: &ControllerService) {
+    let image = service.image();
+    let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return };
+    let partitions = topic.partitions.iter().map(|it| TopicPartition::new(topic.id, it.index));
+    let (partitions, leader) = (partitions.collect(), BrokerId::NONE);
+    let request = ControllerRequest::Elect { partitions, leader, unclean: false };
+    if let Err(error) = service.metadata().submit(request, REQUEST_TIMEOUT).await {
+        tracing::warn!(%error, "cannot spread the coordinators of groups over the brokers");
     }
 }
 

@@ -31,6 +31,7 @@ impl ClusterCall {
             Self::SupportElection { .. } => "ask for an election",
             Self::Resigned => "resign as the controller",
             Self::CheckDirectory { .. } => "check a log directory",
+            Self::Announce { .. } => "announce addresses",
             Self::ReportUsage(_) => "report the usage",
         }
     }
@@ -77,6 +78,11 @@ impl ClusterCall {
                 broker.encode(&mut writer);
                 Field::encode(directory, &mut writer);
             }
+            Self::Announce { broker, endpoints } => {
+                writer.u8(30);
+                broker.encode(&mut writer);
+                endpoints.encode(&mut writer);
+            }
             Self::ReportUsage(usage) => {
                 writer.u8(9);
                 usage.broker.encode(&mut writer);
@@ -122,6 +128,10 @@ impl ClusterCall {
             8 => Self::CheckDirectory {
                 broker: BrokerId::decode(&mut reader, "broker")?,
                 directory: <RegisteredDirectory as Field>::decode(&mut reader, "directory")?,
+            },
+            30 => Self::Announce {
+                broker: BrokerId::decode(&mut reader, "broker")?,
+                endpoints: Vec::decode(&mut reader, "endpoints")?,
             },
             9 => Self::ReportUsage(Usage {
                 broker: BrokerId::decode(&mut reader, "broker")?,
@@ -203,6 +213,10 @@ impl ClusterReply {
                 writer.u8(12);
                 Field::encode(former, &mut writer);
             }
+            Self::Addresses(brokers) => {
+                writer.u8(30);
+                Field::encode(brokers, &mut writer);
+            }
             Self::Time(time) => {
                 writer.u8(13);
                 Field::encode(time, &mut writer);
@@ -251,6 +265,7 @@ impl ClusterReply {
             10 => Self::Noted,
             11 => Self::OlderCopy(bool::decode(&mut reader, "whether it is an older copy")?),
             12 => Self::ConfirmOlderCopy(Field::decode(&mut reader, "broker epoch")?),
+            30 => Self::Addresses(Field::decode(&mut reader, "addresses")?),
             13 => Self::Time(Field::decode(&mut reader, "time")?),
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
@@ -299,6 +314,11 @@ mod tests {
         VoterId { broker: BrokerId::new(3), number: u64::MAX }
     }
 
+    fn endpoints() -> Vec<Endpoint> {
+        let (listener, host) = ("listener-0".to_owned(), "broker-1.example".to_owned());
+        vec![Endpoint { listener, host, port: 9092 }]
+    }
+
     fn calls() -> Vec<ClusterCall> {
         vec![
             ClusterCall::Submit {
@@ -321,6 +341,7 @@ mod tests {
             ClusterCall::Raft { to: voter(), message: Bytes::from_static(b"message") },
             ClusterCall::PrepareVoter,
             ClusterCall::Resigned,
+            ClusterCall::Announce { broker: BrokerId::new(3), endpoints: endpoints() },
             ClusterCall::ReportUsage(Usage {
                 broker: BrokerId::new(3),
                 incarnation: 7,
@@ -354,11 +375,7 @@ mod tests {
             },
             ClusterReply::NotController {
                 controller: Some(BrokerId::new(1)),
-                endpoints: vec![Endpoint {
-                    listener: "listener-0".to_owned(),
-                    host: "broker-1.example".to_owned(),
-                    port: 9092,
-                }],
+                endpoints: endpoints(),
             },
             ClusterReply::Failed(failure),
             ClusterReply::Controller(ControllerView {
@@ -371,6 +388,7 @@ mod tests {
             ClusterReply::Voter(voter()),
             ClusterReply::Election(true),
             ClusterReply::Noted,
+            ClusterReply::Addresses(vec![(BrokerId::new(3), endpoints())]),
             ClusterReply::Time(TimestampMs::new(1_700_000_000_000)),
             ClusterReply::OlderCopy(true),
             ClusterReply::ConfirmOlderCopy(BrokerEpoch::new(7)),

@@ -20,7 +20,7 @@ pub(in crate::server) struct BrokerAccess {
     pub(super) incarnation: u64,
     calls: Lane,
     replicas: Lane,
-    /// Answers brokers that look for a cluster while this one has none itself.
+    /// Answers brokers that look for their cluster while this one has none itself, or is not registered yet.
     blank: SetOnce<Accepted>,
     /// The cluster of the last caller that belongs to another one.
     other_cluster: watch::Sender<Option<ClusterId>>,
@@ -123,9 +123,15 @@ impl BrokerAccess {
         self.other_cluster.subscribe()
     }
 
-    /// Answers brokers that look for a cluster, until this one belongs to a cluster. Only the first call has an effect.
-    pub(in crate::server) fn serve_without_cluster(&self, server: Arc<CallServer>) {
-        let identity = self.named(ClusterId::NONE, BrokerId::NONE);
+    /// Answers brokers that look for a cluster, until [`Self::serve_calls`]. A blank broker passes neither cluster nor id. Only the
+    /// first call has an effect.
+    pub(in crate::server) fn serve_while_starting(
+        &self,
+        cluster: ClusterId,
+        broker: BrokerId,
+        server: Arc<CallServer>,
+    ) {
+        let identity = self.named(cluster, broker);
         let _ = self.blank.set(Accepted { identity, server: PeerServer::Calls(server) });
     }
 

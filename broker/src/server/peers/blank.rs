@@ -1,6 +1,7 @@
 //! Brokers without a cluster: each asks for the others at the addresses of `join`, and tells them its own plan.
 
 use std::future::ready;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
@@ -14,44 +15,74 @@ use super::hello::PeerIdentity;
 use super::links::{PeerLinks, at};
 use super::open::Credentials;
 use super::probe::probe;
+use super::resolver::resolve;
 use crate::cluster::{
     BlankBroker, CallHandler, ClusterCall, ClusterReply, Endpoint, ListedBroker, Probed,
+    listed_brokers,
 };
 use crate::config::Address;
 use crate::transport::PeerError;
 
-/// The time for the brokers of the list to answer.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
+/// The time for a name of the list to be resolved, and for a broker to answer: five round trips on a slow network.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// An entry of `join` with its addresses, or the reason why it has none.
+pub(in crate::server) type ResolvedEntry = (String, Result<Vec<SocketAddr>, String>);
 
 impl PeerLinks {
+    /// Resolves all entries of `join` at the same time.
+    pub(in crate::server) async fn resolve_join(&self) -> Vec<ResolvedEntry> {
+        let deadline = Instant::now() + ANSWER_MAX;
+        let entries = self.options.join.iter().map(|entry| async move {
+            let resolved = resolve(&entry.host, entry.port, deadline).await;
+            (entry.to_string(), resolved.map_err(|error| error.to_string()))
+        });
+        join_all(entries).await
+    }
+
     /// Asks for the broker at each address of `join`, at all of them at the same time.
-    pub(in crate::server) async fn listed_brokers(&self) -> Vec<(String, ListedBroker)> {
+    pub(in crate::server) async fn listed_brokers(
+        &self,
+        entries: Vec<ResolvedEntry>,
+    ) -> Vec<(String, ListedBroker)> {
         let Credentials { secret, identity } = self.credentials();
         let (cluster, broker, recovery) = (ClusterId::NONE, BrokerId::NONE, 0);
         let identity = PeerIdentity { cluster, broker, recovery, ..identity };
         let credentials = &Credentials { secret, identity };
-        let ask = |address: &Address| {
-            let address = address.clone();
-            async move { (address.to_string(), broker_at(&address, credentials).await) }
-        };
-        join_all(self.options.join.iter().map(ask)).await
+        let ask =
+            |socket: SocketAddr| async move { (socket, broker_at(socket, credentials).await) };
+        let entries = entries.into_iter().map(|(entry, addresses)| async move {
+            match addresses {
+                Ok(addresses) => (entry, Ok(join_all(addresses.into_iter().map(ask)).await)),
+                Err(reason) => (entry, Err(reason)),
+            }
+        });
+        listed_brokers(join_all(entries).await)
     }
 
-    /// Looks for the cluster at this position of `join` first.
-    pub(in crate::server) fn join_at(&self, place: usize) {
-        *self.referral() = self.options.join.get(place).map(at).into_iter().collect();
+    /// Looks for the cluster at this address first.
+    pub(in crate::server) fn join_at(&self, address: &Address) {
+        *self.referral() = vec![at(address)];
     }
 }
 
-async fn broker_at(address: &Address, credentials: &Credentials) -> ListedBroker {
-    let deadline = Instant::now() + ANSWER_MAX;
+async fn broker_at(socket: SocketAddr, credentials: &Credentials) -> ListedBroker {
+    let address = Address::new(socket.ip().to_string(), socket.port());
     let (host, port) = (address.host.clone(), address.port);
     let endpoint = Endpoint { listener: String::new(), host, port };
     // A probe needs no secret, and a broker answers it from the moment when it listens.
-    let itself = Probed::Incarnation(credentials.identity.incarnation);
-    if probe(&endpoint, BrokerId::NONE, deadline).await == itself {
-        return ListedBroker::Itself;
+    match probe(&endpoint, BrokerId::NONE, Instant::now() + ANSWER_MAX).await {
+        Probed::Incarnation(found) if found == credentials.identity.incarnation => {
+            ListedBroker::Itself
+        }
+        // After a silent probe, the call only finds the reason, such as an unreachable network.
+        Probed::Silent => ask(&address, credentials, ANSWER_MAX / 6).await,
+        _ => ask(&address, credentials, ANSWER_MAX).await,
     }
+}
+
+async fn ask(address: &Address, credentials: &Credentials, within: Duration) -> ListedBroker {
+    let deadline = Instant::now() + within;
     let peer = address.to_string();
     let call = ClusterCall::DescribeController;
     let asked =
@@ -63,6 +94,7 @@ async fn broker_at(address: &Address, credentials: &Credentials) -> ListedBroker
         Ok((PeerIdentity { cluster, broker, .. }, ClusterReply::Controller(view))) => {
             ListedBroker::Member { cluster, broker, last: view.last }
         }
+        Ok((_, ClusterReply::Failed(failure))) => ListedBroker::Absent(failure.message),
         Ok((_, other)) => ListedBroker::Absent(format!("its answer is of another kind: {other:?}")),
         Err(error @ PeerError::NotAccepted { .. }) => ListedBroker::Unaccepting(error.to_string()),
         Err(PeerError::Unreachable { reason, .. }) => {

@@ -13,6 +13,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, watch};
 use tokio::time::Instant;
 
+use super::announcements::Announced;
 use super::connection::PeerConnection;
 use super::hello::PeerIdentity;
 use super::link::Link;
@@ -46,6 +47,8 @@ pub(in crate::server) struct PeerLinks {
     identity: Mutex<PeerIdentity>,
     /// Contains the addresses of the brokers.
     images: SetOnce<watch::Receiver<Arc<Image>>>,
+    /// Addresses that the metadata does not have yet.
+    pub(super) announced: Announced,
     controller: Link,
     /// The addresses of the controller, according to another broker.
     referral: Mutex<Vec<Candidate>>,
@@ -72,6 +75,7 @@ impl PeerLinks {
         Self {
             identity: Mutex::new(identity),
             images: SetOnce::new(),
+            announced: Announced::default(),
             controller: Link::new("the cluster".to_owned(), Purpose::Broker, control, tasks),
             referral: Mutex::default(),
             named: Mutex::new(BrokerId::NONE),
@@ -105,11 +109,11 @@ impl PeerLinks {
         self.images.get().map(|images| Arc::clone(&images.borrow()))
     }
 
-    /// The addresses of `broker` according to the metadata.
+    /// The addresses of `broker` according to the metadata and to its announcements.
     pub(super) fn known(&self, broker: BrokerId) -> Vec<Candidate> {
         let Some(image) = self.image() else { return Vec::new() };
-        let known = image.broker(broker);
-        known.map(|known| of(Some(broker), &known.endpoints).collect()).unwrap_or_default()
+        let endpoints = image.broker(broker).map(|known| self.announced.endpoints(known));
+        of(Some(broker), &endpoints.unwrap_or_default()).collect()
     }
 
     /// Addresses of brokers that may be the controller or know it.
@@ -123,7 +127,7 @@ impl PeerLinks {
             let is_no_voter = |id| image.voters().of(id).is_none();
             others.sort_by_key(|broker| (broker.id == clueless, is_no_voter(broker.id)));
             let others = others.into_iter();
-            candidates.extend(others.flat_map(|other| of(Some(other.id), &other.endpoints)));
+            candidates.extend(others.flat_map(|other| self.known(other.id)));
         }
         candidates.extend(self.options.join.iter().map(at));
         candidates
@@ -195,7 +199,12 @@ impl PeerLinks {
                 return Ok(reply);
             };
             self.controller.close(&connection);
-            *self.referral() = of(controller, &endpoints).collect();
+            // The other broker's metadata may have outdated addresses.
+            let mut referral: Vec<Candidate> = of(controller, &endpoints).collect();
+            let mut known = controller.map(|controller| self.known(controller)).unwrap_or_default();
+            known.retain(|candidate| !referral.contains(candidate));
+            referral.append(&mut known);
+            *self.referral() = referral;
             if controller.is_none() {
                 *self.clueless.lock().unwrap_or_else(PoisonError::into_inner) = asked;
                 return Err(unreachable(None, format!("broker {asked} does not know it")));

@@ -5,6 +5,7 @@
 
 mod accept;
 mod access;
+mod announcements;
 mod authentication;
 mod blank;
 mod caller;
@@ -26,6 +27,7 @@ mod voters;
 
 pub(super) use accept::accept_broker;
 pub(super) use access::{BrokerAccess, Recovered};
+pub(super) use announcements::{AnnouncementService, Announcer};
 pub(super) use blank::BlankService;
 pub(super) use greeting::{REACH_MAX, ask_one, ask_others};
 pub(super) use links::{PeerLinks, PeerOptions};

@@ -1,6 +1,7 @@
 //! Why a broker could not start.
 
 use std::io;
+use std::net::SocketAddr;
 
 use thalweg_storage::OpenDirError;
 
@@ -17,6 +18,12 @@ pub enum StartError {
     Listen { address: Address, source: io::Error },
     #[error("cannot resolve {address}: {source}")]
     Resolve { address: Address, source: io::Error },
+    /// A new broker has only addresses that the machine of another broker cannot use.
+    #[error(
+        "cannot join {other}, which is on another machine: only this machine can reach this broker at {own}. Start it with `--listen HOST:{port}`, where HOST is this machine's address, and with `--cluster-secret-file FILE`, where FILE is a copy of the other broker's secret",
+        port = other.port()
+    )]
+    Unreachable { own: String, other: SocketAddr },
     #[error(transparent)]
     Secret(#[from] SecretError),
     #[error(transparent)]

@@ -3,17 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::ClusterId;
+use thalweg_protocol::{BrokerId, ClusterId};
 use tokio::sync::watch;
 
+use super::addresses::{check_reachable, is_local};
 use super::error::StartError;
 use super::join::{JOIN_PATIENCE, Joining};
-use super::listening::RECOVERING;
+use super::listening::{Listening, RECOVERING};
 use super::supervision::supervised;
 use crate::api::peers::CallServer;
 use crate::base::Monotonic;
 use crate::cluster::{
-    BlankBroker, Forming, FormingStep, IdentityError, Image, JoinError, StartRole, continue_alone,
+    BlankBroker, Forming, FormingStep, IdentityError, Image, JoinError, ListedBroker, StartRole,
+    broker_count, continue_alone,
 };
 use crate::server::peers::BlankService;
 
@@ -26,70 +28,112 @@ const LOG_INTERVAL: Duration = Duration::from_secs(5);
 /// A new reason is logged once it has lasted for this time. Reasons change quickly while the brokers find each other.
 const NEW_REASON_MIN: Duration = Duration::from_secs(1);
 
+/// The time for which a broker waits for the names of `join` to get their addresses, before [`JOIN_PATIENCE`] begins.
+const NAMES_PATIENCE: Duration = Duration::from_mins(10);
+
+/// The role of a starting broker, and the number of brokers in its `join` list if its cluster may still lack some of them, else 0.
+type RoleAndListed = (StartRole, usize);
+
 impl Joining<'_> {
     /// Completes the choice of a role if it depends on the brokers at the addresses of `join`.
     pub(super) fn role_among_listed(
         &self,
         role: Result<StartRole, IdentityError>,
         image: &Image,
-    ) -> Result<StartRole, StartError> {
-        let config = &self.listening.config;
+    ) -> Result<RoleAndListed, StartError> {
+        let control = &self.listening.control;
         let is_blank = self.directories.iter().all(|dir| dir.identity().cluster.is_none());
+        let listed = || {
+            control.block_on(async {
+                self.links.listed_brokers(self.links.resolve_join().await).await
+            })
+        };
         match role {
             Ok(StartRole::Observer(_)) if image.is_empty() && is_blank => {
-                let may_form = config.cluster_id.is_none() && config.join.len() > 1;
-                self.listening.control.block_on(self.find_cluster(may_form))
+                control.block_on(self.find_cluster())
             }
             Err(IdentityError::FormedAlone { .. }) => {
-                let listed = self.listening.control.block_on(self.links.listed_brokers());
-                Ok(continue_alone(image, &listed)?)
+                let listed = listed();
+                Ok((continue_alone(image, &listed)?, broker_count(&listed)))
             }
-            role => Ok(role?),
+            // It may have stopped before the third broker had joined.
+            Ok(role @ StartRole::Controller(_)) if image.brokers().len() == 2 => {
+                let listed = listed();
+                let is_listed = listed.iter().any(|(_, found)| *found == ListedBroker::Itself);
+                Ok((role, if is_listed { broker_count(&listed) } else { 0 }))
+            }
+            role => Ok((role?, 0)),
         }
     }
 
-    /// Joins or forms a cluster as [`Forming`] decides; without `may_form` joins at once.
-    async fn find_cluster(&self, may_form: bool) -> Result<StartRole, StartError> {
-        let config = &self.listening.config;
-        let join = StartRole::Observer(config.cluster_id.unwrap_or(ClusterId::NONE));
-        if !may_form {
+    /// Joins or forms a cluster as [`Forming`] decides.
+    async fn find_cluster(&self) -> Result<RoleAndListed, StartError> {
+        let Listening { config, sockets, clock, readiness, .. } = self.listening;
+        let join = (StartRole::Observer(config.cluster_id.unwrap_or(ClusterId::NONE)), 0);
+        if let [only] = &config.join[..]
+            && let Some(ip) = only.ip()
+        {
+            // One address is one broker, and not this one.
+            check_reachable(sockets, [(ip, only.port).into()], is_local)?;
             self.tell(BlankBroker::OnlyJoins);
             return Ok(join);
         }
-        let incarnation = self.listening.brokers.incarnation();
-        let mut forming = Forming::new(incarnation, config.join.iter().map(ToString::to_string));
+        let mut forming = self.forming();
         let plan = self.tell(forming.plan().clone());
-        let began = self.listening.clock.now();
-        let mut log = WaitingLog::new(began);
+        let began = clock.now();
+        let (mut log, mut patient_since) = (WaitingLog::new(began), began);
         loop {
-            let listed = self.links.listed_brokers().await;
-            let now = self.listening.clock.now();
+            let entries = self.links.resolve_join().await;
+            let addresses = entries.iter().flat_map(|(_, found)| found.iter().flatten().copied());
+            check_reachable(sockets, addresses, is_local)?;
+            let has_unresolved_name = entries.iter().any(|(_, found)| found.is_err());
+            let listed = self.links.listed_brokers(entries).await;
+            let now = clock.now();
             let step = forming.step(&listed, now);
             // The others must know the decision before it has an effect.
             plan.send_replace(forming.plan().clone());
             let problem = match step {
                 FormingStep::Join(place) => {
-                    self.links.join_at(place);
+                    if let Some(address) = listed.get(place).and_then(|(at, _)| at.parse().ok()) {
+                        self.links.join_at(&address);
+                    }
                     return Ok(join);
                 }
                 FormingStep::Form => {
-                    tracing::info!(brokers = listed.len(), "forming a cluster");
-                    self.listening.readiness.not_ready("start", RECOVERING);
-                    return Ok(StartRole::Controller(ClusterId::random()));
+                    let brokers = broker_count(&listed);
+                    tracing::info!(brokers, "forming a cluster");
+                    readiness.not_ready("start", RECOVERING);
+                    return Ok((StartRole::Controller(ClusterId::random()), brokers));
                 }
                 FormingStep::Refuse(error) => return Err(error.into()),
                 FormingStep::Wait(waiting) => waiting.to_string(),
             };
-            let within = now.since(began);
-            if !forming.is_listed() && within >= JOIN_PATIENCE {
-                return Err(JoinError::NoAnswer { problem, within: JOIN_PATIENCE }.into());
+            // The name of a cluster that is being formed may get this broker's address later.
+            let is_forming = listed.iter().any(|(_, it)| matches!(it, ListedBroker::Blank { .. }));
+            if (has_unresolved_name || is_forming) && now.since(began) < NAMES_PATIENCE {
+                patient_since = now;
+            }
+            if !forming.is_listed() && now.since(patient_since) >= JOIN_PATIENCE {
+                let within = Duration::from_secs(now.since(began).as_secs());
+                return Err(JoinError::NoAnswer { problem, within }.into());
             }
             let reason = format!("waiting for a cluster: {problem}");
             if log.is_due(&reason, now) {
                 tracing::warn!("{reason}");
             }
-            self.listening.readiness.not_ready("start", reason);
+            readiness.not_ready("start", reason);
             tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    fn forming(&self) -> Forming {
+        let config = &self.listening.config;
+        let incarnation = self.listening.brokers.incarnation();
+        let forming = Forming::new(incarnation, config.join.iter().map(ToString::to_string));
+        match config.cluster_id {
+            Some(cluster) => forming.only_joining(cluster),
+            None if config.join.len() == 1 => forming.with_shared_name(),
+            None => forming,
         }
     }
 
@@ -102,7 +146,11 @@ impl Joining<'_> {
             supervised(&self.listening.metrics),
             self.listening.stop.clone(),
         );
-        self.listening.brokers.serve_without_cluster(Arc::new(server));
+        self.listening.brokers.serve_while_starting(
+            ClusterId::NONE,
+            BrokerId::NONE,
+            Arc::new(server),
+        );
         plan
     }
 }

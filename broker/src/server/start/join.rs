@@ -14,7 +14,6 @@ use super::listening::{Listening, RECOVERING};
 use super::marks::{add_marks, keep_marks};
 use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
-use crate::api::peers::CallServer;
 use crate::cluster::{
     Broker, Claim, ControllerLink, ControllerRequest, ControllerRoute, ControllerService,
     ControllerServiceOptions, Delta, FileMetadataLog, FileMetadataLogOptions, Found, Image,
@@ -107,7 +106,7 @@ impl Joining<'_> {
         self.links.follow(images.subscribe());
         self.listening.brokers.follow(images.subscribe());
         let place = start_role(&found, disks, ClusterId::random());
-        let mut place = self.role_among_listed(place, &image)?;
+        let (mut place, listed) = self.role_among_listed(place, &image)?;
         match place {
             StartRole::Controller(cluster) if cluster == image.cluster() => {
                 self.check_others(&image, broker)?;
@@ -118,8 +117,13 @@ impl Joining<'_> {
             _ => {}
         }
         add_marks(self.directories);
+        if !image.is_empty() {
+            self.listening.announce(self.links, image.cluster(), broker);
+        }
         let membership = match place {
-            StartRole::Controller(cluster) => self.keep_metadata(log, broker, cluster, images)?,
+            StartRole::Controller(cluster) => {
+                self.keep_metadata(log, broker, cluster, listed, images)?
+            }
             StartRole::Voter(cluster) => self.vote(log, broker, cluster, images)?,
             StartRole::Observer(cluster) => self.copy_metadata(log, broker, cluster, images)?,
         };
@@ -160,12 +164,13 @@ impl Joining<'_> {
         log: FileMetadataLog,
         known: BrokerId,
         cluster: ClusterId,
+        brokers_listed: usize,
         images: watch::Sender<Arc<Image>>,
     ) -> Result<Membership, StartError> {
         let broker =
             if known == BrokerId::NONE { self.listening.config.broker_id() } else { known };
         let is_first_start = log.image().is_empty();
-        let running = self.run(log, broker, images)?;
+        let running = self.run(log, broker, brokers_listed, images)?;
         let registration = self.registration(cluster, broker);
         let register = running.own_metadata.register_broker(registration, REGISTER_TIMEOUT);
         let epoch = self.listening.control.block_on(register)?;
@@ -188,7 +193,7 @@ impl Joining<'_> {
         images: watch::Sender<Arc<Image>>,
     ) -> Result<Membership, StartError> {
         self.links.set_identity(cluster, broker);
-        let running = self.run(log, broker, images)?;
+        let running = self.run(log, broker, 0, images)?;
         // The voters need each other before any of them can register.
         self.serve_calls(&running, cluster, broker);
         let registration = self.registration(cluster, broker);
@@ -233,7 +238,7 @@ impl Joining<'_> {
         self.listening.readiness.not_ready("start", RECOVERING);
         let cluster = log.image().cluster();
         self.links.set_identity(cluster, broker);
-        let running = self.run(log, broker, images)?;
+        let running = self.run(log, broker, 0, images)?;
         self.serve_calls(&running, cluster, broker);
         Ok(running.registered(cluster, broker, epoch, true))
     }
@@ -249,13 +254,9 @@ impl Joining<'_> {
 
     /// Answers the calls of other brokers from now on.
     fn serve_calls(&self, running: &Running, cluster: ClusterId, broker: BrokerId) {
-        let server = CallServer::new(
-            Arc::<ControllerService>::clone(&running.service),
-            self.listening.control.handle().clone(),
-            supervised(&self.listening.metrics),
-            self.listening.stop.clone(),
-        );
-        self.listening.brokers.serve_calls(cluster, broker, Arc::new(server));
+        let service = Arc::<ControllerService>::clone(&running.service);
+        let server = self.listening.call_server(self.links, broker, Some(service));
+        self.listening.brokers.serve_calls(cluster, broker, server);
     }
 
     /// Starts the thread of the metadata log, and this broker's part in the quorum.
@@ -263,11 +264,13 @@ impl Joining<'_> {
         &self,
         log: FileMetadataLog,
         broker: BrokerId,
+        brokers_listed: usize,
         images: watch::Sender<Arc<Image>>,
     ) -> Result<Running, StartError> {
         let clock = &self.listening.clock;
         let rules = Rules {
             producer_id_first: first_producer_id(clock.wall()),
+            brokers_listed,
             ..Rules::of(&self.listening.config)
         };
         let options = MetadataOptions {

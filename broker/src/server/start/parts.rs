@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
+use super::addresses::report_problems;
 use super::error::StartError;
 use super::join::Membership;
 use super::listening::Listening;
@@ -61,6 +62,12 @@ impl Parts {
     fn keep_connected(&self) {
         let links = Arc::clone(&self.links);
         self.spawn("voter connections", async move { links.keep_connected().await });
+    }
+
+    pub(super) fn report_addresses(&self) {
+        let (metadata, readiness) =
+            (self.membership.metadata.clone(), self.listening.readiness.clone());
+        self.spawn("addresses", report_problems(metadata, self.membership.broker, readiness));
     }
 
     pub(super) fn maintain(&self) -> Result<Maintenance, StartError> {

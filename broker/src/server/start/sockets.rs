@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
+use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
@@ -11,6 +12,10 @@ use crate::cluster::Endpoint;
 use crate::config::{Address, BrokerConfig, Listener};
 use crate::transport::bind;
 
+/// The pause between two lookups of a listener's name, and their number: half a minute in all.
+const LOOKUP_PAUSE: Duration = Duration::from_millis(250);
+const LOOKUPS_MAX: usize = 120;
+
 /// The configuration and the bound address of each listener.
 pub(super) type Sockets = Vec<(Listener, SocketAddr)>;
 
@@ -19,11 +24,26 @@ pub(super) fn bind_all(
     config: &BrokerConfig,
     runtime: &Runtime,
 ) -> Result<(Sockets, Vec<TcpListener>), StartError> {
+    let is_in_cluster = !config.join.is_empty() || config.cluster_secret_file.is_some();
     let bind = |listener: &Listener| {
+        if is_in_cluster {
+            wait_for_name(&listener.address, runtime);
+        }
         let (socket, at) = bind_one(&listener.address, runtime)?;
         Ok(((listener.clone(), at), socket))
     };
     config.listeners.iter().map(bind).collect()
+}
+
+/// Waits a while if the name has no address yet. The name of a container is often published only after it has started.
+fn wait_for_name(address: &Address, runtime: &Runtime) {
+    for lookup in 0..LOOKUPS_MAX {
+        let Err(error) = (address.host.as_str(), address.port).to_socket_addrs() else { return };
+        if lookup == 0 {
+            tracing::warn!(%address, %error, "the name of a listener has no address yet; waiting");
+        }
+        runtime.block_on(async { tokio::time::sleep(LOOKUP_PAUSE).await });
+    }
 }
 
 pub(super) fn bind_one(

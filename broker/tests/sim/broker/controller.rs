@@ -117,6 +117,7 @@ impl Controller {
             | ClusterCall::Raft { .. }
             | ClusterCall::PrepareVoter
             | ClusterCall::Resigned
+            | ClusterCall::Announce { .. }
             | ClusterCall::ReportUsage(_)
             | ClusterCall::CheckDirectory { .. }
             | ClusterCall::SupportElection { .. } => return,

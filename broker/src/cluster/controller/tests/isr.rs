@@ -76,9 +76,9 @@ fn rejection_raises_the_partition_epoch() {
 #[test]
 fn partitions_of_a_batch_fail_separately() {
     let mut cluster = Cluster::of(3);
-    cluster.create(new_topic("t", 3, 3));
+    cluster.create(new_topic("t", 4, 3));
     let leader = cluster.partition(0).leader;
-    let led: Vec<_> = (0..3).filter(|index| cluster.partition(*index).leader == leader).collect();
+    let led: Vec<_> = (0..4).filter(|index| cluster.partition(*index).leader == leader).collect();
     let change = |index: i32| {
         let entry = cluster.partition(index);
         let broker_epoch = cluster.epoch(leader.get());

@@ -22,6 +22,8 @@ pub(super) fn set_factor(cluster: &mut Cluster, factor: i16) -> Result<(), Refus
 fn spread_over_racks_and_leaders() {
     let racks = [Some("a"), Some("a"), Some("b"), Some("b"), Some("c"), Some("c")];
     let mut cluster = Cluster::in_racks(&racks);
+    let sole = ControllerRequest::ChooseVoters { brokers: ids(&[1]), accept_single: true };
+    cluster.submit(&sole).unwrap();
     cluster.create(new_topic("t", 20, 3));
     cluster.create(new_topic("u", 10, 3));
     let (mut led, mut held) = ([0; 6], [0; 6]);

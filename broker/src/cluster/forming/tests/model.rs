@@ -18,6 +18,8 @@ struct Machine {
     /// The cluster to which the disk belongs.
     disk: Option<ClusterId>,
     process: Process,
+    /// The number of machines, from the first one on, whose addresses it gets for a shared name.
+    sees: usize,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -48,6 +50,8 @@ enum Event {
     Step(usize),
     /// The disk belongs to the cluster from now on.
     Complete(usize),
+    /// The machine gets one more address for the shared name.
+    Resolve(usize),
 }
 
 /// The brokers of one `join` list.
@@ -62,6 +66,7 @@ struct Group {
     losses_left: u64,
     /// The clusters that brokers have decided to form.
     formed: u8,
+    has_shared_name: bool,
     defect: Option<Defect>,
 }
 
@@ -76,9 +81,16 @@ enum Defect {
 
 impl Group {
     fn new(machines: usize, starts_left: u64, losses_left: u64) -> Self {
-        let machine = Machine { disk: None, process: Process::Stopped };
+        let machine = Machine { disk: None, process: Process::Stopped, sees: machines };
         let (absent, machines) = (machines, vec![machine; machines]);
-        Self { machines, absent, starts: 0, starts_left, losses_left, formed: 0, defect: None }
+        let (starts, formed, has_shared_name, defect) = (0, 0, false, None);
+        Self { machines, absent, starts, starts_left, losses_left, formed, has_shared_name, defect }
+    }
+
+    /// The same group if its list is one name, whose addresses appear one after the other.
+    fn with_shared_name(mut self) -> Self {
+        self.machines.iter_mut().for_each(|machine| machine.sees = 1);
+        Self { has_shared_name: true, ..self }
     }
 
     /// The possible events.
@@ -104,6 +116,9 @@ impl Group {
                     }
                 }
             }
+            if machine.sees < self.machines.len() {
+                events.push(Event::Resolve(one));
+            }
             // Without another start, a stopped process is one that makes no progress.
             if !matches!(machine.process, Process::Stopped) && self.starts_left > 0 {
                 events.push(Event::Stop(one));
@@ -125,8 +140,9 @@ impl Group {
                 self.receive(one, other, ListedBroker::Absent(String::new()));
             }
             Event::Step(one) => self.step(one),
+            Event::Resolve(one) => self.machines[one].sees += 1,
             Event::Complete(one) => {
-                let Machine { disk, process } = &mut self.machines[one];
+                let Machine { disk, process, .. } = &mut self.machines[one];
                 if let Process::Blank { decided, .. } = process {
                     *disk = *decided;
                     *process = Process::Member;
@@ -139,19 +155,19 @@ impl Group {
         self.starts += 1;
         self.starts_left -= 1;
         let incarnation = if is_lowest { MIDDLE - self.starts } else { MIDDLE + self.starts };
-        let count = self.machines.len();
-        let Machine { disk, process } = &mut self.machines[one];
+        let Machine { disk, process, sees } = &mut self.machines[one];
         *process = if disk.is_some() {
             Process::Member
         } else {
-            let forming = Forming::new(incarnation, (0..count).map(|other| other.to_string()));
-            Process::Blank { forming, answers: unanswered(one, count), decided: None }
+            let forming = Forming::new(incarnation, (0..*sees).map(|other| other.to_string()));
+            let forming = if self.has_shared_name { forming.with_shared_name() } else { forming };
+            Process::Blank { forming, answers: unanswered(one, *sees), decided: None }
         };
     }
 
     /// The answer of this machine at this moment.
     fn answer(&self, other: usize) -> ListedBroker {
-        let Machine { disk, process } = &self.machines[other];
+        let Machine { disk, process, .. } = &self.machines[other];
         match process {
             Process::Stopped => ListedBroker::Absent(String::new()),
             Process::Member => ListedBroker::Member {
@@ -173,12 +189,11 @@ impl Group {
     }
 
     fn step(&mut self, one: usize) {
-        let Process::Blank { forming, answers, decided } = &mut self.machines[one].process else {
-            return;
-        };
+        let Machine { process, sees, .. } = &mut self.machines[one];
+        let Process::Blank { forming, answers, decided } = process else { return };
         let list = answers.iter_mut().enumerate();
         let list: Vec<_> = list.map(|(at, it)| (at.to_string(), it.take().unwrap())).collect();
-        *answers = unanswered(one, list.len());
+        *answers = unanswered(one, *sees);
         let list = with_defect(list, self.defect, forming);
         match forming.step(&list, Monotonic::ZERO) {
             FormingStep::Join(place) => {
@@ -198,7 +213,7 @@ impl Group {
     /// Panics if there are two clusters, on disks or about to be formed.
     fn check(&self) {
         let mut clusters: HashSet<&ClusterId> = HashSet::new();
-        for Machine { disk, process } in &self.machines {
+        for Machine { disk, process, .. } in &self.machines {
             clusters.extend(disk);
             if let Process::Blank { decided, .. } = process {
                 clusters.extend(decided);
@@ -315,13 +330,17 @@ fn ignored_absence_is_noticed() {
 #[test]
 fn random_groups_form_one_cluster() {
     let mut restarts = 0;
-    for seed in 0..400 {
+    for seed in 0..800 {
         let mut random = Rng::with_seed(seed);
-        let mut group = Group::new(random.usize(2..5), 12, 12);
+        let mut group = if seed < 400 {
+            Group::new(random.usize(2..5), 12, 12)
+        } else {
+            Group::new(random.usize(3..7), 12, 12).with_shared_name()
+        };
         for _ in 0..random.usize(0..300) {
             let Some(event) = random.choice(group.events()) else { break };
-            // Too many stops would leave no time to find each other.
-            if !matches!(event, Event::Stop(_)) || random.u8(..) < 32 {
+            // Too many stops would leave no time to find each other, and new addresses no time for a part of the group.
+            if !matches!(event, Event::Stop(_) | Event::Resolve(_)) || random.u8(..) < 32 {
                 group.apply(event);
                 group.check();
             }

@@ -1,0 +1,201 @@
+//! Lets brokers find each other at addresses that the metadata does not have yet.
+//!
+//! A broker registers new addresses with the controller, but voters that have all moved cannot elect one. So a broker announces its
+//! addresses to every broker that it can reach until it is registered. Each reply names all addresses that the other broker knows,
+//! and these get the next announcements. One address that works is therefore enough.
+//!
+//! Announced addresses are only candidates: the handshake checks which broker answers there.
+
+use std::collections::{BTreeMap, HashSet};
+use std::future::ready;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::future::{BoxFuture, join_all};
+use futures_util::stream::FuturesUnordered;
+use thalweg_protocol::native::Purpose;
+use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
+use tokio::time::{Instant, MissedTickBehavior};
+
+use super::greeting::call_once;
+use super::links::{PeerLinks, at};
+use super::resolver::resolve;
+use crate::cluster::{
+    Broker, CallHandler, ClusterCall, ClusterReply, Endpoint, Failure, Image, OPERATIONS_SINCE,
+};
+use crate::config::Address;
+
+/// The time between announcements. A start that finds its controller at once needs none.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// The time for a name to be resolved, and for a broker to reply.
+const ANSWER_MAX: Duration = Duration::from_secs(3);
+
+/// A call and its reply name brokers with their addresses.
+type Addresses = Vec<(BrokerId, Vec<Endpoint>)>;
+
+/// The addresses that brokers of the metadata have announced since their last registration.
+#[derive(Debug, Default)]
+pub(super) struct Announced(Mutex<BTreeMap<BrokerId, (BrokerEpoch, Vec<Endpoint>)>>);
+
+impl Announced {
+    /// The registered addresses of a broker, then those that it has announced since.
+    pub(super) fn endpoints(&self, broker: &Broker) -> Vec<Endpoint> {
+        let announced = self.lock();
+        let current = announced.get(&broker.id).filter(|(epoch, _)| *epoch == broker.epoch);
+        let current = current.into_iter().flat_map(|(_, endpoints)| endpoints);
+        let new = current.filter(|endpoint| !broker.endpoints.contains(endpoint));
+        broker.endpoints.iter().chain(new).cloned().collect()
+    }
+
+    fn note(&self, image: &Image, broker: BrokerId, endpoints: Vec<Endpoint>) {
+        let mut announced = self.lock();
+        announced.retain(|known, _| image.broker(*known).is_some());
+        announced.extend(image.broker(broker).map(|known| (broker, (known.epoch, endpoints))));
+    }
+
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<BrokerId, (BrokerEpoch, Vec<Endpoint>)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// This broker's part in the announcements.
+#[derive(Clone, Debug)]
+pub(in crate::server) struct Announcer {
+    pub(in crate::server) links: Arc<PeerLinks>,
+    pub(in crate::server) broker: BrokerId,
+    /// The addresses of this start.
+    pub(in crate::server) endpoints: Vec<Endpoint>,
+}
+
+impl Announcer {
+    /// Announces this broker whenever others may not know its addresses. Runs as long as the broker.
+    pub(in crate::server) async fn run(&self) {
+        let mut ticks = tokio::time::interval_at(Instant::now() + INTERVAL, INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // Each address has one call at a time, so that a silent address delays no other.
+        let (mut calls, mut called) = (FuturesUnordered::new(), HashSet::new());
+        let mut named = HashSet::new();
+        loop {
+            tokio::select! {
+                _ = ticks.tick() => {
+                    for address in self.recipients(std::mem::take(&mut named)) {
+                        if called.insert(address.clone()) {
+                            calls.push(async move { (self.announce_at(&address).await, address) });
+                        }
+                    }
+                }
+                Some((replies, address)) = calls.next() => {
+                    called.remove(&address);
+                    named.extend(self.take_replies(replies));
+                }
+            }
+        }
+    }
+
+    /// The addresses that get an announcement now. `named` come from the last replies. Once this broker is registered, the
+    /// metadata has its addresses; but a fenced broker may get no metadata until it finds the controller.
+    fn recipients(&self, named: HashSet<Address>) -> Vec<Address> {
+        let image = self.links.image().filter(|it| it.metadata_version() >= OPERATIONS_SINCE);
+        let Some(image) = image else { return Vec::new() };
+        let options = &self.links.options;
+        let is_registered =
+            image.broker(self.broker).is_some_and(|it| it.incarnation == options.incarnation);
+        let is_told = |other: &&Arc<Broker>| {
+            let may_be_lost = other.fenced && image.controller() == self.broker;
+            other.id != self.broker && (!is_registered || may_be_lost)
+        };
+        let known =
+            image.brokers().filter(is_told).flat_map(|it| self.links.announced.endpoints(it));
+        let mut recipients: Vec<Address> = known.map(address).collect();
+        if !is_registered {
+            recipients.extend(named.into_iter().chain(options.join.iter().cloned()));
+        }
+        recipients
+    }
+
+    /// Calls every broker behind an address. Returns the brokers that reply, each with the addresses that it knows.
+    async fn announce_at(&self, address: &Address) -> Vec<(BrokerId, Addresses)> {
+        let resolved = resolve(&address.host, address.port, Instant::now() + ANSWER_MAX).await;
+        let (credentials, deadline) = (&self.links.credentials(), Instant::now() + ANSWER_MAX);
+        let calls = resolved.unwrap_or_default().into_iter().map(|socket| async move {
+            let (broker, endpoints) = (self.broker, self.endpoints.clone());
+            let call = ClusterCall::Announce { broker, endpoints };
+            let candidates = [at(&Address::new(socket.ip().to_string(), socket.port()))];
+            let peer = socket.to_string();
+            match call_once(&peer, &candidates, Purpose::Joining, call, credentials, deadline).await
+            {
+                Ok((other, ClusterReply::Addresses(known))) => Some((other.broker, known)),
+                _ => None,
+            }
+        });
+        join_all(calls).await.into_iter().flatten().collect()
+    }
+
+    /// Notes what each broker says about itself. Returns the addresses of other brokers, which may be outdated until these
+    /// brokers confirm them.
+    fn take_replies(&self, replies: Vec<(BrokerId, Addresses)>) -> Vec<Address> {
+        let mut named = Vec::new();
+        for (sender, known) in replies {
+            for (broker, endpoints) in known {
+                if broker == sender {
+                    self.note(broker, endpoints);
+                } else if broker != self.broker {
+                    named.extend(endpoints.into_iter().map(address));
+                }
+            }
+        }
+        named
+    }
+
+    fn note(&self, broker: BrokerId, endpoints: Vec<Endpoint>) {
+        if let Some(image) = self.links.image() {
+            self.links.announced.note(&image, broker, endpoints);
+        }
+    }
+
+    /// The addresses of all brokers, as far as this one knows them.
+    fn addresses(&self) -> Addresses {
+        let image = self.links.image().unwrap_or_default();
+        let others = image.brokers().filter(|other| other.id != self.broker);
+        let others = others.map(|other| (other.id, self.links.announced.endpoints(other)));
+        others.chain([(self.broker, self.endpoints.clone())]).collect()
+    }
+}
+
+fn address(endpoint: Endpoint) -> Address {
+    Address::new(endpoint.host, endpoint.port)
+}
+
+/// Replies to announcements, and passes all other calls on.
+#[derive(Debug)]
+pub(in crate::server) struct AnnouncementService {
+    pub(in crate::server) announcer: Announcer,
+    /// `None` while this broker is starting, and answers no other calls.
+    pub(in crate::server) others: Option<Arc<dyn CallHandler>>,
+}
+
+impl CallHandler for AnnouncementService {
+    fn answer(&self, call: ClusterCall, timeout: Duration) -> BoxFuture<'_, ClusterReply> {
+        let reply = match (call, &self.others) {
+            (ClusterCall::Announce { broker, endpoints }, _) => {
+                self.announcer.note(broker, endpoints);
+                ClusterReply::Addresses(self.announcer.addresses())
+            }
+            (call, Some(others)) => return others.answer(call, timeout),
+            (_, None) => {
+                let message = "it belongs to a cluster, and waits for its controller".to_owned();
+                ClusterReply::Failed(Failure { code: ErrorCode::NotController, message })
+            }
+        };
+        Box::pin(ready(reply))
+    }
+
+    fn disconnected(&self, incarnation: u64) -> BoxFuture<'_, ()> {
+        match &self.others {
+            Some(others) => others.disconnected(incarnation),
+            None => Box::pin(ready(())),
+        }
+    }
+}
