@@ -13,6 +13,9 @@ use super::superseded::{may_have_other_leader, refuse_doubted};
 use super::{Context, Failure, Services, Started};
 use crate::partition::{Accepted, Commit, Outcome, Partition, PartitionError};
 
+/// More producer ids than other brokers reserve within a second.
+const IDS_AHEAD_MAX: i64 = 1_000_000;
+
 /// When a producer gets its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Acks {
@@ -317,7 +320,11 @@ fn check_still_leads(services: &Services, partition: &Partition) -> Result<(), F
 /// The error for an id that the cluster has not assigned. If a producer could choose its own id, the producer that is
 /// assigned the same one later would lose its first batches as duplicates.
 fn not_given(services: &Services, partition: &Partition, producer: ProducerId) -> Failure {
-    if services.lease.is_current() {
+    let image = services.metadata.image();
+    let ahead = producer.get().saturating_sub(image.producer_next().get());
+    // Even a current image may be a second old. Kafka's producers end at the final error.
+    let may_be_new = image.brokers().len() > 1 && (0..IDS_AHEAD_MAX).contains(&ahead);
+    if services.lease.is_current() && !may_be_new {
         let message = format!(
             "{partition}: producer {producer}: this id was never assigned in this cluster; request one with InitProducer"
         );
