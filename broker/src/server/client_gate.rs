@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::net::Shutdown;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use socket2::SockRef;
 use tokio::net::TcpStream;
@@ -48,8 +49,11 @@ impl ClientGate {
         let sockets = std::mem::take(&mut *self.sockets());
         for socket in sockets.values() {
             let stream: &TcpStream = socket.as_ref().as_ref();
-            // Fails only if the connection has ended already.
-            drop(SockRef::from(stream).shutdown(Shutdown::Both));
+            let socket = SockRef::from(stream);
+            // End with a reset: behind a blocked port, an orderly end would wait for the acknowledgement of earlier data.
+            // Both calls fail only if the connection has ended already.
+            drop(socket.set_linger(Some(Duration::ZERO)));
+            drop(socket.shutdown(Shutdown::Both));
         }
     }
 
