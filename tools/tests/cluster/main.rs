@@ -14,6 +14,8 @@
 //! - `majority`: With two of three voters killed, records stay readable, and `/readyz` and the commands name the problem.
 //! - `power_cut`: The same as `leaders` when one broker loses power, or all do.
 //! - `removal`: A broker that was removed while it was isolated stops when it reaches the others.
+//! - `sick`: A broker with a blocked port, a slow or hanging disk, or repeated crashes loses its duties and names the cause.
+//!   A leader that is cut off sends Kafka's clients away.
 //! - `forming`: New brokers with the same `join` list form a cluster, but not while one of them is missing.
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `failover`: Writes continue after each of these faults; prints how soon.
@@ -42,6 +44,8 @@ mod failover;
 mod faults;
 mod feed;
 mod forming;
+#[path = "../crash/both_protocols/connection.rs"]
+mod kafka_connection;
 mod leaders;
 mod load;
 mod majority;
@@ -51,6 +55,7 @@ mod origin;
 mod power_cut;
 mod readers;
 mod removal;
+mod sick;
 mod stored;
 #[path = "../support/mod.rs"]
 mod support;
