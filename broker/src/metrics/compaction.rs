@@ -85,16 +85,13 @@ impl CompactionMetrics {
         gauges.failed.set(if failed { 1.0 } else { 0.0 });
     }
 
-    /// Sets the gauges of all other logs to 0, and frees their places for new logs.
+    /// Ends the series of all other logs, and frees their places for new logs.
     pub fn keep(&self, there: &HashSet<Key>) {
         let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
-        logs.retain(|key, gauges| {
-            let stays = there.contains(key);
-            if !stays {
-                gauges.dirty_ratio.set(0.0);
-                gauges.failed.set(0.0);
+        for ((topic, partition), _) in logs.extract_if(|key, _| !there.contains(key)) {
+            for metric in [names::DIRTY_RATIO, names::COMPACTION_FAILED] {
+                self.registry.remove(metric, &[topic.as_str(), &partition.to_string()]);
             }
-            stays
-        });
+        }
     }
 }

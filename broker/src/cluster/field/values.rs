@@ -128,7 +128,8 @@ impl Field for Bytes {
     }
 
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        reader.bytes(what)
+        // Copy: entries and responses are kept for long, and each slice would keep a connection's whole buffer.
+        reader.bytes(what).map(|bytes| Self::copy_from_slice(&bytes))
     }
 }
 

@@ -15,6 +15,9 @@ use super::strays::{remove_stray, set_aside};
 use crate::base::parallel_for_each;
 use crate::cluster::Image;
 
+/// The folders that may wait for a moment without images. Beyond that, images wait for their removal.
+const DELETED_MAX: usize = 16_384;
+
 impl Assignment {
     /// Sets aside unknown folders, and collects folders whose removal was interrupted by a shutdown.
     pub(super) fn compare_folders(&mut self, image: &Image) {
@@ -68,6 +71,9 @@ impl Assignment {
             self.delete_folders(*at)
         });
         self.deleted.extend(folders.into_iter().flatten());
+        while self.deleted.len() > DELETED_MAX {
+            self.remove_deleted();
+        }
     }
 
     /// Renames the folders of a replica to deleted ones, in all directories: the image with its committed directory may

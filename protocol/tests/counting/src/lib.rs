@@ -16,7 +16,7 @@
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicIsize, AtomicUsize, Ordering};
 
 /// The system's allocator with counters. Declare it as the test binary's `#[global_allocator]`.
 #[derive(Clone, Copy, Debug)]
@@ -53,6 +53,14 @@ static ALL_ALLOCATIONS: AtomicUsize = AtomicUsize::new(0);
 /// The size of all allocations by all threads.
 static ALL_BYTES: AtomicUsize = AtomicUsize::new(0);
 
+/// The size of the allocations of all threads that are not freed yet.
+static ALL_BYTES_LIVE: AtomicIsize = AtomicIsize::new(0);
+
+/// The memory that the process holds on its heap.
+pub fn bytes_live() -> usize {
+    ALL_BYTES_LIVE.load(Ordering::SeqCst).unsigned_abs()
+}
+
 /// Runs `work` and returns the allocations by all other threads meanwhile.
 pub fn measure_others<T>(work: impl FnOnce() -> T) -> (T, OthersHeap) {
     let others = || OthersHeap {
@@ -86,6 +94,7 @@ fn count(allocations: usize, bytes: isize) {
     let allocated = if allocations > 0 { bytes.unsigned_abs() } else { 0 };
     ALL_ALLOCATIONS.fetch_add(allocations, Ordering::SeqCst);
     ALL_BYTES.fetch_add(allocated, Ordering::SeqCst);
+    ALL_BYTES_LIVE.fetch_add(bytes, Ordering::SeqCst);
     let _ = ALLOCATIONS.try_with(|all| all.set(all.get() + allocations));
     let _ = BYTES.try_with(|all| all.set(all.get() + allocated));
     let _ = BYTES_LIVE.try_with(|live| {
