@@ -56,6 +56,6 @@ impl LoadFailure {
 
     /// The shard's name in `/readyz`.
     pub(super) fn part(&self) -> String {
-        format!("groups of __consumer_offsets-{}", self.at.partition)
+        format!("groups of __consumer_offsets:{}", self.at.partition)
     }
 }

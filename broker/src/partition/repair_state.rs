@@ -1,4 +1,4 @@
-//! What the attempts to repair a replica's damage have shown so far.
+//! The results of the attempts to repair a replica's damage.
 
 use thalweg_storage::BadRange;
 

@@ -94,7 +94,8 @@ impl Passes {
     fn scrub(&self, partition: &Partition) -> Result<(), Stop> {
         let rate = self.options.bytes_per_second;
         let piece_bytes = (rate / 4).clamp(1, PIECE_BYTES_MAX);
-        let mut place = None;
+        // Records that are appended meanwhile must not keep the scrub from the other logs.
+        let (mut place, mut bytes_left) = (None, partition.reader().bytes_on_disk());
         loop {
             let done = match partition.reader().scrub(place, piece_bytes) {
                 Ok(done) => done,
@@ -107,7 +108,8 @@ impl Passes {
             partition.report_new_damage();
             let next = done.next;
             self.wait(Duration::from_nanos(done.bytes.saturating_mul(1_000_000_000) / rate))?;
-            if next.is_none() {
+            bytes_left = bytes_left.saturating_sub(done.bytes);
+            if next.is_none() || bytes_left == 0 {
                 return Ok(());
             }
             place = next;

@@ -25,22 +25,27 @@ fn value(record: usize) -> String {
 
 /// Starts `brokers` brokers. The topic has a replica on each, and a batch for each record.
 async fn filled(brokers: u16) -> (Cluster, Client) {
+    filled_with(brokers, "delete").await
+}
+
+async fn filled_with(brokers: u16, cleanup_policy: &str) -> (Cluster, Client) {
     let mut cluster = Cluster::start_with_sole_controller(0);
     (1..=brokers).for_each(|broker| start(&mut cluster, broker, Finder::Reader));
     let client = cluster.client();
-    within(client.admin().create_topic(NewTopic::new(TOPIC).partitions(1))).await.unwrap();
+    let topic = NewTopic::new(TOPIC).partitions(1).config("cleanup.policy", cleanup_policy);
+    within(client.admin().create_topic(topic)).await.unwrap();
     in_sync(&client, TOPIC, brokers).await;
     let producer = client.producer().compression(thalweg_client::Compression::None).build();
     let producer = within(producer).await.unwrap();
     for record in 0..RECORDS {
         let value = value(record);
-        let sent = producer.send(Record::to(TOPIC).value(&value)).await.unwrap();
+        let sent = producer.send(Record::to(TOPIC).key("key").value(&value)).await.unwrap();
         within(sent).await.unwrap();
     }
     (cluster, client)
 }
 
-/// What finds the damage.
+/// The part of a broker that finds the damage.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Finder {
     Reader,
@@ -82,22 +87,30 @@ fn position(cluster: &Cluster, broker: u16, topic: &str, text: &str) -> Option<u
 /// Restarts a broker with one changed bit in each of these texts.
 fn restart_damaged(cluster: &mut Cluster, broker: u16, topic: &str, texts: &[&str], by: Finder) {
     assert!(cluster.stop_broker(broker));
+    flip(cluster, broker, topic, texts);
+    start(cluster, broker, by);
+}
+
+fn flip(cluster: &Cluster, broker: u16, topic: &str, texts: &[&str]) {
     let path = segment(cluster, broker, topic);
     let mut bytes = std::fs::read(&path).unwrap();
     for text in texts {
         bytes[position(cluster, broker, topic, text).expect("vacuous")] ^= 1;
     }
     std::fs::write(path, bytes).unwrap();
-    start(cluster, broker, by);
 }
 
-async fn until_repaired(cluster: &Cluster, broker: u16, topic: &str, text: &str) {
+async fn until(holds: impl Fn() -> bool) {
     within(async {
-        while position(cluster, broker, topic, text).is_none() {
+        while !holds() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     })
     .await;
+}
+
+async fn until_repaired(cluster: &Cluster, broker: u16, topic: &str, text: &str) {
+    until(|| position(cluster, broker, topic, text).is_some()).await;
 }
 
 async fn until_found(cluster: &Cluster, broker: u16) {
@@ -170,8 +183,9 @@ async fn two_damaged_replicas_repair_each_other() {
     in_sync(&client, TOPIC, 2).await;
     until_repaired(&cluster, 1, TOPIC, &value(6)).await;
     until_repaired(&cluster, 1, TOPIC, &value(8)).await;
-    until_repaired(&cluster, 2, TOPIC, &value(2)).await;
+    elect(&client, TOPIC, 2).await;
     let (before, error) = read(&client, 0).await;
+    until_repaired(&cluster, 2, TOPIC, &value(2)).await;
     assert_eq!(before, (0..7).map(value).collect::<Vec<_>>());
     let Some(ConsumeError::Corrupt { next_good, .. }) = error else { panic!("{error:?}") };
     assert_eq!(next_good, Offset::new(8));
@@ -208,4 +222,22 @@ async fn damaged_offsets_of_groups_are_repaired() {
     until_repaired(&cluster, 2, INTERNAL, "first-group").await;
     elect(&client, INTERNAL, 2).await;
     assert_eq!(within(admin.group_offsets("first-group")).await.unwrap()[0].offset, Offset::new(3));
+}
+
+/// The other replica has removed the damaged record, so its batches do not fit between the intact ones.
+#[tokio::test]
+async fn differently_compacted_replica_is_copied_again() {
+    let (mut cluster, client) = filled_with(2, "compact").await;
+    assert!(cluster.stop_broker(2));
+    flip(&cluster, 2, TOPIC, &[&value(5)]);
+    in_sync(&client, TOPIC, 1).await;
+    within(client.admin().compact(TOPIC, 0)).await.unwrap();
+    let is_compacted = |cluster: &Cluster, broker| {
+        let has = |record| position(cluster, broker, TOPIC, &value(record)).is_some();
+        !has(4) && has(RECORDS - 1)
+    };
+    until(|| is_compacted(&cluster, 1)).await;
+    start(&mut cluster, 2, Finder::Scrub);
+    until(|| is_compacted(&cluster, 2)).await;
+    in_sync(&client, TOPIC, 2).await;
 }

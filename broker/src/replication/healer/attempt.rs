@@ -29,7 +29,7 @@ const ELECTION_MAX: Duration = Duration::from_secs(2);
 /// The interval at which a replica checks during its repair that it does not lead.
 const ROLE_CHECK: Duration = Duration::from_millis(250);
 
-/// What all attempts share.
+/// The parts that all attempts share.
 pub(super) struct Repairer {
     pub(super) options: FetcherOptions,
     pub(super) metadata: MetadataHandle,

@@ -60,6 +60,7 @@ fn any_flipped_header_bit_costs_one_batch() {
 fn read_after_a_damaged_last_offset_skips_it() {
     let (it, written) = filled();
     it.disk.flip_bit(&it.path(0, FileKind::Log), 26, 1).unwrap();
+    (0..2).for_each(|_| it.reader().expire_freshness());
     assert_eq!(it.read(2).unwrap(), written.slice(written.len() / 12..));
 }
 
