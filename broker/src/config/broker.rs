@@ -182,11 +182,11 @@ settings! {
         /// How often recovery points and log starts are stored. A restart after a crash reads what came after them.
         checkpoint_interval_ms: Millis = Millis::seconds(1),
             Allowed::Time(Millis::new(10), Millis::minutes(10));
-        /// How fast closed segments are checked for damage, in bytes a second for all data folders together; 0 switches
+        /// How fast stored records are checked for damage, in bytes a second for all data folders together; 0 switches
         /// the checks off.
         scrub_bytes_per_second: ByteSize = ByteSize::mib(8),
             Allowed::Size(ByteSize::new(0), ByteSize::gib(16));
-        /// How often each closed segment is checked for damage; less often if a pass takes longer.
+        /// How often each log is checked for damage; less often if a pass takes longer.
         scrub_interval_ms: Millis = Millis::hours(7 * 24),
             Allowed::Time(Millis::new(10), Millis::hours(24 * 365));
         /// How often segments are checked against retention.ms and retention.bytes.

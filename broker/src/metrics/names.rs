@@ -117,7 +117,7 @@ metrics! {
     COLD_READS = Gauge, "thalweg_cold_reads", Count, [],
         "Reads from disk that are running or waiting.";
     SCRUB_LAST_PASS = Gauge, "thalweg_scrub_last_pass_timestamp_seconds", Seconds, [],
-        "When the scrub last finished checking all closed segments, in seconds since 1970; 0 if never.";
+        "When the scrub last finished checking all logs, in seconds since 1970; 0 if never.";
     OPEN_FILES = Gauge, "thalweg_open_log_files", Count, [],
         "Log files held open, mapped or not, in all log directories.";
 
@@ -150,6 +150,8 @@ metrics! {
         "Replicas that have joined or left the in-sync replicas of a partition led here.";
     CONTRADICTIONS = Counter, "thalweg_contradicting_replicas_total", Count, [],
         "Replicas here that have stopped because their leader holds other bytes: the log names them.";
+    DAMAGED_REPLICAS = Gauge, "thalweg_damaged_replicas", Count, [],
+        "Replicas here with damaged records that are not repaired yet: the log names them, and says why.";
     LOST_RANGES = Counter, "thalweg_lost_ranges_total", Count, [],
         "Ranges of records that replicas here have marked as lost, because no replica could read them any more.";
 
@@ -270,7 +272,7 @@ metrics! {
     PINNED_BYTES = Gauge, "thalweg_pinned_deleted_bytes", Bytes, ["directory"],
         "Bytes of deleted segments that are still being sent to readers; the disk space is free afterwards.";
     SCRUBBED_BYTES = Counter, "thalweg_scrubbed_bytes_total", Bytes, ["directory"],
-        "Bytes of closed segments that the scrub has read and checked.";
+        "Bytes that the scrub has read and checked.";
     MADE_IN_APPEND = Counter, "thalweg_made_in_append_total", Count, ["directory"],
         "Appends that had to preallocate blocks or create a segment themselves; many mean that preallocation is too slow.";
 
@@ -282,7 +284,7 @@ metrics! {
     CUT_BYTES = Counter, "thalweg_recovery_cut_bytes_total", Bytes, ["directory"],
         "Bytes above the recovery point that were truncated and set aside.";
     CORRUPT_RANGES = Counter, "thalweg_corrupt_ranges_total", Count, ["directory"],
-        "Damaged ranges found in synced data, at a start or by the scrub.";
+        "Damaged ranges found in synced data, at a start, by a read or by the scrub.";
 
     // compaction
     COMPACTION_RUNS = Counter, "thalweg_compaction_runs_total", Count, [],

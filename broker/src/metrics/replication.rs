@@ -17,6 +17,8 @@ pub struct ReplicationMetrics {
     pub contradictions: Counter,
     /// Ranges that replicas here have marked as lost, because no replica could read them.
     pub lost_ranges: Counter,
+    /// Replicas here with known damage.
+    pub damaged_replicas: Gauge,
     /// Replicas that have joined the ISR of a partition led here.
     pub joined: Counter,
     /// Replicas that have left the ISR of a partition led here.
@@ -45,6 +47,7 @@ impl ReplicationMetrics {
             copied_bytes: registry.counter(names::COPIED_BYTES, &[]),
             contradictions: registry.counter(names::CONTRADICTIONS, &[]),
             lost_ranges: registry.counter(names::LOST_RANGES, &[]),
+            damaged_replicas: registry.gauge(names::DAMAGED_REPLICAS, &[]),
             joined: registry.counter(names::ISR_CHANGES, &["joined"]),
             left: registry.counter(names::ISR_CHANGES, &["left"]),
             controller_answers: registry.gauge(names::CONTROLLER_ANSWERS, &[]),

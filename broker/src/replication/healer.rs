@@ -26,6 +26,7 @@ use super::fetcher_options::FetcherOptions;
 use super::fetchers::FollowerReports;
 use crate::base::Monotonic;
 use crate::cluster::MetadataHandle;
+use crate::metrics::amount;
 use crate::partition::Partition;
 
 /// The interval at which the logs are asked for damage, and the first pause between two attempts.
@@ -93,14 +94,17 @@ impl Healer {
         let options = self.repairer.options.clone();
         let now = options.clock.now();
         self.cases.retain(|at, case| case.is_running || options.table.contains(*at));
+        let mut damaged = 0;
         for partition in options.table.online() {
             let ranges = partition.damage().len();
             if ranges > 0 {
+                damaged += 1;
                 self.look_at_damaged(partition, ranges, now);
             } else if self.cases.contains_key(&partition.at()) {
                 self.look_at_intact(partition, now);
             }
         }
+        options.metrics.damaged_replicas.set(amount(damaged));
     }
 
     fn look_at_damaged(&mut self, partition: Arc<Partition>, ranges: usize, now: Monotonic) {

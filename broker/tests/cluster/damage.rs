@@ -114,7 +114,7 @@ async fn until_repaired(cluster: &Cluster, broker: u16, topic: &str, text: &str)
 }
 
 async fn until_found(cluster: &Cluster, broker: u16) {
-    let counts = |it: &str| it.starts_with("thalweg_corrupt_ranges_total") && it.ends_with(" 1");
+    let counts = |line: &str| line == "thalweg_damaged_replicas 1";
     within(async {
         while !cluster.http(broker, "/metrics").await.lines().any(counts) {
             tokio::time::sleep(Duration::from_millis(10)).await;
