@@ -12,6 +12,7 @@
     reason = "tests fail by panicking"
 )]
 
+mod addresses;
 mod compacted;
 mod damage;
 mod deletion;
@@ -20,6 +21,7 @@ mod failover;
 #[path = "../support/gate.rs"]
 mod gate;
 mod groups;
+mod growth;
 mod joining;
 mod membership;
 mod quorum;
