@@ -52,9 +52,9 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
     /// The space on the file system that contains `path`.
     fn space(&self, path: &Path) -> io::Result<Space>;
 
-    /// Identifies the current boot of the machine. Anything written since then is at least in the page cache. `None` if
-    /// the id is unknown.
-    fn boot_id(&self) -> Option<String>;
+    /// Identifies the boot of the machine, the mount, and the file at `path`, which is never changed. While the id stays the
+    /// same, anything written beside that file is at least in the page cache. `None` if the id is unknown.
+    fn page_cache_id(&self, path: &Path) -> Option<String>;
 
     /// Locks a file against other processes until the guard is dropped. Creates it if necessary. Fails with
     /// [`io::ErrorKind::WouldBlock`] if another process holds the lock.

@@ -9,11 +9,16 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{Advice, FallocateFlags, fadvise, fallocate, statvfs};
+use rustix::fs::{
+    Advice, AtFlags, CWD, FallocateFlags, StatxFlags, fadvise, fallocate, statvfs, statx,
+};
 use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev};
 
 use super::file_system::{File, FileSystem, Map, Space, too_large};
 use super::mmap::FileMap;
+
+/// `STATX_MNT_ID_UNIQUE`: asks for an id that no later mount gets. Kernels before Linux 6.8 ignore it, and reuse ids.
+const MOUNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
 
 /// The maximum size of one `pwritev`. Larger writes hold the file's lock in the kernel for longer, and were slower in
 /// measurements.
@@ -89,9 +94,17 @@ impl FileSystem for OsFileSystem {
         })
     }
 
-    fn boot_id(&self) -> Option<String> {
+    fn page_cache_id(&self, path: &Path) -> Option<String> {
         let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-        Some(boot.trim().to_owned()).filter(|boot| !boot.is_empty())
+        let boot = Some(boot.trim()).filter(|boot| !boot.is_empty())?;
+        let wanted = StatxFlags::INO | StatxFlags::CTIME | StatxFlags::MNT_ID | MOUNT_ID_UNIQUE;
+        let file = statx(CWD, path, AtFlags::empty(), wanted).ok()?;
+        let (major, minor, changed) = (file.stx_dev_major, file.stx_dev_minor, file.stx_ctime);
+        // A copy of the file has another time of change, even if it gets the same inode number.
+        Some(format!(
+            "{boot} {} {major}:{minor} {} {}.{:09}",
+            file.stx_mnt_id, file.stx_ino, changed.tv_sec, changed.tv_nsec
+        ))
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {

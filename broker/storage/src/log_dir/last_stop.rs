@@ -6,10 +6,11 @@
 //!     Unclean   anything else: any log may have lost its end, without a trace in the log itself
 //! ```
 //!
-//! Owns `boot.checkpoint`, which contains the id of the boot during which this directory was written. The file exists
+//! Owns `boot.checkpoint`, which identifies the boot and the mount through which this directory was written: a volume that
+//! was attached again, or a restored copy, has lost its page cache although the machine kept running. The file exists
 //! only while the page cache can be relied on. It is removed after a failure, and after an unclean stop it is written
 //! only once the controller knows of that stop. It needs no sync: after a power failure it is missing or contains
-//! another boot id.
+//! another id.
 
 use std::path::Path;
 
@@ -17,6 +18,9 @@ use thalweg_protocol::DirectoryId;
 
 use crate::fs::FileSystem;
 use crate::state::checkpoint::{self, CheckpointFormat};
+
+/// Locked by the process that has the directory open, and never written.
+pub(super) const LOCK_FILE: &str = ".lock";
 
 const FILE: &str = "boot.checkpoint";
 const FORMAT: CheckpointFormat = CheckpointFormat { tag: *b"BOOT", version: 1, bytes_max: 256 };
@@ -44,7 +48,7 @@ pub(super) fn find_last_stop(
     let found = checkpoint::read(fs, &path, &FORMAT).ok().flatten();
     drop(fs.remove(&path));
     let written = found.map(|found| found.content);
-    let is_intact = written.is_some() && written == content(fs, directory);
+    let is_intact = written.is_some() && written == content(fs, dir, directory);
     match (is_clean, is_intact) {
         (true, _) => LastStop::Clean,
         (false, true) => LastStop::Killed,
@@ -52,16 +56,16 @@ pub(super) fn find_last_stop(
     }
 }
 
-/// `None` if the boot id is unknown.
-fn content(fs: &dyn FileSystem, directory: DirectoryId) -> Option<Vec<u8>> {
-    let boot = fs.boot_id()?;
-    Some([&directory.as_bytes()[..], boot.as_bytes()].concat())
+/// `None` if the id is unknown.
+fn content(fs: &dyn FileSystem, dir: &Path, directory: DirectoryId) -> Option<Vec<u8>> {
+    let id = fs.page_cache_id(&dir.join(LOCK_FILE))?;
+    Some([&directory.as_bytes()[..], id.as_bytes()].concat())
 }
 
 /// Records that a kill loses nothing from now on.
 pub(super) fn trust_page_cache(fs: &dyn FileSystem, dir: &Path, directory: DirectoryId) {
     let path = dir.join(FILE);
-    let Some(content) = content(fs, directory).filter(|_| !fs.exists(&path)) else { return };
+    let Some(content) = content(fs, dir, directory).filter(|_| !fs.exists(&path)) else { return };
     let bytes = checkpoint::encode(&FORMAT, &content);
     if fs.create(&path).and_then(|file| file.write_at(0, &[&bytes])).is_err() {
         // The next stop then counts as unclean, unless there is a clean mark.

@@ -12,7 +12,7 @@ use thalweg_protocol::{BrokerId, ClusterId, DirectoryId, ProducerId, TopicPartit
 use super::clean_mark::{CLEAN_FILE, read_clean_mark};
 use super::error::OpenDirError;
 use super::identity::{self, Identity, Owner, Properties};
-use super::last_stop::{LastStop, find_last_stop, trust_page_cache};
+use super::last_stop::{LOCK_FILE, LastStop, find_last_stop, trust_page_cache};
 use super::points::{Kind, Points};
 use super::reserve::{self, Reserve};
 use super::state::{Gate, lock};
@@ -23,7 +23,6 @@ use crate::state::FolderName;
 use crate::state::checkpoint::CheckpointError;
 use crate::sync::FolderNames;
 
-const LOCK_FILE: &str = ".lock";
 const PROBE_FILE: &str = ".probe";
 /// The broker's metadata may be in the same directory as the partitions.
 const METADATA_FOLDER: &str = "metadata";

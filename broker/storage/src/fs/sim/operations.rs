@@ -166,7 +166,7 @@ impl FileSystem for SimDisk {
         Ok(Space { total, free: total.saturating_sub(used) })
     }
 
-    fn boot_id(&self) -> Option<String> {
+    fn page_cache_id(&self, _path: &Path) -> Option<String> {
         Some(format!("boot {}", self.state().stats.crashes))
     }
 
