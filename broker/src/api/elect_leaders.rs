@@ -66,7 +66,12 @@ pub(super) async fn answer(
 /// The error if the partition still has no leader after its election.
 fn no_leader(image: &Image, at: TopicPartition) -> Failure {
     let replicas = image.partition(at).map_or_else(String::new, |it| replicas(it));
-    let message = format!("no live replica has all committed records; replicas are on {replicas}");
+    let problem = if image.partition(at).is_some_and(|it| it.awaits_comparison()) {
+        "its replicas have restarted, and too few of them are back to compare their logs"
+    } else {
+        "no live replica has all committed records"
+    };
+    let message = format!("{problem}; replicas are on {replicas}");
     Failure::new(ErrorCode::LeaderNotAvailable, message)
 }
 

@@ -54,7 +54,7 @@ fields! {
         pub directory: DirectoryId,
     }
 
-    /// The end of an unclean replica's log, as its broker reported it.
+    /// The end of a replica's log, as its broker reported it for an election.
     pub struct ReplicaEnd {
         pub broker: BrokerId,
         pub last_epoch: LeaderEpoch,
@@ -91,10 +91,10 @@ fields! {
         /// Replicas of a `replicated` topic that lost their eligibility through an unclean stop: they may lack
         /// committed records. One of them is elected only if no replica is eligible any more.
         pub unclean: Vec<BrokerId> = since 2 else Vec::new(),
-        /// Members of `isr` or `eligible` that stopped uncleanly and remain electable. Other members are preferred
-        /// until the leader has verified that their logs are complete.
+        /// Replicas that were electable when their brokers started, and have neither led nor joined the ISR since. Their
+        /// disks may have lost records, so they lead only after a comparison. While there is a leader, all are eligible.
         pub recovering: Vec<BrokerId> = since 2 else Vec::new(),
-        /// The log ends of the unclean replicas that have been reported so far.
+        /// The reported log ends of unclean and recovering replicas, and of others while those wait for a comparison.
         pub unclean_ends: Vec<ReplicaEnd> = since 2 else Vec::new(),
         /// The last epoch whose leader may have lacked committed records, or [`LeaderEpoch::UNCHECKED`].
         pub unclean_epoch: LeaderEpoch = since 2 else LeaderEpoch::UNCHECKED,
@@ -131,6 +131,28 @@ impl Partition {
     /// The brokers that hold replicas, the preferred leader first.
     pub fn brokers(&self) -> impl Iterator<Item = BrokerId> + '_ {
         self.replicas.iter().map(|replica| replica.broker)
+    }
+
+    /// Whether the broker's replica is in sync or eligible.
+    pub fn is_electable(&self, broker: BrokerId) -> bool {
+        self.isr.contains(&broker) || self.eligible.contains(&broker)
+    }
+
+    /// Whether the next leader depends on the log ends of recovering replicas.
+    pub fn awaits_comparison(&self) -> bool {
+        self.leader == BrokerId::NONE && !self.recovering.is_empty()
+    }
+
+    /// The last epoch and the log end that the broker has reported. Of two logs, the one with the larger pair goes further.
+    pub fn reported_end(&self, broker: BrokerId) -> Option<(LeaderEpoch, Offset)> {
+        let end = self.unclean_ends.iter().find(|end| end.broker == broker)?;
+        Some((end.last_epoch, end.log_end))
+    }
+
+    /// A broker that has reported a log that goes further than the reported log of `broker`.
+    pub fn further_than(&self, broker: BrokerId) -> Option<BrokerId> {
+        let own = self.reported_end(broker)?;
+        self.brokers().find(|other| self.reported_end(*other) > Some(own))
     }
 
     /// Whether a replica is missing from the ISR.

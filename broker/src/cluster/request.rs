@@ -154,6 +154,12 @@ variants! {
             /// `None` at the end of the quarantine.
             sickness: Option<Sickness>,
         } = 24,
+        /// Fences brokers that have crashed together with the controller. Only the controller itself submits it, so it is
+        /// never sent and works in every metadata version.
+        FenceTogether {
+            /// The brokers, each with the epoch of its registration.
+            starts: Vec<(BrokerId, BrokerEpoch)>,
+        } = 26,
     }
 
     /// The result of a request. Lists are in the order of the request.
@@ -219,6 +225,7 @@ impl ControllerRequest {
                 let (broker, epoch) = (*broker, *broker_epoch);
                 controller::change_fence(image, broker, epoch, *fenced, replicas, rules).map(done)
             }
+            Self::FenceTogether { starts } => controller::fence_together(image, starts).map(done),
             Self::StopBroker { broker, broker_epoch } => {
                 let (records, leaderships) = controller::stop(image, *broker, *broker_epoch)?;
                 Ok((records, ControllerResponse::Stopping { leaderships }))

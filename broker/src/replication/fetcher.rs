@@ -168,10 +168,25 @@ impl Fetcher {
             run_blocking(move || step.execute(&partition, now)).await
         };
         if halts && done.is_ok() {
-            self.options.metrics.contradictions.increment(1);
-            tracing::error!(%partition, leader = %self.leader, "stopped replication: this replica and its leader have different bytes at the same offsets");
+            self.halted(
+                partition,
+                "this replica and its leader have different bytes at the same offsets",
+            );
         }
         self.executed(partition, done);
+    }
+
+    /// Tells the operator of a replica that has stopped for the rest of the epoch, and fetches nothing more for it.
+    fn halted(&mut self, partition: &Partition, reason: &str) {
+        self.state.forget(partition.at());
+        self.options.metrics.contradictions.increment(1);
+        tracing::error!(
+            %partition,
+            leader = %self.leader,
+            "stopped replication: {reason}; nothing was deleted. To keep the records of this replica, and to give up those \
+             that only the leader has, run: thalweg cluster elect {partition} --leader {} --unclean",
+            self.options.me.broker,
+        );
     }
 
     /// Deletes the same records as the leaders, in all logs together: retention may affect hundreds.
@@ -213,6 +228,11 @@ impl Fetcher {
         let (at, now) = (partition.at(), self.options.clock.now());
         match done {
             Ok(position) => self.state.moved(at, position, now),
+            Err(PartitionError::Halted { high_watermark, .. }) => {
+                let reason =
+                    format!("the leader lacks committed records below offset {high_watermark}");
+                self.halted(partition, &reason);
+            }
             Err(error) => {
                 tracing::warn!(%partition, leader = %self.leader, %error, "cannot copy from the leader; retrying");
                 self.state.failed(at, partition.position(), now);

@@ -28,7 +28,7 @@ impl LogReports {
         Self { broker, table, lacking }
     }
 
-    /// Reports replicas that stopped uncleanly, lack records, contain batches of a leader epoch that the image does not
+    /// Reports replicas that are unclean or recovering, lack records, contain batches of a leader epoch that the image does not
     /// know, or cannot be opened.
     ///
     /// Only the first report after a start contains missing records, because a replica may have caught up since. A
@@ -40,7 +40,7 @@ impl LogReports {
             let (entry, position) = (image.partition(at)?, partition.position());
             let lacks_records = is_first && is_fenced && self.lacking.contains(&at);
             let is_needed = lacks_records
-                || self.stopped_uncleanly(entry)
+                || self.is_compared(entry)
                 || position.last_epoch >= entry.leader_epoch;
             let (last_epoch, log_end) = (position.last_epoch, position.log_end);
             is_needed.then_some(ReplicaReport { partition: at, last_epoch, log_end, lacks_records })
@@ -72,17 +72,18 @@ impl LogReports {
         image.partitions().filter_map(report).collect()
     }
 
-    fn stopped_uncleanly(&self, entry: &PartitionEntry) -> bool {
+    fn is_compared(&self, entry: &PartitionEntry) -> bool {
         entry.unclean.contains(&self.broker) || entry.recovering.contains(&self.broker)
     }
 }
 
-/// Whether committed or synced records are missing. In a directory that was considered intact, any truncation counts.
+/// Whether committed or synced records are missing at the end of the log. In a directory that was considered intact, truncated
+/// batches count. Damage before the end does not: it hides no records from a comparison, and is repaired from other replicas.
 fn lacks_records(partition: &Partition) -> bool {
     let (dir, reader) = (partition.dir(), partition.reader());
     let is_cut = !reader.was_complete() && dir.last_stop() != LastStop::Unclean;
     let committed = dir.high_watermark(partition.at());
     is_cut
-        || !reader.bad_ranges().is_empty()
+        || reader.bad_ranges().iter().any(|range| range.next_good >= reader.log_end())
         || committed.is_some_and(|committed| reader.log_end() < committed)
 }

@@ -4,6 +4,7 @@
 //! metadata, and only then records may be appended. Followers pull: [`FetchState`] decides what to fetch from a
 //! leader's broker, whose [`LeaderSessions`] respond.
 
+mod after_restart;
 mod assignment;
 mod backoff;
 mod catch_up_rate;
@@ -28,6 +29,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 
+pub use after_restart::AfterRestart;
 pub use assignment::{Assignment, AssignmentOptions};
 pub(crate) use driver::{AssignmentDriver, ReplicationOptions};
 pub use fetch_state::{FetchOptions, FetchState, FollowerStep, Lag};

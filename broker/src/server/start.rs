@@ -89,7 +89,7 @@ impl Broker {
         let links = listening.links();
         let dirs = open_directories(fs, &listening.config)?;
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
-        let membership = joining.join()?;
+        let (membership, stored) = joining.join()?;
         // The cluster may have assigned the id just now.
         let node_id = Some(membership.broker);
         listening.config =
@@ -113,6 +113,7 @@ impl Broker {
         parts.upgrade_after_delay();
         let assignment = parts.assign()?;
         let followers = parts.serve_followers();
+        parts.settle_restart(stored);
         parts.watch_health(vitals, &lease, &followers);
         let maintenance = parts.maintain()?;
         let scrub = parts.scrub()?;

@@ -184,6 +184,10 @@ defects! {
     AcceptOldIncarnation = "accept-old-incarnation",
     /// Treat all committed records as synced as soon as a topic becomes `synced`.
     TrustUnsyncedReplica = "trust-unsynced-replica",
+    /// Elect the first replica that is back after a restart of all, without comparing its log.
+    ElectWithoutComparison = "elect-without-comparison",
+    /// Elect a restarted replica that has waited in vain for a comparison, even if it may have lost records.
+    TrustUncomparedLog = "trust-uncompared-log",
     /// Count a sync that ended before a truncation after it.
     CountOldSync = "count-old-sync",
     /// Acknowledge records by a high watermark of an earlier epoch.

@@ -1,10 +1,10 @@
 //! Proves that the rules for ISR, epochs and elections lose no acknowledged record in any schedule, and that each rule
 //! is necessary: without it a record is lost, or writes stop.
 //!
-//! Each search tries every schedule of a small scenario: power failures, kills, new disks, fencing of live brokers,
-//! late or repeated ISR requests and images, and a changed minimum. A record is lost if it was acknowledged and the
-//! leader of the newest epoch lacks it. Not modelled are time, damage of synced data, compaction, `recover`, and the
-//! controller's own log.
+//! Each search tries every schedule of a small scenario: power failures, kills, new disks, a disk that loses synced
+//! records or returns as an older copy, fencing of live brokers, late or repeated ISR requests and images, and a changed minimum. A record is lost if it was acknowledged and the
+//! leader of the newest epoch lacks it. Not modelled are time, and so the election of an intact log that has waited in
+//! vain for a comparison; damage in the middle of a log; compaction; `recover`; and the controller's own log.
 //!
 //! `RULE=JoiningNeedsEpochStart` omits one rule and prints the shortest schedule that fails without it. `N` is the limit
 //! on the states of each larger search, in millions.
@@ -50,6 +50,7 @@ fn smallest(rule: Rule) -> Scenario {
             Budget { power_losses: 1, kills: 1, proposals: 1, minimum_changes: 1, ..one }
         }
         Rule::AllUncleanAreCompared => Budget { power_losses: 3, ..one },
+        Rule::RestartedLogsAreCompared => Budget { kills: 3, lost_tails: 1, ..one },
         Rule::RoleNeedsRegistration => Budget { power_losses: 1, ..one },
         Rule::LagKeepsMinimum => Budget { proposals: 1, ..one },
         Rule::OtherEpochsAreIgnored => Budget { moves: 1, ..two },
@@ -81,7 +82,12 @@ fn larger() -> Vec<Scenario> {
     let both = [Durability::Synced, Durability::Replicated].into_iter();
     let both = both.flat_map(|durability| with_losses.map(|budget| (durability, budget)));
     let without = (Durability::Synced, Budget { fences: 2, moves: 1, proposals: 3, ..two });
-    let all = std::iter::once(without).chain(both);
+    let damaged = [
+        Budget { kills: 3, lost_tails: 1, moves: 1, proposals: 2, ..two },
+        Budget { power_losses: 3, lost_tails: 1, proposals: 1, ..two },
+    ];
+    let damaged = damaged.map(|budget| (Durability::Synced, budget));
+    let all = std::iter::once(without).chain(both).chain(damaged);
     let scenario = |(durability, budget)| Scenario {
         durability,
         min_insync: 2,
@@ -141,4 +147,17 @@ fn all_rules_together_lose_nothing() {
     for scenario in larger() {
         find_no_loss(scenario, millions * 1_000_000);
     }
+}
+
+fn with_old_copy(budget: Budget) -> Scenario {
+    let budget = Budget { old_copies: 1, ..budget };
+    Scenario { durability: Durability::Synced, min_insync: 2, budget, commits_may_wait: false }
+}
+
+#[test]
+fn older_copy_loses_only_without_the_comparison() {
+    let scenario = with_old_copy(Budget { records: 1, kills: 3, ..Budget::default() });
+    let found = find_no_loss(scenario, STATES_MAX);
+    assert!(found.is_complete, "vacuous: {found}");
+    assert!(run(Some(Rule::RestartedLogsAreCompared), scenario, STATES_MAX).failure.is_some());
 }

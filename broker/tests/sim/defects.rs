@@ -72,7 +72,7 @@ const HISTORIES_MAX: u64 = 3_000;
 /// All defects of the storage crate and broker except two that unit tests cover. `ack-by-old-high-watermark` does harm only
 /// if a thread is suspended while others truncate the log and lead again, and a simulated broker has one thread.
 /// `shrink-below-minimum` loses no record, and blocks writes only while the controller is down.
-const DEFECTS: [Shown<Defect>; 31] = [
+const DEFECTS: [Shown<Defect>; 33] = [
     (Defect::AcceptOldIncarnation, None, Some(222)),
     (Defect::AckBeforeFollowers, None, Some(0)),
     (Defect::AckBeforeSync, None, Some(0)),
@@ -83,6 +83,7 @@ const DEFECTS: [Shown<Defect>; 31] = [
     (Defect::CountBeforeComparison, Some(Theme::Elections), Some(20)),
     (Defect::CountOldFetch, Some(Theme::Joining), Some(37)),
     (Defect::CountOldSync, Some(Theme::Elections), Some(13)),
+    (Defect::ElectWithoutComparison, Some(Theme::DamagedDisks), Some(0)),
     (Defect::ForgetAbsentReplicas, Some(Theme::Absence), Some(7)),
     (Defect::ForgetProducerState, None, Some(1)),
     (Defect::ForgetProposalOnImage, Some(Theme::Joining), None),
@@ -103,6 +104,7 @@ const DEFECTS: [Shown<Defect>; 31] = [
     (Defect::SkipSync, None, Some(2)),
     (Defect::TrustCachedTail, Some(Theme::Restarts), Some(9)),
     (Defect::TruncateToHighWatermark, None, Some(7)),
+    (Defect::TrustUncomparedLog, Some(Theme::DamagedDisks), Some(0)),
     (Defect::TrustUnsyncedReplica, Some(Theme::Alterations), Some(8)),
 ];
 

@@ -36,6 +36,8 @@ pub enum Fault {
     BlankDisk,
     /// The disk is replaced with an older copy of itself.
     OldDisk,
+    /// All brokers crash, and one disk loses or damages synced records. Only histories of its theme have it.
+    DamagedDisk,
     /// The wall clock jumps.
     ClockJump,
     /// An operator moves the leadership of a partition.

@@ -17,6 +17,9 @@ impl World {
     /// Injects a fault; returns false if it cannot happen now. Disk faults are only armed: a later disk call triggers them.
     pub fn inject(&mut self, fault: Fault) -> bool {
         self.connect_voters();
+        if self.hides_loss && !self.has_healed() {
+            return false;
+        }
         let Some(index) = self.pick_running(fault) else { return false };
         let happened = match fault {
             Fault::Kill => {
@@ -42,6 +45,7 @@ impl World {
             Fault::BlockedDisk => self.block_disk(index),
             Fault::BlankDisk => return self.lose_disk(index),
             Fault::OldDisk => return self.restore_old_disk(index),
+            Fault::DamagedDisk => return self.crash_all(index),
             Fault::ClockJump => self.move_clock(index),
             Fault::Move => return self.move_leadership(),
             Fault::Deletion => self.delete_records(index),

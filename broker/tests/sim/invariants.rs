@@ -4,7 +4,8 @@
 //!   leader.
 //! - Below the high watermark every replica holds the same records.
 //! - An acknowledged record is committed exactly once and keeps its offset.
-//! - Every replica that the controller could elect now holds every committed record; in a `synced` topic, on its disk.
+//! - Every replica that the controller could elect now holds every committed record; in a `synced` topic, on its disk. A
+//!   replica on a damaged disk cannot be elected while it is recovering.
 //! - In a `synced` topic such a replica also knows the last committed batch of each producer, so it accepts the next one.
 //! - No election loses records that were committed while the topic was `synced`, even if it is `replicated` by then.
 //! - Nothing is committed while fewer than `min.insync.replicas` are in sync.
@@ -147,6 +148,11 @@ impl Invariants {
         ensure(log_start <= high_watermark && high_watermark <= log_end, || {
             format!("the high watermark {high_watermark} is outside the log {log_start}..{log_end}")
         })?;
+        if !partition.reader().bad_ranges().is_empty() {
+            // It counts as empty until it is repaired.
+            observed.restart(address.start);
+            return Ok(());
+        }
         observed.follow_log(partition)?;
         let entry = image.partition(at).filter(|entry| entry.leader == broker_of(index));
         let entry = entry.filter(|entry| partition.leads_in(entry.leader_epoch));
@@ -212,7 +218,7 @@ impl Invariants {
                 let is_alive = machines[index].process.is_some()
                     && machines[index].incarnation() == known.incarnation
                     && !machines[index].has_failed();
-                if !is_alive {
+                if !is_alive || machines[index].is_damaged && entry.recovering.contains(broker) {
                     continue;
                 }
                 let mut none = ObservedLog::default();

@@ -72,6 +72,8 @@ pub struct Machine {
     pub armed: Option<Armed>,
     /// The disk was replaced or lost a folder, and the operator has not yet confirmed that all replicas exist again.
     pub may_lack_replicas: bool,
+    /// The disk has lost synced records, and not all of its replicas have been compared with others since.
+    pub is_damaged: bool,
     /// An older copy of the disk, with the number of the broker start that was current when it was taken.
     pub copy: Option<(u64, SimDisk)>,
     /// The mark of the last registration. An older copy of the disk lacks it.
@@ -121,6 +123,7 @@ impl Machine {
             wall_offset_ms: 0,
             armed: None,
             may_lack_replicas: false,
+            is_damaged: false,
             copy: None,
             last_mark: None,
             driver_defect,

@@ -19,6 +19,7 @@ mod admin_requests;
 mod broker;
 mod client;
 mod consumer;
+mod crashes;
 mod defects;
 mod disks;
 mod expected_log;
@@ -108,6 +109,22 @@ fn blocked_disks_lose_nothing() {
         totals.add(&world.totals);
     }
     eprintln!("{totals}");
+}
+
+#[test]
+fn one_damaged_disk_loses_nothing() {
+    let setup = Setup { theme: Some(Theme::DamagedDisks), ..Setup::default() };
+    let (first, count) = (number("SEED").unwrap_or(0), number("N").unwrap_or(HISTORIES));
+    let mut totals = Totals::default();
+    for seed in first..first + count {
+        let (result, world) = scenario::run(seed, History::default(), setup);
+        assert_eq!(result, Ok(()), "repeat with: make sim-cluster SEED={seed} THEME=DamagedDisks");
+        totals.add(&world.totals);
+    }
+    eprintln!("{totals}");
+    if count >= HISTORIES {
+        totals.assert_all_damages();
+    }
 }
 
 #[test]

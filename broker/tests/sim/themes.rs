@@ -26,6 +26,19 @@ const CONTROLLERS: [Fault; 12] = [
     Fault::SlowController,
 ];
 
+/// The faults around a crash of all brokers. No other one destroys data: only one disk may fail.
+const DAMAGED_DISKS: [Fault; 9] = [
+    Fault::DamagedDisk,
+    Fault::DamagedDisk,
+    Fault::DamagedDisk,
+    Fault::BadNetwork,
+    Fault::CleanStop,
+    Fault::Kill,
+    Fault::Move,
+    Fault::Partition,
+    Fault::PowerLoss,
+];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Theme {
     /// Up to five kinds of faults, chosen at random.
@@ -48,6 +61,8 @@ pub enum Theme {
     Recoveries,
     /// Disks block writes while leaders change. Chosen only on demand.
     BlockedDisks,
+    /// All brokers crash while one disk loses synced records, also when the ISR has shrunk. Chosen only on demand.
+    DamagedDisks,
     /// Controllers change all the time, in the middle of elections and ISR changes. Chosen only for histories with a quorum.
     Controllers,
 }
@@ -72,7 +87,7 @@ impl Theme {
     pub fn from_environment() -> Option<Self> {
         let name = std::env::var("THEME").ok().filter(|name| !name.is_empty())?;
         let is_it = |theme: &Self| format!("{theme:?}").eq_ignore_ascii_case(&name);
-        let others = [Self::BlockedDisks, Self::Controllers];
+        let others = [Self::BlockedDisks, Self::DamagedDisks, Self::Controllers];
         let found = Self::RARE.into_iter().chain(others).find(is_it);
         Some(found.unwrap_or_else(|| panic!("THEME={name} is not one of {:?}", Self::RARE)))
     }
@@ -104,6 +119,7 @@ impl Theme {
                 Fault::Kill,
                 Fault::PowerLoss,
             ],
+            Self::DamagedDisks => &DAMAGED_DISKS,
             Self::Absence => &[Fault::Kill, Fault::PowerLoss, Fault::Move],
             Self::Alterations => {
                 use Fault::{Alter, CleanStop, Kill, PowerLoss, PowerLossInSync};
@@ -156,6 +172,7 @@ impl Theme {
                 (rng.usize(10..40), rng.choice([100, 500]).unwrap())
             }
             Self::Load => (1, 6_000),
+            Self::DamagedDisks => (rng.usize(4..10), rng.choice([300, 3_000]).unwrap()),
             Self::Absence | Self::Recoveries => (rng.usize(2..8), 6_000),
             Self::BlockedDisks => (rng.usize(4..12), 3_000),
         };

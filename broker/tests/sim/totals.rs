@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use crate::crashes::Damage;
 use crate::faults::Fault;
 use crate::quorum::Figures;
 
@@ -31,6 +32,7 @@ pub struct Totals {
     /// For each fault: how often it happened, and how often at a broker with unacknowledged batches in flight.
     faults: BTreeMap<Fault, (u64, u64)>,
     alterations: BTreeMap<Alteration, u64>,
+    damages: BTreeMap<Damage, u64>,
     /// Number of compacted logs.
     pub compactions: u64,
     pub messages_lost: u64,
@@ -50,6 +52,15 @@ impl Totals {
     /// Counts the alteration if the controller has accepted it.
     pub fn count_alteration(&mut self, alteration: Alteration, is_accepted: bool) {
         *self.alterations.entry(alteration).or_default() += u64::from(is_accepted);
+    }
+
+    pub fn count_damage(&mut self, damage: Damage) {
+        *self.damages.entry(damage).or_default() += 1;
+    }
+
+    /// Fails if a kind of damage never happened.
+    pub fn assert_all_damages(&self) {
+        assert_eq!(self.damages.len(), Damage::ALL.len(), "vacuous: only {:?}", self.damages);
     }
 
     /// Fails if a fault or alteration never happened, because the histories then prove nothing about it.
@@ -86,6 +97,9 @@ impl Totals {
             *all_times += times;
             *all_hits += hits;
         }
+        for (damage, times) in &other.damages {
+            *self.damages.entry(*damage).or_default() += times;
+        }
         for (alteration, times) in &other.alterations {
             *self.alterations.entry(*alteration).or_default() += times;
         }
@@ -108,6 +122,9 @@ impl fmt::Display for Totals {
         writeln!(f, "quorums: {:?}", self.quorum)?;
         for (fault, (times, hits)) in &self.faults {
             writeln!(f, "{fault:?}: {times}, of these {hits} at a leader with a batch in flight")?;
+        }
+        for (damage, times) in &self.damages {
+            writeln!(f, "{damage:?}: {times}")?;
         }
         for (alteration, times) in &self.alterations {
             writeln!(f, "{alteration:?}: {times}")?;

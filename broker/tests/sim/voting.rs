@@ -12,9 +12,11 @@ use crate::scenario::RECOVERY_MAX;
 use crate::themes::Theme;
 use crate::world::{Event, Setup, World};
 
-/// Chooses the theme, and whether a quorum keeps the metadata: in every fifth history, and always in its own theme.
+/// Chooses the theme, and whether a quorum keeps the metadata: in every fifth history, in every second one with damaged disks,
+/// and always in its own theme.
 pub fn choose_quorum(seed: u64, chosen: Theme, setup: Setup) -> (Theme, bool) {
-    let has_quorum = setup.has_quorum.unwrap_or(seed % 5 == 4);
+    let every = if setup.theme == Some(Theme::DamagedDisks) { 2 } else { 5 };
+    let has_quorum = setup.has_quorum.unwrap_or(seed % every == every - 1);
     let own = Theme::Controllers;
     let theme =
         setup.theme.unwrap_or(if has_quorum && seed.is_multiple_of(2) { own } else { chosen });

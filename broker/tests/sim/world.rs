@@ -84,6 +84,8 @@ pub struct World {
     pub may_lose: bool,
     /// A fault has happened that may make replicas lag.
     pub is_disturbed: bool,
+    /// The last damage of a disk left no trace, although the page cache survived. No fault follows until it has healed.
+    pub hides_loss: bool,
     pub plan: Plan,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
@@ -123,7 +125,7 @@ impl World {
         };
         let machines = (0..count).map(machine).collect();
         let is_asked = std::env::var("DURABILITY").is_ok_and(|it| it == "replicated");
-        let may_lose = is_asked || rng.u8(..8) == 0;
+        let may_lose = (is_asked || rng.u8(..8) == 0) && theme != Theme::DamagedDisks;
         let mut world = Self {
             now: Duration::ZERO,
             rng,
@@ -140,6 +142,7 @@ impl World {
             topic: None,
             may_lose: may_lose || driver_defect.is_some_and(DriverDefect::needs_unsynced_records),
             is_disturbed: false,
+            hides_loss: false,
             plan: Plan::default(),
             clients: Vec::new(),
             invariants: Invariants::default(),

@@ -19,7 +19,8 @@ pub(crate) struct ElectArgs {
     /// brokers, the controller only if there is no other. With --unclean: the replica with the most records)
     #[arg(long, value_name = "BROKER")]
     leader: Option<i32>,
-    /// Accept a leader that may lack acknowledged records; use it only if no better copy will come back
+    /// Accept a leader that may lack acknowledged records; use it only if no better copy will come back, or
+    /// with --leader for a replica that has stopped because the leader lacks its records
     #[arg(long)]
     unclean: bool,
     /// Do not ask for confirmation when records may be lost; needed in scripts
@@ -72,15 +73,18 @@ impl ElectArgs {
         Ok(console.line(&line)?)
     }
 
-    /// Shows the log end of each replica and asks for confirmation. If the partition has a leader, no record needs to be
-    /// lost, so it does not ask.
+    /// Shows the log end of each replica and asks for confirmation. A leader is replaced only by another replica that
+    /// the operator names.
     async fn choose(&self, admin: &Admin, console: &Console) -> Result<Chosen, Failure> {
         let (topic, number) = &self.partition;
         let partitions = admin.describe_topic(topic).await?.partitions;
         let known = partitions.iter().find(|it| it.partition.get() == *number);
-        if let Some(leader) = known.map(|it| it.leader).filter(|it| *it != BrokerId::NONE) {
+        if let Some(leader) = known.map(|it| it.leader).filter(|it| *it != BrokerId::NONE)
+            && self.leader.is_none_or(|wanted| wanted == leader.get())
+        {
             return Err(Failure::failed(format!(
-                "{topic}:{number} has a leader, broker {leader}; `thalweg cluster elect` without --unclean moves it"
+                "{topic}:{number} has a leader, broker {leader}; `thalweg cluster elect` without --unclean moves it. \
+                 To replace it by a replica that has stopped, name that broker with --leader"
             )));
         }
         let copies = admin.describe_copies(topic, *number).await?;

@@ -36,7 +36,7 @@ fields! {
 
 /// Fences or unfences a broker. Returns no records if nothing changes and there are no reports.
 ///
-/// A broker asks to be unfenced once its logs are open. It reports logs that were closed uncleanly, lack records, or
+/// A broker asks to be unfenced once its logs are open. It reports logs that are recovering or unclean, lack records, or
 /// contain batches of a leader epoch that the image does not know. Missing records count only the first time: a broker that
 /// got no response reports them again, although its replicas may have caught up or been elected since.
 pub(in crate::cluster) fn change_fence(
@@ -62,7 +62,7 @@ pub(in crate::cluster) fn change_fence(
             let at = TopicPartition::new(topic.id, draft.entry().index);
             if let Some(report) = reports.get(&at) {
                 let lacks_records = report.lacks_records && !known.was_unfenced;
-                take_report(broker, &ReplicaReport { lacks_records, ..**report }, draft);
+                take_report(now, broker, ReplicaReport { lacks_records, ..**report }, draft);
             }
             if fenced {
                 draft.fence(broker);
@@ -77,25 +77,64 @@ pub(in crate::cluster) fn change_fence(
     Ok(plan.into_records())
 }
 
+/// Fences brokers that have ended at about the same time. One after the other, the first would lose its place in each ISR to
+/// members that can no longer commit anything, and its complete log would not count in the next election.
+pub(in crate::cluster) fn fence_together(
+    image: &Image,
+    starts: &[(BrokerId, BrokerEpoch)],
+) -> Result<Vec<Record>, Refusal> {
+    let (mut plan, mut brokers) = (Plan::on(image), Vec::new());
+    for &(broker, epoch) in starts {
+        if !check_epoch(image, broker, epoch)?.fenced {
+            plan.add(vec![BrokerFenceChanged { broker, epoch, fenced: true }.into()])?;
+            brokers.push(broker);
+        }
+    }
+    plan.change_partitions(
+        |partition| partition.brokers().any(|one| brokers.contains(&one)),
+        |now, _, draft| {
+            draft.fence_together(&brokers);
+            election::elect(now, draft);
+        },
+    )?;
+    Ok(plan.into_records())
+}
+
 /// Applies the report about a log to its replica.
 ///
 /// | log | replica | decision |
 /// |---|---|---|
-/// | lacks nothing | | remains in its lists |
+/// | lacks nothing | | remains in its lists, and is compared with others by log end |
 /// | lacks records | unclean | is compared with the other unclean ones by log end |
 /// | lacks records | the only one of the partition, and in sync | leads in an epoch that marks the loss: no replica has more |
 /// | lacks records | any other | is no longer electable |
-fn take_report(broker: BrokerId, report: &ReplicaReport, draft: &mut PartitionDraft<'_>) {
+///
+/// No checksum covers the leader epoch of a batch. A quorum loses no metadata, so there an epoch that never began is damage.
+fn take_report(
+    image: &Image,
+    broker: BrokerId,
+    mut report: ReplicaReport,
+    draft: &mut PartitionDraft<'_>,
+) {
+    let entry = draft.entry();
+    let has_damaged_epoch = report.last_epoch > entry.leader_epoch
+        && image.sole_controller() == BrokerId::NONE
+        && entry.recovering.contains(&broker)
+        && entry.isr.len() + entry.eligible.len() > 1;
     draft.raise_above(report.last_epoch);
+    if has_damaged_epoch {
+        (report.last_epoch, report.lacks_records) = (LeaderEpoch::UNCHECKED, true);
+    }
     let entry = draft.entry();
     let is_only = entry.replicas.len() == 1 && entry.isr.contains(&broker);
-    if !report.lacks_records || entry.unclean.contains(&broker) {
-        draft.report_end(broker, report.last_epoch, report.log_end);
-    } else if is_only {
-        draft.lead_uncleanly(broker);
-    } else {
-        draft.expel(broker);
+    if report.lacks_records && !entry.unclean.contains(&broker) {
+        if is_only {
+            draft.lead_uncleanly(broker);
+        } else {
+            draft.lost_records(broker);
+        }
     }
+    draft.report_end(broker, report.last_epoch, report.log_end);
 }
 
 /// Prepares a broker's shutdown: its leaderships move to other in-sync replicas, and it leaves each ISR that has enough

@@ -1,7 +1,19 @@
-//! Elects leaders: the preferred replica, else another in-sync one, an eligible one, a recovering one, and finally the
-//! unclean one with the latest leader epoch, then the largest log end.
+//! Elects leaders.
+//!
+//! | candidate | leads |
+//! |---|---|
+//! | in sync or eligible, and has run ever since | at once: the preferred replica, else an in-sync one, else an eligible one |
+//! | recovering, and the only electable replica | at once: no other replica is known to have all committed records |
+//! | recovering | once its log goes at least as far as that of another recovering replica |
+//! | unclean | once no replica is electable and all unclean ones have reported, if its log goes furthest |
+//!
+//! A disk can lose synced records without a trace, so a restarted replica cannot tell whether its log is complete. But each
+//! recovering replica had all committed records. If at most one disk has failed, the further of two such logs still has them.
+
+use std::cmp::Reverse;
 
 use thalweg_protocol::BrokerId;
+use thalweg_storage::defects::{Defect, planted};
 
 use super::partition_draft::PartitionDraft;
 use crate::cluster::image::{Image, Partition, Replica};
@@ -28,7 +40,10 @@ pub(super) fn elect(image: &Image, draft: &mut PartitionDraft<'_>) {
     if partition.replica(leader).is_some_and(|replica| is_live(image, replica)) {
         return;
     }
-    if let Some(leader) = best(image, partition, |one| is_listed(partition, one)) {
+    let has_run = |one| partition.is_electable(one) && !partition.recovering.contains(&one);
+    let is_confirmed = |one| partition.is_electable(one) && is_confirmed(partition, one);
+    let complete = best(image, partition, has_run).or_else(|| best(image, partition, is_confirmed));
+    if let Some(leader) = complete {
         draft.lead(leader);
     } else if let Some(leader) = furthest(image, partition) {
         draft.lead_uncleanly(leader);
@@ -41,15 +56,24 @@ pub(super) fn elect(image: &Image, draft: &mut PartitionDraft<'_>) {
 pub(super) fn improve(image: &Image, draft: &mut PartitionDraft<'_>) {
     let partition = draft.entry();
     let is_healthy = |one| partition.replica(one).is_some_and(|it| is_healthy(image, it));
-    let may_lead = |one: BrokerId| partition.isr.contains(&one) && is_healthy(one);
+    let may_lead = |one: BrokerId| {
+        partition.isr.contains(&one) && !partition.recovering.contains(&one) && is_healthy(one)
+    };
     match best(image, partition, may_lead) {
         Some(leader) if leader != partition.leader => draft.lead(leader),
         _ => {}
     }
 }
 
-fn is_listed(partition: &Partition, broker: BrokerId) -> bool {
-    partition.isr.contains(&broker) || partition.eligible.contains(&broker)
+/// Whether a recovering replica has all committed records, unless two disks have failed.
+fn is_confirmed(partition: &Partition, broker: BrokerId) -> bool {
+    if planted(Defect::ElectWithoutComparison) {
+        return true;
+    }
+    let own = partition.reported_end(broker);
+    let others = partition.recovering.iter().filter(|other| **other != broker);
+    let mut ends = others.filter_map(|other| partition.reported_end(*other));
+    partition.isr.len() + partition.eligible.len() == 1 || ends.any(|end| Some(end) <= own)
 }
 
 /// The best live replica among those that `may_lead`. A controller that nobody can replace is the last choice: while it is
@@ -64,7 +88,7 @@ fn best(
     let candidates = candidates.filter(|(_, it)| may_lead(it.broker) && is_live(image, it));
     let best = candidates.min_by_key(|(place, it)| {
         (
-            partition.recovering.contains(&it.broker),
+            Reverse(partition.reported_end(it.broker)),
             !partition.isr.contains(&it.broker),
             !is_healthy(image, it),
             it.broker == sole_controller,
@@ -81,11 +105,11 @@ fn furthest(image: &Image, partition: &Partition) -> Option<BrokerId> {
     }
     let has_reported = |broker: &BrokerId| {
         partition.replica(*broker).is_some_and(|replica| is_live(image, replica))
-            && partition.unclean_ends.iter().any(|end| end.broker == *broker)
+            && partition.reported_end(*broker).is_some()
     };
     if !partition.unclean.iter().all(has_reported) {
         return None;
     }
-    let ends = partition.unclean_ends.iter();
+    let ends = partition.unclean_ends.iter().filter(|end| partition.unclean.contains(&end.broker));
     ends.max_by_key(|end| (end.last_epoch, end.log_end)).map(|end| end.broker)
 }

@@ -49,7 +49,7 @@ pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;
 
 pub(super) use brokers::{
-    assign_directories, change_fence, register_directory, report_directories, stop,
+    assign_directories, change_fence, fence_together, register_directory, report_directories, stop,
 };
 pub(super) use isr::change_isr;
 pub(super) use plan::Plan;

@@ -3,13 +3,15 @@
 //! All rules for the lists are here, so that every request follows them:
 //!
 //! ```text
-//! ISR      -> eligible : leaves while the ISR falls below min.insync.replicas; lacks no committed record
+//! ISR      -> eligible : leaves while the ISR falls below min.insync.replicas, or nobody leads; lacks no committed record
 //! ISR      -> none     : leaves while enough members remain, or may lack committed records
 //! eligible -> none     : the ISR has min.insync.replicas members again, so more may be committed without it
 //! any      -> unclean  : stopped uncleanly, and the topic does not wait for syncs
 //! unclean  -> none     : another ISR of a leader was accepted
 //! any      -> unclean  : the cluster was recovered from a copy of its metadata
 //! ```
+//!
+//! An electable replica is also *recovering* from the start of its broker until it leads or joins the ISR.
 
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
@@ -47,19 +49,32 @@ impl<'a> PartitionDraft<'a> {
         let left = std::mem::replace(&mut new.isr, isr);
         new.eligible.extend(left);
         let (isr, eligible) = (&new.isr, &mut new.eligible);
-        let is_enough =
-            isr.len() >= self.topic.insync_replicas_min() && !planted(Defect::KeepEligible);
-        eligible.retain(|one| !is_enough && !isr.contains(one) && !lacking.contains(one));
+        let commits = new.leader != BrokerId::NONE
+            && isr.len() >= self.topic.insync_replicas_min()
+            && !planted(Defect::KeepEligible);
+        eligible.retain(|one| !commits && !isr.contains(one) && !lacking.contains(one));
         eligible.sort_unstable();
         eligible.dedup();
     }
 
     /// Fences the broker: it no longer leads, and leaves the ISR unless it is the last member.
     pub(super) fn fence(&mut self, broker: BrokerId) {
-        if self.new.isr.contains(&broker) && self.new.isr.len() > 1 {
-            self.set_isr(self.isr_without(broker), &[]);
+        self.fence_together(&[broker]);
+    }
+
+    /// Fences the brokers in one step. If too few members remain to commit records, all of them stay electable.
+    pub(super) fn fence_together(&mut self, brokers: &[BrokerId]) {
+        for broker in brokers {
+            self.resign(*broker);
         }
-        self.resign(broker);
+        let mut isr = self.new.isr.clone();
+        isr.retain(|one| !brokers.contains(one));
+        if isr.is_empty() {
+            isr.extend(self.new.isr.first());
+        }
+        if isr != self.new.isr {
+            self.set_isr(isr, &[]);
+        }
     }
 
     /// Removes a replica that may lack committed records from all lists, even if it is the last member.
@@ -71,22 +86,34 @@ impl<'a> PartitionDraft<'a> {
         let is_other = |one: &BrokerId| *one != broker;
         self.new.eligible.retain(is_other);
         self.new.unclean.retain(is_other);
+        self.new.recovering.retain(is_other);
         self.forget_end(broker);
+    }
+
+    /// Expels a replica whose disk has lost records. Until there is a leader, the other recovering replicas are still compared
+    /// with it: its disk is the one that has failed.
+    pub(super) fn lost_records(&mut self, broker: BrokerId) {
+        let was_recovering = self.new.recovering.contains(&broker);
+        self.expel(broker);
+        if was_recovering {
+            self.new.recovering.push(broker);
+        }
     }
 
     /// Handles an unclean stop if the topic does not wait for syncs. A replica that was electable is compared with the
     /// other unclean ones once no replica is electable.
     pub(super) fn stopped_uncleanly(&mut self, broker: BrokerId) {
-        let was_listed = self.is_electable(broker) || self.new.unclean.contains(&broker);
+        let was_listed = self.new.is_electable(broker) || self.new.unclean.contains(&broker);
         self.expel(broker);
         if was_listed {
             self.new.unclean.push(broker);
         }
     }
 
-    /// Handles an unclean stop that lost no synced records: the replica remains electable, after all others.
+    /// Handles the start of a broker: its replica remains electable, but only after a comparison of its log.
     pub(super) fn recovers(&mut self, broker: BrokerId) {
-        if self.is_electable(broker) && !self.new.recovering.contains(&broker) {
+        self.forget_end(broker);
+        if self.new.is_electable(broker) && !self.new.recovering.contains(&broker) {
             self.new.recovering.push(broker);
         }
     }
@@ -106,11 +133,10 @@ impl<'a> PartitionDraft<'a> {
     /// Handles an ISR from the leader: the leader now knows the state of each replica.
     pub(super) fn settle(&mut self, joined: &[BrokerId]) {
         self.new.unclean.clear();
-        self.new.unclean_ends.clear();
         self.new.recovering.retain(|one| !joined.contains(one));
     }
 
-    /// Records the log end of an unclean replica.
+    /// Records the log end of a replica, for as long as an election may depend on it.
     pub(super) fn report_end(
         &mut self,
         broker: BrokerId,
@@ -118,14 +144,13 @@ impl<'a> PartitionDraft<'a> {
         log_end: Offset,
     ) {
         self.forget_end(broker);
-        if self.new.unclean.contains(&broker) {
-            self.new.unclean_ends.push(ReplicaEnd { broker, last_epoch, log_end });
-        }
+        self.new.unclean_ends.push(ReplicaEnd { broker, last_epoch, log_end });
     }
 
     /// Makes the broker the leader. If it is not in sync, it becomes the only member of the ISR, and the former members
     /// may be elected after it.
     pub(super) fn lead(&mut self, broker: BrokerId) {
+        self.new.leader = broker;
         if !self.new.isr.contains(&broker) {
             self.set_isr(vec![broker], &[]);
         } else if self.new.isr.len() >= self.topic.insync_replicas_min()
@@ -136,7 +161,6 @@ impl<'a> PartitionDraft<'a> {
         self.new.unclean.retain(|one| *one != broker);
         self.new.recovering.retain(|one| *one != broker);
         self.forget_end(broker);
-        self.new.leader = broker;
     }
 
     /// Makes the broker the leader although it may lack committed records. Records that only the others have are lost.
@@ -158,7 +182,7 @@ impl<'a> PartitionDraft<'a> {
     pub(super) fn recover(&mut self, lost: BrokerId) {
         let replicas = self.new.replicas.iter();
         let may_have_records = |replica: &&Replica| {
-            replica.directory != DirectoryId::NONE || self.is_electable(replica.broker)
+            replica.directory != DirectoryId::NONE || self.new.is_electable(replica.broker)
         };
         let compared = replicas.filter(may_have_records).map(|replica| replica.broker);
         let mut compared: Vec<BrokerId> = compared.collect();
@@ -212,9 +236,8 @@ impl<'a> PartitionDraft<'a> {
 
     /// The record that changes the entry; `None` if nothing changes.
     pub(super) fn finish(mut self) -> Option<Record> {
+        self.end_comparisons();
         let new = &mut self.new;
-        let (isr, eligible) = (&new.isr, &new.eligible);
-        new.recovering.retain(|one| isr.contains(one) || eligible.contains(one));
         if *new == *self.old && !self.raises {
             return None;
         }
@@ -225,8 +248,17 @@ impl<'a> PartitionDraft<'a> {
         Some(PartitionChanged::between(self.topic.id, self.old, new).into())
     }
 
-    fn is_electable(&self, broker: BrokerId) -> bool {
-        self.new.isr.contains(&broker) || self.new.eligible.contains(&broker)
+    /// Forgets the replicas and log ends that no election depends on any more.
+    fn end_comparisons(&mut self) {
+        let Partition { leader, isr, eligible, unclean, recovering, unclean_ends, .. } =
+            &mut self.new;
+        let is_electable = |one: &BrokerId| isr.contains(one) || eligible.contains(one);
+        if *leader == BrokerId::NONE && recovering.iter().any(is_electable) {
+            return;
+        }
+        recovering.retain(is_electable);
+        unclean_ends
+            .retain(|end| unclean.contains(&end.broker) || recovering.contains(&end.broker));
     }
 
     fn isr_without(&self, broker: BrokerId) -> Vec<BrokerId> {

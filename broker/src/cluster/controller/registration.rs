@@ -197,14 +197,15 @@ fn lead_again(plan: &mut Plan, broker: BrokerId) -> Result<(), Refusal> {
     )
 }
 
-/// Changes one replica after the start of its broker.
+/// Changes one replica after the start of its broker. Whatever the last stop was, a disk may have lost records since: a replica
+/// that remains electable is recovering.
 ///
 /// | its directory | its topic | decision |
 /// |---|---|---|
 /// | is missing, or not chosen yet | | leaves the ISR, unless it is the last member |
 /// | is an older copy | | may lack committed records: no longer electable |
 /// | is intact | | leaves the ISR, unless it is the last member |
-/// | may have lost its last writes | waits for syncs | the same, and elected after all others |
+/// | may have lost its last writes | waits for syncs | the same |
 /// | may have lost its last writes | does not, or did not until recently | unclean: compared with other unclean replicas |
 fn restart(
     known: Option<&Broker>,
@@ -215,18 +216,20 @@ fn restart(
     draft: &mut PartitionDraft<'_>,
 ) {
     let directory = draft.entry().replica(broker).map(|replica| replica.directory);
+    // Nothing is committed without an electable replica, so one that has no folder yet has nothing to lose.
+    if directory != Some(DirectoryId::NONE) {
+        draft.recovers(broker);
+    }
     let Some(found) = asked.directories.iter().find(|one| Some(one.id) == directory) else {
         return draft.fence(broker);
     };
     if known.is_some_and(|known| is_older_copy(known, found)) {
-        draft.expel(broker);
-    } else if found.is_intact {
-        draft.fence(broker);
-    } else if configs::waits_for_syncs(topic, rules)
-        && (!draft.entry().awaits_sync || planted(Defect::TrustUnsyncedReplica))
+        draft.lost_records(broker);
+    } else if found.is_intact
+        || configs::waits_for_syncs(topic, rules)
+            && (!draft.entry().awaits_sync || planted(Defect::TrustUnsyncedReplica))
     {
         draft.fence(broker);
-        draft.recovers(broker);
     } else {
         draft.stopped_uncleanly(broker);
     }

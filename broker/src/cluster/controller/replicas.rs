@@ -186,7 +186,8 @@ fn rebuild_one(
 
 /// Elects leaders manually. An empty list means every partition; without `leader`, the best replica is elected.
 ///
-/// With `unclean`, a partition without a leader gets one that may lack committed records, which are then lost.
+/// With `unclean`, a partition gets a leader that may lack committed records, which are then lost. An existing leader is
+/// replaced only by a replica that is named, such as one that has halted because the leader lacks its records.
 pub(in crate::cluster) fn elect(
     image: &Image,
     partitions: &[TopicPartition],
@@ -235,9 +236,14 @@ fn elect_one(
     }
     let is_listed = partition.isr.contains(&leader)
         || partition.leader == BrokerId::NONE && partition.eligible.contains(&leader);
-    if is_listed {
+    let further = partition.further_than(leader);
+    if is_listed && further.is_none() {
         draft.lead(leader);
-    } else if unclean && partition.leader != BrokerId::NONE {
+    } else if let Some(further) = further.filter(|_| !unclean) {
+        return refuse(format!(
+            "broker {leader} may lack committed records: the log of broker {further} goes further"
+        ));
+    } else if unclean && chosen.is_none() && partition.leader != BrokerId::NONE {
         return refuse(format!("broker {} leads it: nothing needs to be lost", partition.leader));
     } else if unclean {
         match chosen.or_else(|| furthest(image, partition)).map(|replica| replica.broker) {
@@ -255,13 +261,8 @@ fn elect_one(
 
 /// The live replica with the largest known log end.
 pub(super) fn furthest<'a>(image: &Image, partition: &'a Partition) -> Option<&'a Replica> {
-    let end = |replica: &&Replica| {
-        let mut ends = partition.unclean_ends.iter();
-        let end = ends.find(|end| end.broker == replica.broker);
-        end.map(|end| (end.last_epoch, end.log_end))
-    };
     let live = partition.replicas.iter().rev().filter(|one| election::is_live(image, one));
-    live.max_by_key(end)
+    live.max_by_key(|replica| partition.reported_end(replica.broker))
 }
 
 fn find(image: &Image, at: TopicPartition) -> Result<(&Arc<Topic>, &Arc<Partition>), Refusal> {

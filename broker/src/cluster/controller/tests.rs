@@ -1,6 +1,7 @@
 //! Tests of the controller: the effect of each request on a small cluster.
 
 mod brokers;
+mod comparisons;
 mod elections;
 mod isr;
 mod new_cluster;

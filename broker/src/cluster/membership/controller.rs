@@ -10,6 +10,7 @@ use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
 use tokio::sync::watch;
 
+use super::cold_start::fence_crashed;
 use super::heartbeats::BrokerStatus;
 use crate::base::{Clock, Monotonic};
 use crate::cluster::controller::{Refusal, Registration, is_older_copy, predecessor};
@@ -302,6 +303,8 @@ impl ControllerService {
                 if let Some(former) = self.to_confirm(&request) {
                     return ClusterReply::ConfirmOlderCopy(former);
                 }
+                let examine = |broker: Broker| async move { self.examine(&broker).await };
+                fence_crashed(self.metadata(), examine).await;
                 let result = self.options.metadata.submit_as(id, request, timeout).await;
                 // A quarantine has to apply to the new start before that is unfenced.
                 self.submit_all(self.due()).await;

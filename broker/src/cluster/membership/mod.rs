@@ -4,6 +4,7 @@
 //! metadata and sends heartbeats. All tasks run on the control runtime and never touch a partition's log.
 
 mod checking;
+mod cold_start;
 mod controller;
 mod copying;
 mod downtime;

@@ -76,7 +76,9 @@ impl Joining<'_> {
     /// Reads the metadata and registers this incarnation of the broker, which assigns a new broker epoch and new leader
     /// epochs. The broker and cluster ids are written to the log directories afterwards: a directory with the id of a
     /// cluster without metadata would be refused.
-    pub(super) fn join(&self) -> Result<Membership, StartError> {
+    ///
+    /// Also returns the metadata that was on the disk.
+    pub(super) fn join(&self) -> Result<(Membership, Arc<Image>), StartError> {
         let folder = self.metadata_folder();
         let mut log = FileMetadataLog::open(
             Arc::clone(self.fs),
@@ -137,7 +139,7 @@ impl Joining<'_> {
             dir.claim(&owner)?;
             dir.set_recovery(recovery)?;
         }
-        Ok(membership)
+        Ok((membership, image))
     }
 
     /// The folder of the metadata, in the first log directory.

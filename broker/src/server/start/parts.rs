@@ -10,13 +10,13 @@ use super::listening::Listening;
 use super::supervision::supervised;
 use crate::api::{ReadPool, Services};
 use crate::base::Tasks;
-use crate::cluster::Heartbeats;
+use crate::cluster::{Heartbeats, Image};
 use crate::coordinator::{Coordinator, CoordinatorOptions};
 use crate::partition::{
     Compactor, CompactorHandle, CompactorOptions, Decompressor, Maintenance, MaintenanceOptions,
     Recompression, Scrub, ScrubOptions, Table,
 };
-use crate::replication::{AssignmentDriver, LeaderSessions, ReplicationOptions};
+use crate::replication::{AfterRestart, AssignmentDriver, LeaderSessions, ReplicationOptions};
 use crate::server::broker_identity::BrokerIdentity;
 use crate::server::listener_context::ClientService;
 use crate::server::peers::PeerLinks;
@@ -68,6 +68,14 @@ impl Parts {
         let (metadata, readiness) =
             (self.membership.metadata.clone(), self.listening.readiness.clone());
         self.spawn("addresses", report_problems(metadata, self.membership.broker, readiness));
+    }
+
+    /// Called when the logs are open. Asks the controller for what the replicas need after a restart. `stored` is the metadata
+    /// that this start found on the disk.
+    pub(super) fn settle_restart(&self, stored: Arc<Image>) {
+        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
+        let requests = AfterRestart::new(self.membership.epoch, table, stored, clock.now());
+        self.spawn("after restart", requests.run(self.membership.metadata.clone(), clock));
     }
 
     pub(super) fn maintain(&self) -> Result<Maintenance, StartError> {

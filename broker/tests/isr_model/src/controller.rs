@@ -4,8 +4,8 @@
 use crate::brokers::{BrokerId, Brokers};
 use crate::log::Records;
 use crate::rules::Rule;
-use crate::scenario::Durability;
-use crate::state::{IsrRequest, State};
+use crate::scenario::{Budget, Durability};
+use crate::state::{Image, IsrRequest, State};
 use crate::steps::{Model, Next};
 
 impl Model {
@@ -22,6 +22,7 @@ impl Model {
         if state.left.minimum_changes > 0 {
             self.change_minimum(*state, next);
         }
+        self.fence_crashed(*state, next);
         for broker in BrokerId::ALL {
             self.fence_any(state, broker, next);
             if !state.brokers[broker].is_running {
@@ -34,17 +35,24 @@ impl Model {
             } else if state.image.fenced.has(broker) {
                 let mut after = *state;
                 after.image.fenced = after.image.fenced.without(Brokers::only(broker));
+                let log = &state.brokers[broker].log;
+                after.image.ends[broker] = Some((log.last_epoch(), log.end()));
                 next(after, format_args!("the controller unfences {broker}"));
             }
         }
     }
 
-    /// Elects any live member of the ISR, or else an eligible replica, which becomes the only member.
+    /// Elects any live member of the ISR, or else an eligible replica, which becomes the only member. Recovering
+    /// replicas come last.
     fn elect(&self, state: &State, next: Next<'_>) {
-        let in_sync = state.image.isr.without(state.image.fenced);
-        let eligible = state.image.eligible.without(state.image.fenced);
-        let (candidates, from) =
-            if in_sync.is_empty() { (eligible, "eligible") } else { (in_sync, "in sync") };
+        let Image { isr, eligible, recovering, fenced, .. } = state.image;
+        let groups = [
+            (isr.without(recovering), "in sync"),
+            (eligible.without(recovering), "eligible"),
+            (self.confirmed(&state.image), "recovering"),
+        ];
+        let mut live = groups.into_iter().map(|(group, from)| (group.without(fenced), from));
+        let Some((candidates, from)) = live.find(|(group, _)| !group.is_empty()) else { return };
         for broker in candidates.iter() {
             let mut after = *state;
             let image = &mut after.image;
@@ -58,6 +66,19 @@ impl Model {
             self.start_epoch(&mut after, broker);
             next(after, format_args!("the controller elects {broker}, which is {from}"));
         }
+    }
+
+    /// The electable replicas whose logs go at least as far as that of another recovering one.
+    fn confirmed(&self, image: &Image) -> Brokers {
+        let electable = image.isr.or(image.eligible);
+        if electable.len() == 1 || !self.keeps(Rule::RestartedLogsAreCompared) {
+            return electable;
+        }
+        let is_confirmed = |broker: &BrokerId| {
+            let mut ends = broker.others().filter_map(|other| image.ends[other]);
+            ends.any(|end| Some(end) <= image.ends[*broker])
+        };
+        electable.iter().filter(is_confirmed).fold(Brokers::NONE, Brokers::with)
     }
 
     fn move_leadership(&self, mut before: State, next: Next<'_>) {
@@ -96,6 +117,7 @@ impl Model {
     fn start_epoch(&self, state: &mut State, leader: BrokerId) {
         state.image.leader = Some(leader);
         state.image.epoch += 1;
+        state.image.recovering = state.image.recovering.without(Brokers::only(leader));
         self.raise_partition_epoch(state);
     }
 
@@ -108,6 +130,7 @@ impl Model {
         if all_known && added.without(image.fenced) == added {
             self.change_isr(&mut after, isr);
             after.image.unclean = Brokers::NONE;
+            after.image.recovering = image.recovering.without(added);
             next(after, format_args!("the controller accepts the ISR {isr}"));
         } else if self.keeps(Rule::OnlyImageEndsProposal) {
             self.raise_partition_epoch(&mut after);
@@ -144,36 +167,59 @@ impl Model {
         }
         let mut after = *state;
         if !state.brokers[broker].is_running || !state.is_registered(broker) {
-            self.fence(&mut after, broker);
+            self.fence(&mut after, Brokers::only(broker));
             next(after, format_args!("the controller fences {broker}"));
         } else if state.left.fences > 0 {
             after.left.fences -= 1;
-            self.fence(&mut after, broker);
+            self.fence(&mut after, Brokers::only(broker));
             next(after, format_args!("the controller fences {broker}, which is alive"));
         }
     }
 
-    fn fence(&self, state: &mut State, broker: BrokerId) {
-        let (image, alone) = (&mut state.image, Brokers::only(broker));
-        image.fenced = image.fenced.with(broker);
-        if image.isr.has(broker) && image.isr != alone {
-            let isr = image.isr.without(alone);
-            self.change_isr(state, isr);
+    /// Fences all dead brokers in one step, as a controller does that has crashed with them.
+    fn fence_crashed(&self, mut after: State, next: Next<'_>) {
+        let live = Brokers::ALL.without(after.image.fenced).iter();
+        let dead = live.filter(|it| !after.brokers[*it].is_running || !after.is_registered(*it));
+        let dead = dead.fold(Brokers::NONE, Brokers::with);
+        if dead.len() > 1 {
+            self.fence(&mut after, dead);
+            next(after, format_args!("the controller fences {dead} together"));
         }
-        if state.image.leader == Some(broker) {
+    }
+
+    /// The leader stays in the ISR if no other member would.
+    fn fence(&self, state: &mut State, brokers: Brokers) {
+        let Image { leader, isr, fenced, .. } = state.image;
+        state.image.fenced = fenced.or(brokers);
+        if leader.is_some_and(|leader| brokers.has(leader)) {
             state.image.leader = None;
             self.raise_partition_epoch(state);
+        }
+        let mut kept = isr.without(brokers);
+        if kept.is_empty() {
+            kept = leader.map_or(isr, Brokers::only);
+        }
+        if kept != isr {
+            self.change_isr(state, kept);
         }
     }
 
     pub fn register(&self, after: &mut State, broker: BrokerId) {
+        // Where disks keep what they have synced, any electable replica may lead, which includes the one that a comparison
+        // chooses.
+        let Budget { lost_tails, old_copies, .. } = self.scenario.budget;
+        let image = &mut after.image;
+        if lost_tails + old_copies > 0 && image.isr.or(image.eligible).has(broker) {
+            image.recovering = image.recovering.with(broker);
+        }
+        image.ends[broker] = None;
         let me = &mut after.brokers[broker];
         let has_lost = std::mem::take(&mut me.has_lost);
         after.image.incarnations[broker] = me.incarnation;
         if has_lost {
             self.register_with_losses(after, broker);
         } else if after.image.leader != Some(broker) || self.keeps(Rule::RegistrationStartsEpoch) {
-            self.fence(after, broker);
+            self.fence(after, Brokers::only(broker));
         }
     }
 
@@ -191,6 +237,7 @@ impl Model {
         }
         if was_listed && self.scenario.durability == Durability::Replicated {
             image.unclean = image.unclean.with(broker);
+            image.recovering = image.recovering.without(alone);
             if !self.keeps(Rule::AllUncleanAreCompared) && image.isr.or(image.eligible).is_empty() {
                 image.isr = alone;
                 self.excuse_losses(state);
@@ -214,10 +261,10 @@ impl Model {
         state.excused = state.excused.or(appended.without(needed));
     }
 
-    /// Changes the ISR. A replica that leaves an ISR below the minimum lacks no committed record.
+    /// Changes the ISR. A replica that leaves an ISR below the minimum, or without a leader, lacks no committed record.
     fn change_isr(&self, state: &mut State, isr: Brokers) {
         let image = &mut state.image;
-        if isr.len() < image.min_insync {
+        if isr.len() < image.min_insync || image.leader.is_none() {
             image.eligible = image.eligible.or(image.isr);
         } else if self.keeps(Rule::MinimumEmptiesEligible) {
             image.eligible = Brokers::NONE;
@@ -235,5 +282,17 @@ impl Model {
         for broker in BrokerId::ALL {
             state.change_leadership(broker, |it| it.is_current = false);
         }
+    }
+}
+
+/// Forgets the recovering replicas and log ends that no election depends on any more.
+pub fn end_comparisons(image: &mut Image) {
+    let others = Brokers::ALL.without(image.isr.or(image.eligible));
+    let electable = image.recovering.without(others);
+    if image.leader.is_some() || electable.is_empty() {
+        image.recovering = electable;
+    }
+    for broker in Brokers::ALL.without(image.recovering).iter() {
+        image.ends[broker] = None;
     }
 }

@@ -108,6 +108,11 @@ rules! {
     ///
     /// Otherwise B leads because it was the last to return, although A has kept the record.
     AllUncleanAreCompared,
+    /// A replica that has restarted leads only if its log goes at least as far as that of another one, or if no other is
+    /// electable.
+    ///
+    /// Otherwise all brokers crash, the disk of A loses a synced record, and A leads because it is the first to return.
+    RestartedLogsAreCompared,
     /// After a restart of a leader, the next leader starts a new epoch, even if it is the same broker.
     ///
     /// Otherwise A loses power and a record that B has, and appends another one in the same epoch at the same offset.

@@ -22,6 +22,10 @@ pub struct Budget {
     pub kills: u8,
     /// The disk of a stopped broker is replaced with an empty one.
     pub new_disks: u8,
+    /// The disk of a stopped broker loses the end of its log, even synced records, with or without a trace.
+    pub lost_tails: u8,
+    /// The disk of a stopped broker is replaced with a copy that was taken since its last start.
+    pub old_copies: u8,
     /// The controller fences a live broker, for example because of a slow network.
     pub fences: u8,
     /// The controller moves the leadership to another member of the ISR, for example before a shutdown.
@@ -54,6 +58,8 @@ impl fmt::Display for Scenario {
             power_losses,
             kills,
             new_disks,
+            lost_tails,
+            old_copies,
             fences,
             moves,
             start_overs,
@@ -66,6 +72,8 @@ impl fmt::Display for Scenario {
             (power_losses, "power losses"),
             (kills, "kills"),
             (new_disks, "new disks"),
+            (lost_tails, "lost tails"),
+            (old_copies, "old copies"),
             (fences, "fences"),
             (moves, "moves"),
             (start_overs, "start-overs"),

@@ -168,6 +168,8 @@ mod tests {
             power_losses: 1,
             kills: 1,
             new_disks: 1,
+            lost_tails: 1,
+            old_copies: 1,
             fences: 1,
             moves: 1,
             start_overs: 1,

@@ -41,6 +41,10 @@ pub struct Image {
     pub eligible: Brokers,
     /// Replicas of a `replicated` topic that may have lost the end of their log.
     pub unclean: Brokers,
+    /// Replicas that were electable when their brokers started, and have neither led nor joined the ISR since.
+    pub recovering: Brokers,
+    /// The last epoch and the log end that each recovering replica has reported.
+    pub ends: PerBroker<Option<(Epoch, Offset)>>,
     pub min_insync: u32,
     pub fenced: Brokers,
     pub incarnations: PerBroker<Incarnation>,
@@ -57,6 +61,8 @@ pub struct Broker {
     pub log: Log,
     /// The part of the log that survives a power failure.
     pub disk: Log,
+    /// A copy of the log from this start, which may replace the disk.
+    pub copy: Option<Log>,
     /// The end of the log that counts as synced although this process has not synced it: see `Rule::KillNeedsNewSync`.
     pub presumed_synced: Offset,
     /// The acknowledged records of a `replicated` topic that it must have synced before it was last proposed for the ISR. A
@@ -141,6 +147,8 @@ impl State {
             isr: Brokers::ALL,
             eligible: Brokers::NONE,
             unclean: Brokers::NONE,
+            recovering: Brokers::NONE,
+            ends: PerBroker::default(),
             min_insync: scenario.min_insync,
             fenced: Brokers::NONE,
             incarnations: PerBroker::default(),
@@ -241,6 +249,8 @@ impl Renumber for State {
             isr: self.image.isr.renumber(to),
             eligible: self.image.eligible.renumber(to),
             unclean: self.image.unclean.renumber(to),
+            recovering: self.image.recovering.renumber(to),
+            ends: self.image.ends.renumber(to),
             fenced: self.image.fenced.renumber(to),
             incarnations: self.image.incarnations.renumber(to),
             ..self.image
@@ -297,4 +307,4 @@ macro_rules! names_no_broker {
     };
 }
 
-names_no_broker!(Incarnation, u64, Progress);
+names_no_broker!(Incarnation, u64, Progress, (Epoch, Offset));

@@ -4,6 +4,7 @@
 use std::fmt::Arguments;
 
 use crate::brokers::BrokerId;
+use crate::controller::end_comparisons;
 use crate::log::Records;
 use crate::rules::Rule;
 use crate::scenario::{Durability, Scenario};
@@ -37,15 +38,18 @@ impl Model {
                 self.take_image(state, broker, settled);
                 self.take_settings(*state, broker, settled);
                 sync(*state, broker, settled);
+                take_copy(*state, broker, settled);
                 self.leader_steps(state, broker, settled);
             } else {
                 self.start(state, broker, settled);
+                damage(state, broker, settled);
             }
         }
     }
 
     /// Applies consequences that happen immediately, so that they are not separate steps.
     fn settle(&self, state: &mut State) {
+        end_comparisons(&mut state.image);
         for broker in BrokerId::ALL {
             if state.left.power_losses == 0 {
                 // Without further power failures, syncs make no difference.
@@ -93,6 +97,8 @@ impl Model {
         let me = &mut after.brokers[broker];
         me.is_running = true;
         me.incarnation += 1;
+        // The mark of this start reveals every earlier copy, which then counts like an empty disk.
+        me.copy = None;
         me.presumed_synced = if self.keeps(Rule::KillNeedsNewSync) { 0 } else { me.log.end() };
         if self.keeps(Rule::RoleNeedsRegistration) {
             self.register(&mut after, broker);
@@ -153,5 +159,40 @@ fn sync(mut after: State, broker: BrokerId, next: Next<'_>) {
     if me.disk != me.log {
         me.disk = me.log;
         next(after, format_args!("{broker} syncs"));
+    }
+}
+
+fn take_copy(mut after: State, broker: BrokerId, next: Next<'_>) {
+    if after.left.old_copies > 0 {
+        after.left.old_copies -= 1;
+        after.brokers[broker].copy = Some(after.brokers[broker].log);
+        next(after, format_args!("the disk of {broker} is copied"));
+    }
+}
+
+/// Lets the disk of a stopped broker lose records that it had synced.
+fn damage(state: &State, broker: BrokerId, next: Next<'_>) {
+    let mut after = *state;
+    let me = &mut after.brokers[broker];
+    if let Some(copy) = me.copy.take() {
+        (me.log, me.disk) = (copy, copy);
+        next(after, format_args!("the disk of {broker} is replaced with its copy"));
+    }
+    if state.left.lost_tails == 0 {
+        return;
+    }
+    for end in 0..state.brokers[broker].log.end() {
+        for (is_noticed, how) in [(false, "without a trace"), (true, "visibly")] {
+            let mut after = *state;
+            after.left.lost_tails -= 1;
+            let me = &mut after.brokers[broker];
+            me.log.truncate(end);
+            me.disk.truncate(end);
+            me.has_lost |= is_noticed;
+            next(
+                after,
+                format_args!("the disk of {broker} loses the records from {end} on, {how}"),
+            );
+        }
     }
 }

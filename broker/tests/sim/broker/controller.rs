@@ -141,6 +141,10 @@ impl Controller {
             let message = "the previous process of this broker may still be running".to_owned();
             return ClusterReply::Failed(Failure { code: ErrorCode::TimedOut, message });
         }
+        if matches!(request, ControllerRequest::Register { .. }) {
+            // The request needs an id of its own.
+            self.fence_crashed(core, RequestId { sequence: !id.sequence, ..id }, clock, context);
+        }
         let result = self.execute(core, id, request, clock);
         let image = core.image();
         let result = result.map(|response| response.encode(image.metadata_version()));
@@ -153,6 +157,26 @@ impl Controller {
             result => result.map_err(|error| failure(&error)),
         };
         ClusterReply::Submitted { result, index: image.index() }
+    }
+
+    /// Fences the brokers that ended together with the controller, while its own start is not registered.
+    fn fence_crashed(
+        &mut self,
+        core: &mut ControllerCore,
+        id: RequestId,
+        clock: &ManualClock,
+        context: &ProcessContext<'_>,
+    ) {
+        let image = core.image();
+        let has_ended = |broker: &Broker| {
+            let found = context.probe(broker.id);
+            found != Probed::Silent && found != Probed::Incarnation(broker.incarnation)
+        };
+        let ended = image.live_brokers().filter(|broker| has_ended(broker));
+        let starts: Vec<_> = ended.map(|broker| (broker.id, broker.epoch)).collect();
+        if starts.len() > 1 && image.broker(image.controller()).is_some_and(|own| has_ended(own)) {
+            drop(self.execute(core, id, &ControllerRequest::FenceTogether { starts }, clock));
+        }
     }
 
     fn probe(&mut self, image: &Image, broker: &Broker, context: &ProcessContext<'_>) -> Verdict {
@@ -211,6 +235,7 @@ impl Controller {
         context: &ProcessContext<'_>,
     ) {
         self.next_session_check = clock.now().plus(HEARTBEAT_INTERVAL);
+        self.fence_crashed(core, next_id(), clock, context);
         let image = core.image();
         if !std::mem::replace(&mut self.has_probed_all, true) {
             // Brokers may have died while no controller was running.

@@ -14,7 +14,7 @@ use thalweg_broker::cluster::{
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{Follower, Member};
-use thalweg_broker::replication::isr_changes;
+use thalweg_broker::replication::{AfterRestart, isr_changes};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{LastStop, LogDir, LogDirOptions, OpenFiles, Owner};
@@ -100,6 +100,10 @@ pub struct Process {
     /// The controller has unfenced this start once.
     was_unfenced: bool,
     unfence_at: Monotonic,
+    /// The metadata that this start found on the disk.
+    stored: Arc<Image>,
+    /// `None` until the broker was unfenced.
+    after_restart: Option<AfterRestart>,
 }
 
 impl Process {
@@ -145,6 +149,8 @@ impl Process {
             copy: is_observer.then(|| MetadataCopy::new(&mut core)),
             controller,
             former: None,
+            stored: core.image(),
+            after_restart: None,
             quorum,
             core,
             replicas: None,
@@ -419,6 +425,7 @@ impl Process {
             self.submissions.submit(Purpose::ChangeIsr(batch), &request, now);
         }
         self.stay_unfenced(epoch, image);
+        self.settle_restart(epoch, image);
         self.reserve_producer_ids();
     }
 
@@ -448,6 +455,18 @@ impl Process {
         }
     }
 
+    /// Asks the controller for what the replicas need after a restart.
+    fn settle_restart(&mut self, epoch: BrokerEpoch, image: &Image) {
+        let Some(replicas) = self.replicas.as_ref().filter(|_| self.was_unfenced) else { return };
+        let (now, table, stored) = (self.clock.now(), &replicas.table, &self.stored);
+        let new = || AfterRestart::new(epoch, Arc::clone(table), Arc::clone(stored), now);
+        if !self.submissions.is_under_way(|it| *it == Purpose::AfterRestart) {
+            for request in self.after_restart.get_or_insert_with(new).due(image, now) {
+                self.submissions.submit(Purpose::AfterRestart, &request, now);
+            }
+        }
+    }
+
     fn end_submissions(&mut self, context: &mut ProcessContext<'_>) {
         let now = self.clock.now();
         for (purpose, response) in self.submissions.take_done(self.core.last().index, now) {
@@ -461,6 +480,9 @@ impl Process {
         match purpose {
             Purpose::Unfence if response.is_none() => self.unfence_at = now.plus(UNFENCE_PAUSE),
             Purpose::Unfence => self.was_unfenced = true,
+            Purpose::AfterRestart if response.is_none() => {
+                self.after_restart.iter_mut().for_each(AfterRestart::failed);
+            }
             Purpose::ChangeIsr(batch) => {
                 let Some(replicas) = &self.replicas else { return };
                 replicas.proposals.with(|reporter| match response {

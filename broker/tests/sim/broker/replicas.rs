@@ -157,6 +157,10 @@ impl Replicas {
         self.applied = Some(image.index());
         self.retry_at = now.plus(RETRY);
         let requests = self.assignment.apply(image);
+        // Repairs in place are not simulated: a damaged log is copied anew.
+        for damaged in self.table.online().iter().filter(|it| it.is_damaged()) {
+            damaged.request_copy();
+        }
         self.fetchers.follow(self.assignment.take_followed());
         while self.assignment.remove_deleted() {}
         requests

@@ -15,11 +15,12 @@ use thalweg_protocol::{BrokerId, Retry};
 const PAUSE: Duration = Duration::from_millis(50);
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The purpose of a request. Except for reservations, at most one request of each kind is open at a time.
+/// The purpose of a request. Except for reservations and those after a restart, at most one request of each kind is open at a time.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Purpose {
     Register,
     Unfence,
+    AfterRestart,
     AssignDirectories,
     ReserveProducerIds,
     ChangeIsr(IsrBatch),
@@ -28,7 +29,7 @@ pub enum Purpose {
 impl Purpose {
     fn timeout(&self) -> Duration {
         Duration::from_secs(match self {
-            Self::Register | Self::Unfence | Self::ReserveProducerIds => 10,
+            Self::Register | Self::Unfence | Self::AfterRestart | Self::ReserveProducerIds => 10,
             Self::AssignDirectories => 30,
             Self::ChangeIsr(_) => 2,
         })

@@ -1,0 +1,202 @@
+//! Asks the controller for what this broker's replicas still need after a restart, once the broker is unfenced.
+//!
+//! | replica | request |
+//! |---|---|
+//! | its partition waits for a comparison of logs, and the controller lacks its end | report the end |
+//! | it is recovering, no second log has come for [`COMPARISON_WAIT`], and it is [intact](AfterRestart::is_intact) | elect it |
+//! | its folder is missing because the disk is a copy from before the folder was created | copy it from the leader |
+//!
+//! A recovering replica that is not intact waits for a second log without a limit, and the operator is told.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
+use thalweg_storage::defects::{Defect, planted};
+
+use super::lost_replicas::lost_replicas;
+use crate::base::{Clock, Monotonic};
+use crate::cluster::{
+    ControllerRequest, Image, MetadataHandle, MetadataIndex, Partition as PartitionEntry,
+    ReplicaReport,
+};
+use crate::partition::{Partition, Table};
+
+/// The time from the start for which an intact replica waits for a second log.
+pub const COMPARISON_WAIT: Duration = Duration::from_secs(10);
+
+/// The timeout of one request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The pause after a request that failed.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// One start of a broker whose logs are open.
+#[derive(Debug)]
+pub struct AfterRestart {
+    epoch: BrokerEpoch,
+    table: Arc<Table>,
+    /// The metadata that was on the disk when this start began.
+    stored: Arc<Image>,
+    waits_until: Monotonic,
+    /// The image for which requests were made last, and whether the wait had ended then.
+    answered: Option<(MetadataIndex, bool)>,
+    /// The number of partitions for which the operator was last asked.
+    blocked: usize,
+}
+
+/// A partition that has no leader until the logs of its recovering replicas are compared.
+struct Waiting<'a> {
+    entry: &'a PartitionEntry,
+    replica: Arc<Partition>,
+}
+
+impl AfterRestart {
+    /// `epoch` is that of this start's registration; `stored` is the metadata that it found on the disk.
+    pub fn new(epoch: BrokerEpoch, table: Arc<Table>, stored: Arc<Image>, now: Monotonic) -> Self {
+        let waits_until = now.plus(COMPARISON_WAIT);
+        Self { epoch, table, stored, waits_until, answered: None, blocked: 0 }
+    }
+
+    /// Submits the requests whenever they are due. Ends only with the metadata.
+    pub(crate) async fn run(mut self, metadata: MetadataHandle, clock: Arc<dyn Clock>) {
+        let mut newest = metadata.subscribe();
+        loop {
+            let (image, now) = (Arc::clone(&newest.borrow_and_update()), clock.now());
+            let mut pause = Some(self.waits_until.since(now)).filter(|left| !left.is_zero());
+            for request in self.due(&image, now) {
+                if let Err(error) = metadata.submit(request, REQUEST_TIMEOUT).await {
+                    tracing::debug!(%error, "a request for restarted replicas failed; retrying");
+                    self.failed();
+                    pause = Some(PAUSE);
+                }
+            }
+            tokio::select! {
+                changed = newest.changed() => if changed.is_err() { return },
+                () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}
+            }
+        }
+    }
+
+    /// The requests that are due. They are repeated only for another image, or after [`Self::failed`].
+    pub fn due(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
+        let (broker, broker_epoch) = (self.table.me(), self.epoch);
+        let known = image.broker(broker).filter(|it| it.epoch == broker_epoch);
+        let has_waited = now >= self.waits_until;
+        let state = Some((image.index(), has_waited));
+        // The request that unfences this broker must come first: it names the logs that lack records.
+        if known.is_none_or(|it| it.fenced || it.stopping) || self.answered == state {
+            return Vec::new();
+        }
+        self.answered = state;
+        let (reported, unreported): (Vec<_>, Vec<_>) =
+            self.waiting(image).into_iter().partition(|it| it.entry.reported_end(broker).is_some());
+        let mut requests = Vec::new();
+        if !unreported.is_empty() {
+            let replicas = unreported.iter().map(|it| report(&it.replica)).collect();
+            let fenced = false;
+            requests.push(ControllerRequest::ChangeFence {
+                broker,
+                broker_epoch,
+                fenced,
+                replicas,
+            });
+        }
+        if has_waited {
+            requests.extend(self.end_waiting(reported));
+        }
+        let partitions = self.newer_than_disk(image);
+        if !partitions.is_empty() {
+            let count = partitions.len();
+            tracing::warn!(count, "the disk is an older copy: copying the replicas that it lacks");
+            requests.push(ControllerRequest::ReplaceLost { broker, partitions });
+        }
+        requests
+    }
+
+    /// Notes that a request has failed, so that it is due again.
+    pub const fn failed(&mut self) {
+        self.answered = None;
+    }
+
+    fn waiting<'a>(&self, image: &'a Image) -> Vec<Waiting<'a>> {
+        let waiting = image.partitions().filter(|(_, entry)| entry.awaits_comparison());
+        let waiting = waiting.filter_map(|(topic, entry)| {
+            entry.replica(self.table.me())?;
+            let replica = self.table.get(TopicPartition::new(topic.id, entry.index)).ok()?;
+            Some(Waiting { entry, replica })
+        });
+        waiting.collect()
+    }
+
+    /// The request to elect the intact replicas without a comparison. Logs the others.
+    fn end_waiting(&mut self, mut waiting: Vec<Waiting<'_>>) -> Option<ControllerRequest> {
+        let me = self.table.me();
+        waiting.retain(|it| it.entry.is_electable(me));
+        let (intact, blocked): (Vec<_>, Vec<_>) = waiting
+            .into_iter()
+            .partition(|it| self.is_intact(&it.replica) && it.entry.further_than(me).is_none());
+        if std::mem::replace(&mut self.blocked, blocked.len()) < blocked.len()
+            && let Some(Waiting { entry, replica }) = blocked.first()
+        {
+            tracing::error!(
+                partitions = blocked.len(),
+                "partitions have no leader: the logs here may have lost acknowledged records, and wait for a comparison with \
+                 other replicas. Start the brokers that are down. If they are gone for good, decide without them for each \
+                 partition, for example: thalweg cluster elect {}:{} --unclean",
+                replica.topic(),
+                entry.index,
+            );
+        }
+        let partitions: Vec<_> = intact.iter().map(|it| it.replica.at()).collect();
+        if partitions.is_empty() {
+            return None;
+        }
+        tracing::warn!(
+            partitions = partitions.len(),
+            "no other replica has come for a comparison; the logs here are intact, and lead without it"
+        );
+        Some(ControllerRequest::Elect { partitions, leader: me, unclean: false })
+    }
+
+    /// Whether a loss of records would have left a trace: the broker stopped cleanly or its page cache survived, and recovery
+    /// truncated nothing. An earlier start that was never compared may have removed such a trace.
+    fn is_intact(&self, replica: &Partition) -> bool {
+        if planted(Defect::TrustUncomparedLog) {
+            return true;
+        }
+        let before = self.stored.partition(replica.at());
+        replica.reader().was_complete()
+            && !replica.reader().was_truncated()
+            && before.is_some_and(|entry| !entry.recovering.contains(&self.table.me()))
+    }
+
+    /// The replicas whose folders were created after the copy was taken from which this broker runs, and that have a leader.
+    fn newer_than_disk(&self, image: &Image) -> Vec<(TopicPartition, LeaderEpoch)> {
+        let me = self.table.me();
+        let directory = |entry: &PartitionEntry| {
+            Some(entry.replica(me)?.directory).filter(|id| *id != DirectoryId::NONE)
+        };
+        let older_copies = image.broker(me).map_or(&[][..], |known| &known.older_copies);
+        let newer = lost_replicas(image, &self.table).filter_map(|(topic, entry)| {
+            let (at, id) = (TopicPartition::new(topic.id, entry.index), directory(entry)?);
+            let mut directories = self.table.directories().iter();
+            let dir = directories.find(|it| it.dir().directory_id() == id)?.dir();
+            // A copy that was taken since the last start has the right mark, but its metadata lacks the replica, too.
+            let was_known = self.stored.partition(at).is_some_and(|it| directory(it).is_some());
+            let is_copied = ![me, BrokerId::NONE].contains(&entry.leader)
+                && (older_copies.contains(&id) || !was_known)
+                && !dir.is_offline()
+                && !dir.fs().exists(&dir.folder(at));
+            is_copied.then_some((at, entry.leader_epoch))
+        });
+        newer.collect()
+    }
+}
+
+fn report(replica: &Partition) -> ReplicaReport {
+    let reader = replica.reader();
+    let last_epoch = reader.latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED);
+    let log_end = reader.log_end();
+    ReplicaReport { partition: replica.at(), last_epoch, log_end, lacks_records: false }
+}

@@ -1,0 +1,176 @@
+//! All brokers crash at once, and one disk loses records that it had synced.
+
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::TopicPartition;
+use thalweg_storage::fs::FileSystem;
+use thalweg_storage::fs::sim::Crash;
+
+use crate::faults::Fault;
+use crate::machine::{Machine, broker_of};
+use crate::messages::Node;
+use crate::world::World;
+
+/// The position in a batch from which on the checksum covers it, including the checksum itself.
+const CHECKED_FROM: usize = 17;
+
+/// How the processes end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum End {
+    Kill,
+    PowerLoss,
+    /// The logs are closed, but no leadership is handed over.
+    Close,
+}
+
+/// What happens to the disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Damage {
+    /// One bit is wrong in a batch above the recovery point.
+    FlippedBit,
+    /// The last segment ends within a batch.
+    TornTail,
+    /// The last segment ends after an earlier batch.
+    LostBatches,
+    /// The disk is a copy that was taken since the broker's last start, so it has the right mark.
+    RecentCopy,
+}
+
+impl Damage {
+    pub const ALL: [Self; 4] =
+        [Self::FlippedBit, Self::TornTail, Self::LostBatches, Self::RecentCopy];
+}
+
+impl World {
+    /// Ends all brokers and damages one disk. The ISRs may have any size, but an earlier damage must have healed.
+    pub fn crash_all(&mut self, index: usize) -> bool {
+        if !self.has_healed() {
+            return false;
+        }
+        // Without a quorum, an older copy of the controller's disk would lose metadata.
+        let has_copy = |it: &&Machine| {
+            it.process.is_some()
+                && it.copy.as_ref().is_some_and(|(start, _)| *start == it.starts)
+                && (self.has_quorum || it.index != self.controller)
+        };
+        let copied = self.machines.iter().find(has_copy).map(|it| it.index);
+        let (index, damage) = match (copied, self.rng.choice(Damage::ALL).unwrap()) {
+            (Some(copied), _) => (copied, Damage::RecentCopy),
+            (None, Damage::RecentCopy) => {
+                self.machines[index].take_copy(&mut self.rng);
+                return false;
+            }
+            (None, damage) => (index, damage),
+        };
+        self.count_fault(Fault::DamagedDisk, index);
+        let end = self.rng.choice([End::Kill, End::Kill, End::PowerLoss, End::Close]).unwrap();
+        // No disk can shorten a file behind an intact page cache. The brokers survive even that, unless it leaves no trace
+        // and the other logs come too late for the comparison.
+        let is_hidden = end == End::Kill && damage == Damage::LostBatches;
+        let downtime_ms_max = if is_hidden { 5_000 } else { 25_000 };
+        let replicas = self.machines[index].process.as_ref().and_then(|it| it.replicas.as_ref());
+        let dir = Arc::clone(replicas.unwrap().table.directories()[0].dir());
+        for machine in 0..self.machines.len() {
+            let ms_max = self.rng.choice([100, 3_000, downtime_ms_max]).unwrap();
+            let downtime = Duration::from_millis(self.rng.u64(..ms_max));
+            self.end(machine, end, downtime);
+        }
+        self.history.log(Node::Broker(index), || format!("{damage:?} after {end:?}"));
+        if damage == Damage::RecentCopy {
+            let machine = &mut self.machines[index];
+            machine.disk = machine.copy.take().unwrap().1;
+            // The identity of a real mount differs.
+            drop(machine.disk.remove(Path::new("/data/boot.checkpoint")));
+            self.totals.count_damage(damage);
+        } else {
+            for at in self.partitions.clone() {
+                let checked_from = dir.recovery_point(at).map_or(0, |point| point.get());
+                self.damage_log(index, at, damage, checked_from);
+            }
+        }
+        (self.machines[index].is_damaged, self.hides_loss) = (true, is_hidden);
+        true
+    }
+
+    /// Whether every replica on a damaged disk has joined its ISR, or leads.
+    pub fn has_healed(&mut self) -> bool {
+        let image = self.invariants.image();
+        for machine in self.machines.iter_mut().filter(|it| it.is_damaged) {
+            let broker = broker_of(machine.index);
+            let is_registered = machine.process.is_some()
+                && image.broker(broker).is_some_and(|it| it.incarnation == machine.incarnation());
+            let is_in_sync = |at: &TopicPartition| {
+                let entry = image.partition(*at).filter(|it| it.replica(broker).is_some());
+                entry.is_none_or(|it| it.isr.contains(&broker) && !it.recovering.contains(&broker))
+            };
+            machine.is_damaged = !(is_registered && self.partitions.iter().all(is_in_sync));
+        }
+        !self.machines.iter().any(|it| it.is_damaged)
+    }
+
+    fn end(&mut self, index: usize, end: End, downtime: Duration) {
+        if end == End::PowerLoss {
+            let crash = Crash::seeded(self.rng.u64(..));
+            return self.lose_power(index, crash, downtime);
+        }
+        if let Some(process) = self.machines[index].process.as_ref().filter(|_| end == End::Close) {
+            process.close();
+        }
+        self.kill(index, downtime);
+    }
+
+    /// Damages one of the last batches of a log. Recovery verifies the batches from the offset `checked_from` on.
+    fn damage_log(&mut self, index: usize, at: TopicPartition, damage: Damage, checked_from: i64) {
+        let disk = self.machines[index].disk.clone();
+        let Some((path, bytes)) = last_segment(&disk, at) else { return };
+        let mut batches = batches(&bytes);
+        if damage == Damage::FlippedBit {
+            batches.retain(|(base_offset, _)| *base_offset >= checked_from);
+        }
+        let reach = self.rng.choice([1, 3, 30]).unwrap();
+        let first = batches.len().saturating_sub(reach);
+        let Some((_, batch)) = self.rng.choice(&batches[first..]) else { return };
+        let within = self.rng.usize(batch.start + CHECKED_FROM..batch.end);
+        if damage == Damage::FlippedBit {
+            disk.flip_bit(&path, within, self.rng.u8(..8)).unwrap();
+        } else {
+            let length = if damage == Damage::TornTail { within } else { batch.start };
+            let file = disk.open(&path).unwrap();
+            file.set_length(length as u64).unwrap();
+            file.sync().unwrap();
+        }
+        self.totals.count_damage(damage);
+    }
+}
+
+/// The last segment of the partition that is not empty, with its bytes.
+fn last_segment(disk: &impl FileSystem, at: TopicPartition) -> Option<(PathBuf, Vec<u8>)> {
+    let mut folders = disk.list(Path::new("/data")).unwrap().into_iter();
+    let folder = folders.find(|path| path.to_string_lossy().ends_with(&at.to_string()))?;
+    let mut files = disk.list(&folder).unwrap();
+    files.retain(|path| path.extension().is_some_and(|it| it == "log"));
+    files.sort();
+    files.into_iter().rev().find_map(|path| {
+        let bytes = disk.read_small(&path, usize::MAX).unwrap();
+        (!bytes.is_empty()).then_some((path, bytes))
+    })
+}
+
+/// The base offset and the bytes of each batch, up to the first one that a crash has torn.
+fn batches(segment: &[u8]) -> Vec<(i64, Range<usize>)> {
+    let (mut batches, mut start) = (Vec::new(), 0);
+    while let Some(head) = segment.get(start..start + 12) {
+        let base_offset = i64::from_be_bytes(head[..8].try_into().unwrap());
+        let length = u32::from_be_bytes(head[8..].try_into().unwrap());
+        let end = start + head.len() + usize::try_from(length).unwrap();
+        if end <= start + CHECKED_FROM || end > segment.len() {
+            break;
+        }
+        batches.push((base_offset, start..end));
+        start = end;
+    }
+    batches
+}
