@@ -20,6 +20,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId, TimestampM
 use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -93,10 +94,12 @@ pub fn term_of_vote(disk: SimDisk) -> u64 {
 
 /// The time of the simulation.
 #[derive(Debug)]
-struct SimulatedClock(Instant);
+struct SimulatedClock(Instant, Handle);
 
 impl Clock for SimulatedClock {
     fn now(&self) -> Monotonic {
+        // Outside of the runtime, as on the metadata thread, Tokio would tell the real time.
+        let _runtime = self.1.enter();
         Monotonic::new(self.0.elapsed())
     }
 
@@ -123,7 +126,7 @@ pub async fn run(machine: Arc<Machine>) -> turmoil::Result {
         disk,
         incarnation: fastrand::u64(1..),
         links: Arc::new(Links::new(machine.broker, Arc::clone(&machine.observer))),
-        clock: Arc::new(SimulatedClock(Instant::now())),
+        clock: Arc::new(SimulatedClock(Instant::now(), Handle::current())),
         readiness: Readiness::new(),
         stop: CancellationToken::new(),
         machine,
@@ -221,7 +224,7 @@ impl Process {
             requests_max: 64,
             clock: Arc::clone(clock),
         };
-        let log = QuorumLog::new(quorum.clone(), tokio::runtime::Handle::current());
+        let log = QuorumLog::new(quorum.clone(), Handle::current());
         let publisher = Publisher::new(image).watched_by("test", watcher);
         let (worker, metadata) = MetadataWorker::new(options, log, publisher);
         let defect = machine.defect;
