@@ -80,7 +80,7 @@ fn go_to(
         return Ok(());
     }
     let look = || {
-        let file = segment.file()?;
+        let file = segment.file_to_read()?;
         Ok(match segment.find(&*file, from, segment.visible(), end)? {
             Lookup::Batch(found, _) => Some(found),
             Lookup::End | Lookup::Bad(_) => None,

@@ -30,7 +30,8 @@ pub(super) struct Source {
 impl Source {
     pub(super) fn open(segment: &Segment) -> Result<Self, CompactionError> {
         let path = segment.log_path();
-        let file = segment.file().map_err(|error| CompactionError::io("read", &path, error))?;
+        let file =
+            segment.file_to_read().map_err(|error| CompactionError::io("read", &path, error))?;
         let (end, expected) = (segment.visible(), segment.base_offset());
         if let Some(range) = segment.bad().all().first() {
             let reason = format!("offsets {} to {} are damaged", range.from, range.next_good);

@@ -89,7 +89,7 @@ impl Log {
         let path = segment.log_path();
         let end_offset = segments.end_of(place, self.log_end());
         let look = || {
-            let file = segment.file()?;
+            let file = segment.file_to_read()?;
             let find = |at| segment.find(&*file, at, segment.visible(), end_offset);
             Ok(match find(to)? {
                 Lookup::Batch(found, _) => (found.position, found.header.base_offset),

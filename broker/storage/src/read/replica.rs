@@ -68,8 +68,7 @@ impl LogReader {
         }
         let last = self.look_up(end.plus(-1), |segment, file, found, end_offset| {
             // A damaged checksum would look like a contradiction between the two logs.
-            let is_trusted = segment.is_fresh(found.position)
-                || found.header.total_bytes() > COMPARED_VERIFIED_BYTES_MAX
+            let is_trusted = found.header.total_bytes() > COMPARED_VERIFIED_BYTES_MAX
                 || self.verify(segment, file, found, end_offset)?;
             Ok(is_trusted.then_some(found.header))
         })?;
@@ -118,7 +117,7 @@ impl LogReader {
         let Some(place) = segments.place_of(offset) else { return Ok(None) };
         let Some(segment) = segments.get(place) else { return Ok(None) };
         let find = || -> io::Result<_> {
-            let file = segment.file()?;
+            let file = segment.file_to_read()?;
             let end_offset = segments.end_of(place, log_end);
             Ok(match segment.find(&*file, offset, segment.visible(), end_offset)? {
                 Lookup::Batch(found, _) => Some(look(segment, &*file, &found, end_offset)?),

@@ -128,7 +128,7 @@ impl LogReader {
 /// Completes the segment's time index if necessary.
 fn complete_times(segment: &Segment) -> Result<(), ReadError> {
     let learned = segment.has_complete_times() || segment.is_retired();
-    let learn = || segment.complete_times(&*segment.file()?);
+    let learn = || segment.complete_times(&*segment.file_to_read()?);
     if learned { Ok(()) } else { learn() }
         .map_err(|error| ReadError::io("read the times of", &segment.log_path(), error))
 }
@@ -139,7 +139,7 @@ fn time_floor(segment: &Segment, time: TimestampMs, end_offset: Offset) -> io::R
     let older = segment.last_time_where(|entry| entry.timestamp < time);
     let Some(entry) = older else { return Ok(segment.base_offset()) };
     let offset = segment.absolute(entry.relative);
-    let (file, end) = (segment.file()?, segment.visible());
+    let (file, end) = (segment.file_to_read()?, segment.visible());
     if let Lookup::Batch(found, _) = segment.find(&*file, offset, end, end_offset)?
         && found.header.last_offset() == offset
         && found.header.max_timestamp == entry.timestamp
@@ -199,7 +199,7 @@ fn load(segment: &Segment, found: &LocatedBatch) -> Result<Batch, ReadError> {
     let read = || {
         let bytes = usize::try_from(total_bytes(&found.header)).map_err(io::Error::other)?;
         let mut buffer = vec![0; bytes];
-        let read = segment.file()?.read_at(found.position, &mut buffer)?;
+        let read = segment.file_to_read()?.read_at(found.position, &mut buffer)?;
         buffer.truncate(read);
         Ok(Bytes::from(buffer))
     };

@@ -33,7 +33,7 @@ fn visit_segment(
     visitor: &mut impl FnMut(&Arc<Segment>, &LocatedBatch) -> ControlFlow<()>,
 ) -> io::Result<ControlFlow<()>> {
     let mut from = from.max(segment.base_offset());
-    let file = segment.file()?;
+    let file = segment.file_to_read()?;
     let end = segment.visible();
     while from < end_offset {
         let (first, mut walk) = match segment.find(&*file, from, end, end_offset)? {

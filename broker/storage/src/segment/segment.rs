@@ -180,6 +180,12 @@ impl Segment {
         self.slot.file()
     }
 
+    /// The data file for reads that do not notice when they load pages from the disk, and so end the freshness.
+    pub(crate) fn file_to_read(&self) -> io::Result<Arc<dyn File>> {
+        self.end_freshness();
+        self.file()
+    }
+
     pub(crate) const fn slot(&self) -> &Arc<Slot> {
         &self.slot
     }
@@ -250,8 +256,17 @@ impl Segment {
         assert!(position >= self.visible(), "a write below what readers see");
         let bytes: usize = parts.iter().map(|part| part.len()).sum();
         let end = position + u64::try_from(bytes).map_err(io::Error::other)?;
-        self.mark_dirty(end);
-        self.file()?.write_at(position, parts)
+        let mut was_clean = false;
+        self.extent.mark_dirty(end, || {
+            was_clean = true;
+            self.slot.pin();
+        });
+        let file = self.file()?;
+        // A clean last page may have left the page cache. The write then loads the bytes before it from the disk.
+        if was_clean && position > 0 && file.read_nonblocking(position - 1, &mut [0]).is_err() {
+            self.end_freshness();
+        }
+        file.write_at(position, parts)
     }
 
     /// Pins the slot. Call this before bytes below `end` are written.

@@ -98,6 +98,25 @@ fn one_miss_of_the_page_cache_ends_freshness() {
     assert!(matches!(it.read(0), Err(ReadError::Corrupt { .. })));
 }
 
+/// An election compares the last batches, a search by time reads some, and an append loads the last page.
+#[test]
+fn other_loads_of_pages_end_freshness_too() {
+    let loads: [fn(&mut Fixture); 3] = [
+        |it| _ = it.reader().checksum_before(offset(2 * BATCHES)).unwrap(),
+        |it| _ = it.reader().offset_at_time(NOW, offset(0)).unwrap(),
+        |it| _ = it.append(1),
+    ];
+    for (number, load) in loads.into_iter().enumerate() {
+        let (mut it, _) = filled();
+        flip_a_value(&it);
+        it.reader().segments().as_slice()[0].slot().close();
+        it.disk.set_cold(true);
+        load(&mut it);
+        it.disk.set_cold(false);
+        assert!(matches!(it.read(0), Err(ReadError::Corrupt { .. })), "load {number}");
+    }
+}
+
 #[test]
 fn nonblocking_read_verifies_only_few_bytes() {
     let mut it = Fixture::with(LogOptions::default());
@@ -115,6 +134,5 @@ fn nonblocking_read_verifies_only_few_bytes() {
 fn damaged_checksum_is_not_compared() {
     let (it, _) = filled();
     it.disk.flip_bit(&it.path(0, FileKind::Log), 18, 0).unwrap();
-    (0..2).for_each(|_| it.reader().expire_freshness());
     assert_eq!(it.reader().checksum_before(offset(2)).unwrap(), None);
 }
