@@ -4,6 +4,7 @@ mod cluster;
 mod group_lag;
 mod groups;
 mod membership;
+mod survey;
 mod topic;
 
 use std::sync::Arc;
@@ -20,6 +21,7 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;
+pub use survey::{BrokerClock, ClusterSurvey};
 pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, ListedOffset, NewTopic, TopicListing};
 
 use crate::error::{AdminError, ConfigError};
@@ -34,11 +36,23 @@ use crate::router::{Router, Target, only};
 #[derive(Clone, Debug)]
 pub struct Admin {
     router: Arc<Router>,
+    /// After a [survey](Self::survey), the addresses of the brokers that are worth asking, the best first.
+    among: Option<Arc<[Arc<str>]>>,
 }
 
 impl Admin {
     pub(crate) const fn new(router: Arc<Router>) -> Self {
-        Self { router }
+        Self { router, among: None }
+    }
+
+    /// An admin that sends questions only to the brokers at these addresses.
+    fn among(&self, addresses: Vec<Arc<str>>) -> Self {
+        Self { router: Arc::clone(&self.router), among: Some(addresses.into()) }
+    }
+
+    /// The target of a question that any broker can answer.
+    fn any(&self) -> Target<'_> {
+        self.among.as_deref().map_or(Target::Any, Target::Among)
     }
 
     /// Creates a topic.
@@ -147,7 +161,7 @@ impl Admin {
         let request = DescribeTopicsRequest { names: Some(vec![name.to_owned()]) };
         let mut topic = self
             .router
-            .ask_cluster(&operation, Target::Any, &request, |answer, _| {
+            .ask_cluster(&operation, self.any(), &request, |answer, _| {
                 let topic = only(answer.topics)?;
                 topic.error.clone().map_or(Ok(topic), Err)
             })
@@ -159,12 +173,10 @@ impl Admin {
     /// Describes all topics, sorted by name.
     pub async fn describe_topics(&self) -> Result<Vec<DescribedTopic>, AdminError> {
         let request = DescribeTopicsRequest { names: None };
-        let mut topics =
-            self.router
-                .ask_cluster("describe all topics", Target::Any, &request, |answer, _| {
-                    Ok(answer.topics)
-                })
-                .await?;
+        let mut topics = self
+            .router
+            .ask_cluster("describe all topics", self.any(), &request, |answer, _| Ok(answer.topics))
+            .await?;
         self.ask_leaders(&request, &mut topics).await;
         topics.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(topics)
@@ -175,7 +187,7 @@ impl Admin {
         let request = MetadataRequest { names: None, ids: Vec::new() };
         let topics = self
             .router
-            .ask_cluster("list topics", Target::Any, &request, |answer, _| Ok(answer.topics))
+            .ask_cluster("list topics", self.any(), &request, |answer, _| Ok(answer.topics))
             .await?;
         let mut listed: Vec<_> = topics.into_iter().map(listing).collect();
         listed.sort_by(|one, other| one.name.cmp(&other.name));
@@ -298,11 +310,11 @@ impl Admin {
     }
 
     /// Describes the brokers and their problems. A broker knows only its own log directories:
-    /// [`Admin::describe_brokers`] asks all brokers.
+    /// [`Admin::survey`] asks all brokers.
     pub async fn describe_cluster(&self) -> Result<DescribeClusterResponse, AdminError> {
         let request = DescribeClusterRequest {};
         self.router
-            .ask_cluster("describe the cluster", Target::Any, &request, |answer, _| Ok(answer))
+            .ask_cluster("describe the cluster", self.any(), &request, |answer, _| Ok(answer))
             .await
     }
 }

@@ -73,13 +73,14 @@ pub use thalweg_protocol::batch::{
     Compression, HeaderRef, Headers, HeadersIter, HeadersRef, RecordRef,
 };
 pub use thalweg_protocol::native::{
-    Acks, ApiError, AssignedTopic, ConfigSource, DescribeClusterResponse as ClusterDescription,
-    DescribedBroker, DescribedConfig, DescribedDirectory, DescribedGroup, DescribedMember,
-    DescribedOffset, DescribedPartition, DescribedTopic, DescribedTopicOffsets, DescribedVoter,
-    Elected, EpochEnd, FollowerProgress, GroupCoordinator, GroupKind, GroupState,
-    GroupSubscription, LastCopy, ListedGroup, MissingShard, OffsetQuery,
-    RebuildReplicasResponse as Rebuild, RemoveBrokerResponse as BrokerRemoval, ReplicatedPartition,
-    ReplicatedTopic, StrayId, StrayReplica, VotersResponse as Voters,
+    Acks, ApiError, AssignedTopic, CheckClusterResponse as ClusterCheck, ConfigSource,
+    DescribeClusterResponse as ClusterDescription, DescribedBroker, DescribedConfig,
+    DescribedDirectory, DescribedGroup, DescribedMember, DescribedOffset, DescribedPartition,
+    DescribedTopic, DescribedTopicOffsets, DescribedVoter, Elected, EpochEnd, Finding,
+    FollowerProgress, GroupCoordinator, GroupKind, GroupState, GroupSubscription, LastCopy,
+    ListedGroup, MissingShard, OffsetQuery, RebuildReplicasResponse as Rebuild,
+    RemoveBrokerResponse as BrokerRemoval, ReplicatedPartition, ReplicatedTopic, StrayId,
+    StrayReplica, VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
@@ -87,8 +88,9 @@ pub use thalweg_protocol::{
 };
 
 pub use admin::{
-    Admin, AlterTopic, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset,
-    NewTopic, OfflineReplica, PlannedReset, ResetTo, TopicListing, VoterChoice,
+    Admin, AlterTopic, BrokerClock, ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing,
+    LeaderChoice, ListedOffset, NewTopic, OfflineReplica, PlannedReset, ResetTo, TopicListing,
+    VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use client::Client;

@@ -13,7 +13,7 @@ use std::time::Duration;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{Purpose, Request};
 
-use crate::clock::now;
+use crate::clock::{millis, now};
 use crate::config::ClientOptions;
 use crate::connection::{Connection, ConnectionEvent, Watcher, open};
 use crate::error::CallError;
@@ -184,6 +184,21 @@ impl Pool {
         timeout: Duration,
     ) -> Result<R::Response, CallError> {
         self.call_watched(address, lane, request, timeout, None).await
+    }
+
+    /// Like [`Self::call`] on the control connection, but `limit` includes the time to connect.
+    pub(crate) async fn call_within<R: Request>(
+        &self,
+        address: &Arc<str>,
+        request: &R,
+        limit: Duration,
+    ) -> Result<R::Response, CallError> {
+        let call = self.call(address, Lane::Control, request, limit);
+        tokio::time::timeout(limit, call).await.unwrap_or_else(|_| {
+            self.suspect(address);
+            let (address, waited_ms) = (address.to_string(), u64::from(millis(limit)));
+            Err(CallError::TimedOut { address, api: R::API.name(), waited_ms })
+        })
     }
 
     /// Like [`Self::call`], with a watcher that reads the response while it arrives.

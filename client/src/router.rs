@@ -36,13 +36,22 @@ pub(crate) use waiting::{Wait, WaitList};
 
 /// The broker to ask.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Target {
+pub(crate) enum Target<'a> {
     /// Any broker.
     Any,
+    /// Any of the brokers at these addresses, in this order.
+    Among(&'a [Arc<str>]),
     /// The controller, or any broker if it is not known.
     Controller,
     /// Only this broker, or any if it is not known. To answer, the broker needs the controller.
     Broker(BrokerId),
+}
+
+impl Target<'_> {
+    /// Whether the broker at `address` may be asked.
+    pub(crate) fn includes(self, address: &Arc<str>) -> bool {
+        if let Self::Among(addresses) = self { addresses.contains(address) } else { true }
+    }
 }
 
 /// The router of one client.
@@ -145,14 +154,14 @@ impl Router {
     pub(crate) async fn ask_cluster<R: Request, T>(
         &self,
         operation: &str,
-        target: Target,
+        target: Target<'_>,
         request: &R,
         judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
         let attempts = self.attempts(operation);
         let wait = attempts.wait.clone();
         let asked = self.ask_until_deadline(attempts, target, request, judge);
-        if target == Target::Any {
+        if matches!(target, Target::Any | Target::Among(_)) {
             return asked.await;
         }
         let asked = tokio::select! {
@@ -168,7 +177,7 @@ impl Router {
     async fn ask_until_deadline<R: Request, T>(
         &self,
         mut attempts: Attempts<'_>,
-        target: Target,
+        target: Target<'_>,
         request: &R,
         mut judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {

@@ -6,6 +6,7 @@
 
 mod bench;
 mod broker;
+mod broker_state;
 mod cli;
 mod clock;
 mod cluster;

@@ -1,11 +1,12 @@
-//! Describes brokers, their log directories, and problems with them.
+//! Describes brokers, their log directories, and problems with them. Never touches a disk: the description matters most when one hangs.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use thalweg_protocol::{BrokerId, DirectoryId};
+use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs};
 
 use super::{Context, Services};
-use crate::cluster::{Broker, Image, Topic};
+use crate::cluster::{Broker, Finding, Image, Topic, cause_of_sickness};
 use crate::metrics::OpenConnections;
 use crate::partition::Directory;
 
@@ -20,6 +21,10 @@ pub(crate) struct Response {
     /// Partitions that refuse writes with `acks=all`.
     pub(crate) below_min_isr: usize,
     pub(crate) topics_with_one_replica: usize,
+    /// Whether the controller has just confirmed that the image is current.
+    pub(crate) is_current: bool,
+    /// This broker's wall clock.
+    pub(crate) time: TimestampMs,
 }
 
 #[derive(Debug)]
@@ -28,6 +33,9 @@ pub(crate) struct DescribedBroker {
     pub(crate) leaders: usize,
     pub(crate) replicas: usize,
     pub(crate) state: &'static str,
+    /// The time since it was fenced, if that is known.
+    pub(crate) fenced_for: Option<Duration>,
+    pub(crate) sickness: Option<Finding>,
     /// Open connections of clients; 0 for other brokers.
     pub(crate) native_connections: u32,
     pub(crate) kafka_connections: u32,
@@ -44,11 +52,13 @@ pub(crate) struct DescribedDirectory {
     pub(crate) total_bytes: u64,
     pub(crate) free_bytes: u64,
     pub(crate) replicas: usize,
+    pub(crate) hangs: bool,
 }
 
 pub(super) fn answer(services: &Services, context: &Context) -> Response {
+    let is_current = services.lease.is_current();
     let image = services.metadata.image();
-    let me = services.table.me();
+    let (me, now) = (services.table.me(), services.clock.now());
     let connections =
         |broker: &Broker, open: &OpenConnections| if broker.id == me { open.count() } else { 0 };
     let brokers = image
@@ -62,6 +72,8 @@ pub(super) fn answer(services: &Services, context: &Context) -> Response {
                 Vec::new()
             },
             state: state(&image, broker),
+            fenced_for: services.downtimes.of(broker.id, now).filter(|_| broker.fenced),
+            sickness: cause_of_sickness(&image, broker),
             native_connections: connections(broker, &services.clients.native),
             kafka_connections: connections(broker, &services.clients.kafka),
             broker: Arc::clone(broker),
@@ -72,6 +84,8 @@ pub(super) fn answer(services: &Services, context: &Context) -> Response {
         under_replicated: count(&image, crate::cluster::Partition::is_under_replicated),
         below_min_isr: below_min_isr(&image),
         topics_with_one_replica: image.topics().filter(|topic| has_one_replica(topic)).count(),
+        is_current,
+        time: services.clock.wall(),
         brokers,
         listener: Arc::clone(&context.listener),
         image,
@@ -116,8 +130,7 @@ fn directories(services: &Services, image: &Image, me: BrokerId) -> Vec<Describe
     let describe = |directory: &Arc<Directory>| {
         let (state, reason) = directory.state_in_words();
         let dir = directory.dir();
-        // Show no space for a disk that does not respond. Its state gives the reason.
-        let space = dir.fs().space(dir.path()).ok();
+        let space = dir.last_space();
         DescribedDirectory {
             id: dir.directory_id(),
             path: dir.path().display().to_string(),
@@ -125,6 +138,7 @@ fn directories(services: &Services, image: &Image, me: BrokerId) -> Vec<Describe
             reason,
             total_bytes: space.map_or(0, |space| space.total),
             free_bytes: space.map_or(0, |space| space.free),
+            hangs: directory.hangs(),
             replicas: count(image, |partition| {
                 partition.replica(me).is_some_and(|replica| replica.directory == dir.directory_id())
             }),

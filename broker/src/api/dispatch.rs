@@ -4,6 +4,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use futures_util::TryFutureExt;
+use thalweg_protocol::BrokerId;
 
 use super::response::answer_all;
 use super::{
@@ -18,6 +19,8 @@ use super::{
 pub(crate) enum Request {
     Metadata(metadata::Request),
     DescribeCluster,
+    /// Checks that this broker may be stopped, or without one, that nothing is wrong at all.
+    CheckCluster(Option<BrokerId>),
     DescribeReplicas(describe_replicas::Request),
     ElectLeaders(elect_leaders::Request),
     RebuildReplicas(rebuild_replicas::Request),
@@ -54,6 +57,9 @@ pub(super) fn begin_now(services: Arc<Services>, request: Request, context: Cont
         Request::DescribeCluster => Started::Ready(Ok(Response::DescribeCluster(
             describe_cluster::answer(&services, &context),
         ))),
+        Request::CheckCluster(stop) => {
+            pending(async move { Ok(Response::CheckCluster(services.checker.check(stop).await)) })
+        }
         Request::DescribeReplicas(request) => {
             let topics = describe_replicas::topic_count(&services, &request);
             answer_all(services, topics, move |services| {

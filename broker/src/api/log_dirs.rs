@@ -48,7 +48,7 @@ pub(super) fn answer(services: &Services, request: &Request) -> Response {
     });
     let describe = |directory: &Arc<Directory>| {
         let dir = directory.dir();
-        let space = dir.fs().space(dir.path()).ok();
+        let space = dir.last_space();
         let replicas = if let ("offline", reason) = directory.state_in_words() {
             Err(Failure::new(ErrorCode::StorageOffline, reason))
         } else {

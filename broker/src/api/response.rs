@@ -11,12 +11,14 @@ use super::{
     init_producer, leader_epoch, list_offsets, log_dirs, metadata, peers, produce,
     rebuild_replicas, remove_broker, stray_replicas, topics, voters,
 };
+use crate::cluster::CheckResult;
 
 /// A response, independent of the protocol.
 #[derive(Debug)]
 pub(crate) enum Response {
     Metadata(metadata::Response),
     DescribeCluster(describe_cluster::Response),
+    CheckCluster(CheckResult),
     DescribeReplicas(describe_replicas::Response),
     ElectLeaders(elect_leaders::Elected),
     RebuildReplicas(rebuild_replicas::Rebuilding),

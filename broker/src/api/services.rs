@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::read_pool::ReadPool;
 use crate::base::Clock;
-use crate::cluster::{Heartbeats, MetadataHandle};
+use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, MetadataHandle};
 use crate::config::BrokerConfig;
 use crate::coordinator::Coordinator;
 use crate::metrics::ClientMetrics;
@@ -19,6 +19,8 @@ pub(crate) struct Services {
     pub(crate) metadata: MetadataHandle,
     /// Knows whether this broker's view of the cluster is current.
     pub(crate) lease: Arc<Heartbeats>,
+    pub(crate) checker: Arc<ClusterChecker>,
+    pub(crate) downtimes: Arc<Downtimes>,
     /// Knows what the followers of partitions led here have fetched.
     pub(crate) followers: Arc<LeaderSessions>,
     pub(crate) groups: Coordinator,

@@ -1,9 +1,10 @@
-//! Serves `/healthz`, `/readyz` and `/metrics` over HTTP.
+//! Serves `/healthz`, `/readyz`, `/can-stop` and `/metrics` over HTTP.
 //!
 //! Owns one socket, by default on the loopback address. Changes nothing and requires no password: everybody who can reach
 //! the address may see the data. Limits connections, their idle time and concurrent renderings, so that clients cannot
 //! exhaust the broker.
 
+mod can_stop;
 mod guarded;
 mod rendering;
 
@@ -19,26 +20,33 @@ use axum::routing::get;
 use axum::{Json, Router, middleware};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpListener;
+use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
 use self::guarded::{Guarded, RequestSlot, protect_slot};
 use self::rendering::Rendering;
+use super::listener_context::ClientService;
 pub(super) use crate::base::Readiness;
 use crate::metrics::{self, Metrics};
 
 /// A connection on which no byte moves for this time is closed.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
-#[derive(Debug)]
 struct Sources {
     readiness: Readiness,
     metrics: Arc<Metrics>,
+    /// Set when the broker has started.
+    started: Arc<SetOnce<ClientService>>,
     rendering: Rendering,
 }
 
 impl Sources {
-    fn new(readiness: Readiness, metrics: Arc<Metrics>) -> Self {
-        Self { readiness, metrics, rendering: Rendering::default() }
+    fn new(
+        readiness: Readiness,
+        metrics: Arc<Metrics>,
+        started: Arc<SetOnce<ClientService>>,
+    ) -> Self {
+        Self { readiness, metrics, started, rendering: Rendering::default() }
     }
 }
 
@@ -47,9 +55,10 @@ pub(super) async fn serve(
     listener: TcpListener,
     readiness: Readiness,
     metrics: Arc<Metrics>,
+    started: Arc<SetOnce<ClientService>>,
     stop: CancellationToken,
 ) {
-    serve_within(listener, Sources::new(readiness, metrics), stop, IDLE_MAX).await;
+    serve_within(listener, Sources::new(readiness, metrics, started), stop, IDLE_MAX).await;
 }
 
 async fn serve_within(
@@ -70,6 +79,7 @@ fn router(sources: Arc<Sources>) -> Router {
     Router::new()
         .route("/healthz", get(alive))
         .route("/readyz", get(answer_ready))
+        .route("/can-stop", get(answer_can_stop))
         .route("/metrics", get(render))
         .fallback(unknown)
         .layer(middleware::from_fn(protect_slot))
@@ -132,6 +142,18 @@ async fn answer_ready(
     (status, text).into_response()
 }
 
+async fn answer_can_stop(
+    State(sources): State<Arc<Sources>>,
+    Query(wanted): Query<Format>,
+    headers: HeaderMap,
+) -> Response {
+    let result = match sources.started.get() {
+        Some(it) => it.services.checker.check(Some(it.identity.broker)).await,
+        None => can_stop::starting(),
+    };
+    can_stop::respond(&result, wanted.json(&headers))
+}
+
 async fn render(State(sources): State<Arc<Sources>>) -> Response {
     sources.metrics.broker.ready.set(u8::from(sources.readiness.is_ready()));
     let metrics = Arc::clone(&sources.metrics);
@@ -142,7 +164,7 @@ async fn render(State(sources): State<Arc<Sources>>) -> Response {
 }
 
 async fn unknown() -> (StatusCode, &'static str) {
-    (StatusCode::NOT_FOUND, "not found; there are /healthz, /readyz and /metrics\n")
+    (StatusCode::NOT_FOUND, "not found; there are /can-stop, /healthz, /readyz and /metrics\n")
 }
 
 #[cfg(test)]

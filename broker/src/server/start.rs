@@ -32,7 +32,7 @@ use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
 use crate::base::{Readiness, Tasks};
-use crate::cluster::Image;
+use crate::cluster::{ClusterChecker, Image};
 use crate::config::BrokerConfig;
 use crate::partition::{Compactor, Decompressor, DecompressorWorker, Maintenance, Scrub, Table};
 
@@ -53,6 +53,7 @@ pub struct Broker {
     pub(super) table: Arc<Table>,
     /// `None` once the broker has stopped.
     pub(super) membership: Option<Membership>,
+    pub(super) checker: Arc<ClusterChecker>,
     pub(super) http_address: Option<SocketAddr>,
     pub(super) readiness: Readiness,
     pub(super) stop: CancellationToken,
@@ -120,7 +121,14 @@ impl Broker {
         let compactor = parts.compact()?;
         let (decompressor, decompressor_worker) =
             Decompressor::start(&parts.threads).map_err(StartError::Thread)?;
-        parts.serve_clients(lease, followers, compactor.handle(), decompressor);
+        let checker = parts.checker(&lease);
+        parts.serve_clients(
+            lease,
+            Arc::clone(&checker),
+            followers,
+            compactor.handle(),
+            decompressor,
+        );
         parts.listening.readiness.ready("start");
         let Parts { listening, membership, table, .. } = parts;
         Ok(Self {
@@ -130,6 +138,7 @@ impl Broker {
             drain_max: listening.config.drain_ms_max.duration(),
             table,
             membership: Some(membership),
+            checker,
             readiness: listening.readiness,
             stop: listening.stop,
             stop_http: listening.stop_http,

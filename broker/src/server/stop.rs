@@ -37,6 +37,7 @@ impl Broker {
         self.readiness.not_ready("stop", "the broker is stopping");
         self.await_stop_delay();
         if let Some(membership) = self.membership.take() {
+            self.log_consequences(&membership);
             self.hand_over(&membership);
             self.leave_quorum(&membership);
         }
@@ -58,6 +59,25 @@ impl Broker {
         };
         tracing::info!(delay = ?self.stop_delay, "not ready any more; serving on");
         control.block_on(async { tokio::time::sleep(self.stop_delay).await });
+    }
+
+    /// Logs whether the cluster can spare this broker. The stop goes on in any case: whoever has sent the signal would soon
+    /// kill a broker that waits.
+    fn log_consequences(&self, membership: &Membership) {
+        // Nobody depends on a retired broker, and the consequences for a single broker are obvious.
+        if self.stop.is_cancelled() || membership.metadata.image().brokers().len() <= 1 {
+            return;
+        }
+        let result = self.checker.check_at_once(membership.broker);
+        if result.passes() {
+            tracing::info!("the cluster can spare this broker");
+        }
+        for problem in &result.problems {
+            tracing::warn!(%problem, "stopping although the cluster cannot spare this broker");
+        }
+        for warning in &result.warnings {
+            tracing::info!(%warning, "this stop has consequences");
+        }
     }
 
     /// Lets another voter be the controller and other in-sync replicas lead, while clients can still ask this broker for the new leaders.

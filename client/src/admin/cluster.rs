@@ -15,7 +15,6 @@ use thalweg_protocol::{BrokerId, ErrorCode, Offset, PartitionIndex, TopicId};
 use super::Admin;
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
-use crate::pool::Lane;
 use crate::record::Partition;
 use crate::router::{Target, only};
 
@@ -253,15 +252,16 @@ impl Admin {
         let brokers_only = MetadataRequest { names: Some(Vec::new()), ids: Vec::new() };
         let brokers = self
             .router
-            .ask_cluster("list the brokers", Target::Any, &brokers_only, |answer, _| {
+            .ask_cluster("list the brokers", self.any(), &brokers_only, |answer, _| {
                 Ok(answer.brokers)
             })
             .await?;
         let timeout = self.router.options().request_timeout.min(ANSWER_MAX);
         let ask = |broker: BrokerEndpoint| async move {
             let address = address(&broker.host, broker.port);
-            (broker.id, self.router.pool().call(&address, Lane::Control, request, timeout).await)
+            (broker.id, self.router.pool().call_within(&address, request, timeout).await)
         };
-        Ok(join_all(brokers.into_iter().map(ask)).await)
+        let is_asked = |it: &BrokerEndpoint| self.any().includes(&address(&it.host, it.port));
+        Ok(join_all(brokers.into_iter().filter(is_asked).map(ask)).await)
     }
 }

@@ -13,7 +13,6 @@ use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicName};
 
 use super::Admin;
 use super::cluster::ANSWER_MAX;
-use crate::pool::Lane;
 
 /// The partitions to look up at one leader.
 type EndQueries = BTreeMap<TopicId, Vec<ListOffsetsPartition>>;
@@ -62,7 +61,9 @@ impl Admin {
     ) -> Ends {
         let mut by_leader: BTreeMap<Arc<str>, EndQueries> = BTreeMap::new();
         for (name, topic, partition) in partitions {
-            if let Some(leader) = self.router.leader(name, *partition) {
+            if let Some(leader) = self.router.leader(name, *partition)
+                && self.any().includes(&leader.address)
+            {
                 let (partition, leader_epoch) = (*partition, leader.epoch);
                 let asked = by_leader.entry(leader.address).or_default().entry(*topic).or_default();
                 asked.push(ListOffsetsPartition { partition, leader_epoch, query });
@@ -72,7 +73,7 @@ impl Admin {
         let ask = |(address, asked): (Arc<str>, EndQueries)| async move {
             let topic = |(topic, partitions)| ListOffsetsTopic { topic, partitions };
             let request = ListOffsetsRequest { topics: asked.into_iter().map(topic).collect() };
-            self.router.pool().call(&address, Lane::Control, &request, timeout).await
+            self.router.pool().call_within(&address, &request, timeout).await
         };
         let mut ends = Ends::new();
         for answer in join_all(by_leader.into_iter().map(ask)).await.into_iter().flatten() {

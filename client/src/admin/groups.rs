@@ -77,7 +77,8 @@ impl Admin {
             let mut errors = answer.missing.iter().map(|shard| &shard.error);
             errors.find(|error| error.code.is_retriable()).cloned()
         };
-        let answers = self.router.ask_every_broker("list groups", &request, lacks).await?;
+        let answers =
+            self.router.ask_every_broker("list groups", self.any(), &request, lacks).await?;
         let (mut groups, mut missing) = (Vec::new(), Vec::new());
         for answer in answers {
             groups.extend(answer.groups);

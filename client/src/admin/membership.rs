@@ -28,7 +28,7 @@ impl Admin {
     /// The voters, the brokers that keep the metadata together.
     pub async fn voters(&self) -> Result<VotersResponse, AdminError> {
         let request = VotersRequest { choose: None, accept_single: false };
-        self.router.ask_cluster("list the voters", Target::Any, &request, |it, _| Ok(it)).await
+        self.router.ask_cluster("list the voters", self.any(), &request, |it, _| Ok(it)).await
     }
 
     /// Checks which voters respond. Their states in [`voters`](Self::voters) do not show a lost

@@ -13,10 +13,9 @@ use tokio::time::{sleep, timeout};
 
 use super::Router;
 use super::waiting::Wait;
-use crate::attendance::VoterAttendance;
+use crate::attendance::{VoterAttendance, responder};
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
-use crate::pool::Lane;
 
 /// The time limit for each question, unless the operation had less.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -52,10 +51,11 @@ impl Router {
         let (_, cluster) = timeout(limit, self.ask_any(&question)).await.ok()?.ok()?;
         let controller = cluster.brokers.iter().find(|it| it.id == cluster.controller)?;
         let address = address(&controller.host, controller.port);
-        let answer = self.pool.call(&address, Lane::Control, &question, limit);
+        let answer = self.pool.call_within(&address, &question, limit);
         let (answer, lost) = join(answer, self.lost_majority(cluster.brokers.len(), limit)).await;
+        let answers = answer.is_ok_and(|it| responder(&it) == Some(controller.id));
         let (broker, address) = (controller.id, address.to_string());
-        lost.or(answer.is_err().then_some(CallError::NoController { broker, address }))
+        lost.or((!answers).then_some(CallError::NoController { broker, address }))
     }
 
     /// `None` if a majority responds, or if the controller is the only voter.
@@ -80,8 +80,9 @@ impl Router {
         let asked = voters.iter().filter(|it| it.role != "learner").map(|it| async move {
             // A removed broker has no address.
             let address = address(&it.host, it.port);
+            let is_voter = |cluster| responder(&cluster) == Some(it.broker);
             let answers = !it.host.is_empty()
-                && self.pool.call(&address, Lane::Control, question, limit).await.is_ok();
+                && self.pool.call_within(&address, question, limit).await.is_ok_and(is_voter);
             (it.broker, answers)
         });
         let asked: Vec<_> = asked.collect();

@@ -6,7 +6,7 @@ use thalweg_protocol::native::{ApiError, FindCoordinatorRequest, GroupCoordinato
 use thalweg_protocol::{ErrorCode, Retry, TopicId, TopicName};
 
 use super::attempts::{Attempts, UNKNOWN_TOPIC_GRACE};
-use super::{Role, Router, only};
+use super::{Role, Router, Target, only};
 use crate::clock::{millis, now};
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
@@ -139,12 +139,13 @@ impl Router {
         }
     }
 
-    /// Sends a request to every live broker and retries until the API timeout. `lacks` returns the
+    /// Sends a request to every live broker in `target` and retries until the API timeout. `lacks` returns the
     /// error of an incomplete response, which is requested again; at the deadline, incomplete
     /// responses are accepted.
     pub(crate) async fn ask_every_broker<R: Request>(
         &self,
         operation: &str,
+        target: Target<'_>,
         request: &R,
         lacks: impl Fn(&R::Response) -> Option<ApiError>,
     ) -> Result<Vec<R::Response>, AdminError> {
@@ -153,7 +154,7 @@ impl Router {
         loop {
             let seen = self.image().version;
             let failure = match attempts.run(self.refresh(seen)).await {
-                Ok(()) => match self.ask_all(&mut attempts, request).await {
+                Ok(()) => match self.ask_all(&mut attempts, target, request).await {
                     Ok(answers) => {
                         let (addresses, answers): (Vec<_>, Vec<_>) = answers.into_iter().unzip();
                         let mut each = addresses.iter().zip(&answers);
@@ -176,11 +177,12 @@ impl Router {
     async fn ask_all<R: Request>(
         &self,
         attempts: &mut Attempts<'_>,
+        target: Target<'_>,
         request: &R,
     ) -> Result<Vec<(Arc<str>, R::Response)>, CallError> {
         let image = self.image();
         let mut answers = Vec::new();
-        for address in image.brokers.values() {
+        for address in image.brokers.values().filter(|address| target.includes(address)) {
             let timeout = attempts.timeout();
             let call = self.call_as(Role::Member, address, request, timeout);
             answers.push((Arc::clone(address), attempts.run(call).await?));

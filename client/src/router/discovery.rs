@@ -40,7 +40,10 @@ impl Router {
     /// The brokers to ask, best first: the controller if requested, brokers with an open
     /// connection, others in random order, bootstrap addresses, and brokers that were removed from
     /// the metadata. The one that responded a moment ago and late or failed ones come last.
-    pub(super) fn candidates(&self, target: Target) -> Vec<Arc<str>> {
+    pub(super) fn candidates(&self, target: Target<'_>) -> Vec<Arc<str>> {
+        if let Target::Among(addresses) = target {
+            return addresses.to_vec();
+        }
         let image = self.image();
         if let Target::Broker(id) = target
             && let Some(address) = image.address(id)
@@ -60,7 +63,7 @@ impl Router {
             }
         }
         let controller = match target {
-            Target::Any | Target::Broker(_) => None,
+            Target::Any | Target::Among(_) | Target::Broker(_) => None,
             Target::Controller => image.controller.and_then(|id| image.address(id)),
         };
         let answered = self.just_responded();

@@ -10,7 +10,7 @@ use tokio::time::sleep_until;
 
 use super::{Router, Target};
 use crate::clock::now;
-use crate::error::CallError;
+use crate::error::{AdminError, CallError};
 use crate::pool::Lane;
 
 /// The delay before the second broker is asked in parallel. It doubles for each further one, so
@@ -18,6 +18,24 @@ use crate::pool::Lane;
 const HEDGE: Duration = Duration::from_millis(250);
 
 impl Router {
+    /// Like [`Self::ask_any`], with retries until the API timeout.
+    pub(crate) async fn ask_hedged<R: Request>(
+        &self,
+        operation: &str,
+        request: &R,
+    ) -> Result<(Arc<str>, R::Response), AdminError> {
+        let mut attempts = self.attempts(operation);
+        loop {
+            match attempts.run(self.ask_any(request)).await {
+                Ok(answer) => return Ok(answer),
+                Err(error) => {
+                    let failure = attempts.failed(error)?;
+                    attempts.pause(failure).await?;
+                }
+            }
+        }
+    }
+
     /// Returns the first response to a request that any broker can handle, and the broker's
     /// address.
     pub(super) async fn ask_any<R: Request>(

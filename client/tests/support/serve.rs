@@ -189,6 +189,7 @@ impl Server {
             | Api::ElectLeaders
             | Api::StrayReplicas
             | Api::RebuildReplicas
+            | Api::CheckCluster
             | Api::RemoveBroker
             | Api::Voters
             | Api::ReplicaFetch
@@ -601,6 +602,10 @@ impl Server {
             partitions_under_replicated: 0,
             partitions_below_min_isr: 0,
             topics_with_one_replica: 0,
+            metadata_version: 0,
+            metadata_index: 0,
+            is_current: true,
+            time_ms: None,
         }
     }
 

@@ -51,7 +51,7 @@ apis! {
     /// Brokers, topics and partition leaders.
     Metadata = 3, "metadata", 0..=1;
     /// Brokers, log directories and their problems.
-    DescribeCluster = 4, "describe_cluster", 0..=1;
+    DescribeCluster = 4, "describe_cluster", 0..=2;
     /// The lag of followers.
     DescribeReplicas = 5, "describe_replicas", 0..=0;
     /// Moves the leadership of partitions.
@@ -72,6 +72,8 @@ apis! {
     DescribeTopics = 13, "describe_topics", 0..=1;
     /// Requests compaction runs, and reports the state of compacted logs.
     CompactTopics = 14, "compact_topics", 0..=0;
+    /// Checks that the cluster is healthy, or that a broker may be stopped.
+    CheckCluster = 15, "check_cluster", 0..=0;
     /// Appends record batches.
     Produce = 20, "produce", 0..=0;
     /// Reads record batches, waiting for new ones.

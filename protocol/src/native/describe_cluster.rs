@@ -1,7 +1,7 @@
 //! Brokers, their log directories and their problems.
 
 use super::wire::message;
-use super::{Api, Request};
+use super::{Api, Finding, Request};
 use crate::{BrokerEpoch, BrokerId, ClusterId, DirectoryId};
 
 message! {
@@ -28,6 +28,14 @@ message! {
         pub partitions_below_min_isr: u32 where version >= 1,
         /// The number of topics that have partitions with a single replica.
         pub topics_with_one_replica: u32 where version >= 1,
+        /// The version of the metadata, which decides the features that the brokers use.
+        pub metadata_version: u16 where version >= 2,
+        /// The last metadata entry that this description includes.
+        pub metadata_index: u64 where version >= 2,
+        /// Whether the controller has just confirmed that the responding broker's metadata is current.
+        pub is_current: bool where version >= 2,
+        /// The wall clock of the responding broker, in milliseconds since 1970.
+        pub time_ms: Option<i64> where version >= 2,
     }
 
     /// One broker.
@@ -57,6 +65,17 @@ message! {
         pub native_connections: u32 where version >= 1,
         /// Open connections of clients with Kafka's protocol; 0 for all but the responding broker.
         pub kafka_connections: u32 where version >= 1,
+        /// Whether it is fenced. A broker that has stopped cleanly is, although its state is `stopping`.
+        pub is_fenced: bool where version >= 2,
+        /// The time since it was fenced, in milliseconds; `None` if it is not fenced, or was fenced
+        /// before the responding broker started.
+        pub fenced_ms: Option<u64> where version >= 2,
+        /// The reason why other brokers take over its duties although it runs.
+        pub sickness: Option<Finding> where version >= 2,
+        /// Its log directories that are full, slow or hang; all of them while it is in quarantine.
+        pub troubled: Vec<DirectoryId> where version >= 2,
+        /// The highest version of the metadata that its release supports.
+        pub metadata_version_max: u16 where version >= 2,
     }
 
     /// One log directory.
@@ -75,6 +94,8 @@ message! {
         pub free_bytes: u64,
         /// The number of replicas in it.
         pub replicas: u32,
+        /// Whether a write or a sync has not returned for seconds.
+        pub hangs: bool where version >= 2,
     }
 }
 

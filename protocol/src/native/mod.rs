@@ -6,6 +6,7 @@
 mod alter_topics;
 mod api;
 mod authenticate;
+mod check_cluster;
 mod cluster_call;
 mod commit_offsets;
 mod compact_topics;
@@ -44,6 +45,7 @@ mod wire;
 pub use alter_topics::{AlterTopic, AlterTopicsRequest, AlterTopicsResponse, ConfigChange};
 pub use api::{Api, ApiRange, Request};
 pub use authenticate::{AuthenticateRequest, AuthenticateResponse};
+pub use check_cluster::{CheckClusterRequest, CheckClusterResponse, Finding};
 pub use cluster_call::{CLUSTER_CALL_BYTES_MAX, ClusterCallRequest, ClusterCallResponse};
 pub use commit_offsets::{
     CommitOffsetsRequest, CommitOffsetsResponse, CommitPartition, CommitTopic,

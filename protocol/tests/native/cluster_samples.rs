@@ -16,6 +16,36 @@ pub(crate) fn describe_cluster_1() -> (DescribeClusterRequest, DescribeClusterRe
     (request, response)
 }
 
+/// Version 2 adds sickness, the time since a broker was fenced, the metadata's version and the clock.
+pub(crate) fn describe_cluster_2() -> (DescribeClusterRequest, DescribeClusterResponse) {
+    let (request, mut response) = describe_cluster_1();
+    let broker = &mut response.brokers[0];
+    broker.directories[0].hangs = true;
+    broker.is_fenced = true;
+    broker.fenced_ms = Some(360_000);
+    broker.sickness = Some(finding("disk", "its disk hangs"));
+    broker.troubled = vec![broker.directories[0].id];
+    broker.metadata_version_max = 4;
+    response.metadata_version = 3;
+    response.metadata_index = 77;
+    response.is_current = true;
+    response.time_ms = Some(1_700_000_000_000);
+    (request, response)
+}
+
+pub(crate) fn check_cluster() -> (CheckClusterRequest, CheckClusterResponse) {
+    let problems = vec![finding("broker-down", "broker 3 is down")];
+    let warnings = vec![finding("single-replica", "logs:0 goes offline")];
+    (
+        CheckClusterRequest { stop: Some(BrokerId::new(2)) },
+        CheckClusterResponse { problems, warnings },
+    )
+}
+
+fn finding(code: &str, message: &str) -> Finding {
+    Finding { code: code.into(), message: message.into() }
+}
+
 /// Version 1 adds the replication factor.
 pub(crate) fn alter_topics_1() -> (AlterTopicsRequest, AlterTopicsResponse) {
     let (mut request, response) = samples::alter_topics();

@@ -198,12 +198,17 @@ messages! {
     DescribeClusterResponse {
         cluster, controller, brokers, topics, partitions, partitions_leaderless,
         partitions_under_replicated, partitions_below_min_isr, topics_with_one_replica,
+        metadata_version, metadata_index, is_current, time_ms,
     }
     DescribedBroker {
         id, epoch, host, port, rack, version, leaders, replicas, directories, state,
-        native_connections, kafka_connections,
+        native_connections, kafka_connections, is_fenced, fenced_ms, sickness, troubled,
+        metadata_version_max,
     }
-    DescribedDirectory { id, path, state, reason, total_bytes, free_bytes, replicas }
+    DescribedDirectory { id, path, state, reason, total_bytes, free_bytes, replicas, hangs }
+    CheckClusterRequest { stop }
+    CheckClusterResponse { problems, warnings }
+    Finding { code, message }
     DescribeReplicasRequest { names, behind_only }
     DescribeReplicasResponse { topics }
     ReplicatedTopic { topic, name, partitions }

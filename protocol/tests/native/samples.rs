@@ -153,6 +153,7 @@ pub(crate) fn describe_cluster() -> (DescribeClusterRequest, DescribeClusterResp
         total_bytes: 1 << 40,
         free_bytes: 1 << 30,
         replicas: 3,
+        hangs: false,
     };
     let broker = DescribedBroker {
         id: BrokerId::new(1),
@@ -167,6 +168,11 @@ pub(crate) fn describe_cluster() -> (DescribeClusterRequest, DescribeClusterResp
         state: String::new(),
         native_connections: 0,
         kafka_connections: 0,
+        is_fenced: false,
+        fenced_ms: None,
+        sickness: None,
+        troubled: Vec::new(),
+        metadata_version_max: 0,
     };
     (
         DescribeClusterRequest {},
@@ -180,6 +186,10 @@ pub(crate) fn describe_cluster() -> (DescribeClusterRequest, DescribeClusterResp
             partitions_under_replicated: 2,
             partitions_below_min_isr: 0,
             topics_with_one_replica: 0,
+            metadata_version: 0,
+            metadata_index: 0,
+            is_current: false,
+            time_ms: None,
         },
     )
 }

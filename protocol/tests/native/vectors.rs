@@ -63,6 +63,7 @@ fn load(line: &str) -> Vector {
         "request" => Kind::Request,
         "response" => Kind::Response(0),
         "response-1" => Kind::Response(1),
+        "response-2" => Kind::Response(2),
         "response-error" => Kind::ResponseError,
         "response-newer" => Kind::ResponseNewer,
         other => panic!("{file}: unknown kind {other}"),

@@ -2,6 +2,7 @@
 
 use clap::Subcommand;
 
+use super::check::CheckArgs;
 use super::elect::ElectArgs;
 use super::rebuild::RebuildArgs;
 use super::recover::RecoverArgs;
@@ -18,6 +19,8 @@ use crate::runtime::runtime;
 pub(crate) enum ClusterCommand {
     /// Show brokers, their log directories, lagging replicas, and problems
     Status(StatusArgs),
+    /// Check that the cluster is healthy, or that a broker may be stopped; the exit code is 1 if not
+    Check(CheckArgs),
     /// Move the leadership of a partition, or choose a leader for a partition without one
     Elect(ElectArgs),
     /// Copy the replicas of a broker again whose disk, folder or log is lost
@@ -37,6 +40,7 @@ impl ClusterCommand {
         runtime()?.block_on(async {
             match self {
                 Self::Status(args) => args.run(console).await,
+                Self::Check(args) => args.run(console).await,
                 Self::Elect(args) => args.run(console).await,
                 Self::Rebuild(args) => args.run(console).await,
                 Self::Remove(args) => args.run(console).await,

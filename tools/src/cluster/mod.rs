@@ -1,6 +1,8 @@
-//! `thalweg cluster`: shows brokers, disks and replicas; elects leaders, rebuilds replicas, chooses voters, removes brokers,
+//! `thalweg cluster`: shows and checks brokers, disks and replicas; elects leaders, rebuilds replicas, chooses voters, removes brokers,
 //! recovers the controller.
 
+mod check;
+mod clocks;
 mod command;
 mod elect;
 mod progress;

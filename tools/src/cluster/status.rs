@@ -1,17 +1,18 @@
 //! `thalweg cluster status`: brokers, their disks, lagging replicas, and problems.
 
-use std::collections::HashMap;
 use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{
-    Admin, AdminError, BrokerId, CallError, ClusterDescription, DescribedBroker,
+    Admin, AdminError, BrokerId, CallError, ClusterDescription, ClusterSurvey, DescribedBroker,
     DescribedDirectory, OfflineReplica, ReplicatedTopic, VoterAttendance,
 };
 
+use super::clocks;
 use super::progress::{CatchUp, catch_up};
 use super::trouble::Trouble;
+use crate::broker_state::ShownState;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
@@ -30,41 +31,38 @@ pub(crate) struct StatusArgs {
 
 impl StatusArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let admin = self.connect.client()?.admin();
-        let mut described = admin.describe_cluster().await?;
-        let (mut behind, mut offline, mut silent) = (Vec::new(), Vec::new(), Vec::new());
-        let mut voters = None;
-        if described.brokers.len() > 1 {
-            let (found, attendance) =
-                tokio::join!(admin.describe_brokers(), admin.voter_attendance());
-            voters = match attendance {
-                Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => None,
-                attendance => Some(attendance?),
-            };
-            let found = found?.into_iter();
-            let mut found: HashMap<_, _> = found.map(|broker| (broker.id, broker)).collect();
-            for broker in &mut described.brokers {
-                match found.remove(&broker.id) {
-                    Some(own) => broker.directories = own.directories,
-                    None => silent.push(broker.id),
-                }
-            }
-            (behind, offline) = look_twice(&admin).await?;
+        let survey = self.connect.client()?.admin().survey().await?;
+        let (mut behind, mut offline) = (Vec::new(), Vec::new());
+        if survey.cluster.brokers.len() > 1 {
+            (behind, offline) = look_twice(&survey.admin).await?;
         }
-        let voters = voters.unwrap_or_else(|| sole_voter(described.controller, &silent));
+        let voters = attendance(&survey).await?;
         if console.is_json() {
-            console.json(&Shown::of(&described, &behind, &silent, &voters))
+            console.json(&Shown::of(&survey, &behind, &voters))
         } else {
-            let trouble = Trouble::find(&admin, &described, silent, voters, offline).await;
-            table(&described, &behind, &trouble, console)
+            let trouble = Trouble::find(&survey, voters, offline).await;
+            table(&survey.cluster, &behind, &trouble, console)
         }
     }
 }
 
-/// The attendance in a cluster of one broker, or of a release without voters.
-fn sole_voter(controller: BrokerId, silent: &[BrokerId]) -> VoterAttendance {
-    let (silent, answering) = [controller].into_iter().partition(|it| silent.contains(it));
-    VoterAttendance { answering, silent }
+/// The voters that have answered. In a cluster of one broker, or of a release without voters, the controller is the only one.
+async fn attendance(survey: &ClusterSurvey) -> Result<VoterAttendance, Failure> {
+    let mut voters = vec![survey.cluster.controller];
+    if survey.cluster.brokers.len() > 1 {
+        match survey.admin.voters().await {
+            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {}
+            listed => {
+                let voting = listed?.voters.into_iter().filter(|it| it.role != "learner");
+                voters = voting.map(|it| it.broker).collect();
+            }
+        }
+    }
+    // A removed broker may still have its vote.
+    let is_known = |voter: &BrokerId| survey.cluster.brokers.iter().any(|it| it.id == *voter);
+    let answers = |voter: &BrokerId| is_known(voter) && !survey.silent.contains(voter);
+    let (answering, silent) = voters.into_iter().partition(answers);
+    Ok(VoterAttendance { answering, silent })
 }
 
 /// Takes two samples and returns the brokers with lagging replicas, and the replicas that cannot catch up because they are
@@ -110,6 +108,10 @@ struct ShownBroker<'a> {
     rack: Option<&'a str>,
     version: &'a str,
     state: &'a str,
+    #[serde(flatten)]
+    health: ShownState,
+    answers: bool,
+    clock_ahead_ms: Option<i64>,
     leaders: u32,
     replicas: u32,
     directories: Vec<ShownDirectory<'a>>,
@@ -124,15 +126,13 @@ struct ShownDirectory<'a> {
     total_bytes: u64,
     free_bytes: u64,
     replicas: u32,
+    hangs: bool,
+    troubled: bool,
 }
 
 impl<'a> Shown<'a> {
-    fn of(
-        cluster: &'a ClusterDescription,
-        behind: &'a [CatchUp],
-        silent: &[BrokerId],
-        voters: &VoterAttendance,
-    ) -> Self {
+    fn of(survey: &'a ClusterSurvey, behind: &'a [CatchUp], voters: &VoterAttendance) -> Self {
+        let ClusterSurvey { cluster, silent, .. } = survey;
         Self {
             cluster: cluster.cluster.to_string(),
             controller: cluster.controller.get(),
@@ -146,13 +146,16 @@ impl<'a> Shown<'a> {
             partitions_under_replicated: cluster.partitions_under_replicated,
             partitions_below_min_isr: cluster.partitions_below_min_isr,
             topics_with_one_replica: cluster.topics_with_one_replica,
-            brokers: cluster.brokers.iter().map(broker).collect(),
+            brokers: cluster.brokers.iter().map(|it| broker(it, survey)).collect(),
             behind,
         }
     }
 }
 
-fn broker(it: &DescribedBroker) -> ShownBroker<'_> {
+fn broker<'a>(it: &'a DescribedBroker, survey: &ClusterSurvey) -> ShownBroker<'a> {
+    let answers = !survey.silent.contains(&it.id);
+    let clock = survey.clocks.iter().find(|clock| clock.broker == it.id);
+    let clocks = clock.zip(clocks::reference(&survey.clocks, survey.cluster.controller));
     let directory = |it: &'_ DescribedDirectory| it.id.to_string();
     ShownBroker {
         broker: it.id.get(),
@@ -163,6 +166,10 @@ fn broker(it: &DescribedBroker) -> ShownBroker<'_> {
         rack: it.rack.as_deref(),
         version: &it.version,
         state: &it.state,
+        health: ShownState::of(it, answers),
+        answers,
+        clock_ahead_ms: clocks
+            .map(|(own, reference)| own.ahead_ms.saturating_sub(reference.ahead_ms)),
         leaders: it.leaders,
         replicas: it.replicas,
         directories: it
@@ -176,6 +183,8 @@ fn broker(it: &DescribedBroker) -> ShownBroker<'_> {
                 total_bytes: one.total_bytes,
                 free_bytes: one.free_bytes,
                 replicas: one.replicas,
+                hangs: one.hangs,
+                troubled: it.troubled.contains(&one.id),
             })
             .collect(),
     }
@@ -209,7 +218,7 @@ fn table(
         brokers.row([
             it.id.to_string(),
             format!("{}:{}", it.host, it.port),
-            it.state.clone(),
+            trouble.state(it).to_string(),
             it.rack.clone().unwrap_or_else(|| "-".to_owned()),
             it.version.clone(),
             values::grouped(it.leaders),
@@ -231,14 +240,19 @@ fn directories(cluster: &ClusterDescription, console: &mut Console) -> Result<()
     for (id, it) in
         cluster.brokers.iter().flat_map(|it| it.directories.iter().map(move |dir| (it.id, dir)))
     {
+        let (state, reason) = if it.hangs {
+            ("hangs", "a write or a sync does not return")
+        } else {
+            (it.state.as_str(), it.reason.as_str())
+        };
         directories.row([
             id.to_string(),
             it.path.clone(),
-            it.state.clone(),
+            state.to_owned(),
             values::size(it.free_bytes),
             values::size(it.total_bytes),
             values::grouped(it.replicas),
-            it.reason.clone(),
+            reason.to_owned(),
         ]);
     }
     console.line("")?;

@@ -1,11 +1,13 @@
 //! Describes the problems of a cluster, with the names of topics and brokers.
 
 use thalweg_client::{
-    Admin, BrokerId, ClusterDescription, DescribedTopic, OfflineReplica, TopicListing,
-    VoterAttendance,
+    BrokerClock, BrokerId, ClusterDescription, ClusterSurvey, DescribedBroker, DescribedTopic,
+    OfflineReplica, TopicListing, VoterAttendance,
 };
 
+use super::clocks;
 use super::progress::CatchUp;
+use crate::broker_state::BrokerState;
 use crate::failure::NO_MAJORITY;
 use crate::values;
 
@@ -18,6 +20,7 @@ pub(super) struct Trouble {
     /// Brokers that did not answer.
     silent: Vec<BrokerId>,
     voters: VoterAttendance,
+    clocks: Vec<BrokerClock>,
     /// Replicas whose disk, folder or log is missing or unusable.
     offline: Vec<OfflineReplica>,
     /// Partitions without a leader, such as `events:2 (replicas on 3)`.
@@ -31,12 +34,11 @@ pub(super) struct Trouble {
 impl Trouble {
     /// Requests details only for problems that exist. Details that no broker returns are left out.
     pub(super) async fn find(
-        admin: &Admin,
-        cluster: &ClusterDescription,
-        silent: Vec<BrokerId>,
+        survey: &ClusterSurvey,
         voters: VoterAttendance,
         offline: Vec<OfflineReplica>,
     ) -> Self {
+        let ClusterSurvey { admin, cluster, silent, clocks, .. } = survey;
         let (mut leaderless, mut single) = (Vec::new(), Vec::new());
         if cluster.partitions_leaderless > 0 {
             leaderless = admin.describe_topics().await.as_deref().map_or_else(|_| vec![], named);
@@ -47,18 +49,25 @@ impl Trouble {
             single = topics.into_iter().filter(has_one).map(|it| it.name).collect();
         }
         let mut strays = (0, 0);
-        // Skip brokers that did not answer: each would cost another timeout.
-        if silent.is_empty() {
+        // Brokers read their disks for this, and a disk of a sick broker may hang.
+        if cluster.brokers.iter().all(|it| BrokerState::of(it, true).warning(it).is_none()) {
             let found = admin.stray_replicas().await.unwrap_or_default();
             let found: Vec<_> = found.into_iter().filter_map(|(_, it)| it).flatten().collect();
             strays = (found.len(), found.iter().map(|it| it.bytes).sum());
         }
-        Self { silent, voters, offline, leaderless, single, strays }
+        let (silent, clocks) = (silent.clone(), clocks.clone());
+        Self { silent, voters, clocks, offline, leaderless, single, strays }
+    }
+
+    pub(super) fn state(&self, broker: &DescribedBroker) -> BrokerState {
+        BrokerState::of(broker, !self.silent.contains(&broker.id))
     }
 
     /// The warning to show first: without a majority or a controller the metadata cannot change, so the states shown are old.
     pub(super) fn headline(&self, cluster: &ClusterDescription) -> Option<String> {
-        self.lost_majority(cluster).or_else(|| self.controller(cluster))
+        self.lost_majority(cluster)
+            .or_else(|| self.controller(cluster))
+            .or_else(|| unconfirmed(cluster))
     }
 
     /// `None` for a single voter, which is the controller.
@@ -114,9 +123,11 @@ impl Trouble {
         behind: &CatchUp,
     ) -> &'static str {
         let broker = cluster.brokers.iter().find(|it| it.id.get() == behind.broker);
-        match broker {
-            Some(it) if it.state == "fenced" => "broker is fenced",
-            Some(it) if self.silent.contains(&it.id) => "broker does not answer",
+        match broker.map(|it| self.state(it)) {
+            Some(BrokerState::Down(_)) => "broker is down",
+            Some(BrokerState::Fenced) => "broker is fenced",
+            Some(BrokerState::Sick(_)) => "broker is sick",
+            Some(BrokerState::Silent) => "broker does not answer",
             _ if behind.offline_replicas > 0 => "offline, see below",
             _ if behind.lag_records == 0 => "joining the ISR",
             _ => "no progress",
@@ -132,7 +143,9 @@ impl Trouble {
                 it.id
             )
         });
-        let mut warnings: Vec<String> = restoring.collect();
+        let unwell = cluster.brokers.iter().filter_map(|it| self.state(it).warning(it));
+        let mut warnings: Vec<String> = unwell.chain(restoring).collect();
+        warnings.extend(clocks::warnings(&self.clocks, cluster.controller));
         if self.voters.has_majority() && !self.voters.silent.is_empty() {
             warnings.push(self.voters.to_string());
         }
@@ -190,6 +203,17 @@ impl Trouble {
     }
 }
 
+/// The warning that no broker has current metadata, although the voters answer this client. Older releases do not tell.
+fn unconfirmed(cluster: &ClusterDescription) -> Option<String> {
+    (cluster.metadata_version > 0 && !cluster.is_current).then(|| {
+        format!(
+            "NO CONTROLLER: no broker has contact with broker {} as the controller. If this lasts, check the network \
+             between the voters, and their disks. The states below are the last known ones.\n",
+            cluster.controller
+        )
+    })
+}
+
 /// The partitions without a leader, with the brokers that have replicas.
 fn named(topics: &[DescribedTopic]) -> Vec<String> {
     let partitions =
@@ -204,38 +228,14 @@ fn named(topics: &[DescribedTopic]) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{ClusterId, DescribedBroker, PartitionIndex};
-    use thalweg_protocol::BrokerEpoch;
+    use thalweg_client::PartitionIndex;
 
     use super::*;
+    use crate::broker_state::tests as samples;
 
     /// Three brokers in these states; the first one is the controller.
     fn cluster(states: [&str; 3]) -> ClusterDescription {
-        let broker = |(id, state): (i32, &str)| DescribedBroker {
-            id: BrokerId::new(id),
-            epoch: BrokerEpoch::new(1),
-            host: "10.0.0.1".to_owned(),
-            port: 9092,
-            rack: None,
-            version: String::new(),
-            leaders: 0,
-            replicas: 0,
-            directories: Vec::new(),
-            state: state.to_owned(),
-            native_connections: 0,
-            kafka_connections: 0,
-        };
-        ClusterDescription {
-            cluster: ClusterId::NONE,
-            controller: BrokerId::new(1),
-            brokers: (1..).zip(states).map(broker).collect(),
-            topics: 1,
-            partitions: 1,
-            partitions_leaderless: 0,
-            partitions_under_replicated: 0,
-            partitions_below_min_isr: 0,
-            topics_with_one_replica: 0,
-        }
+        samples::cluster((1..).zip(states).map(|(id, state)| samples::broker(id, state)).collect())
     }
 
     fn names(count: usize) -> Vec<String> {
@@ -264,12 +264,26 @@ mod tests {
         assert_eq!(headline(&[1, 2], &[3]), None);
         assert_eq!(
             trouble(&[1, 2], &[3]).warnings(&cluster),
-            ["2 of the 3 voters answer, and a majority is 2; no answer from broker 3"]
+            [
+                "broker 3 does not answer at 10.0.0.1:9092",
+                "2 of the 3 voters answer, and a majority is 2; no answer from broker 3"
+            ]
         );
         assert!(headline(&[1], &[2, 3]).unwrap().contains("broker 1, answers, but"));
         assert!(headline(&[3], &[1, 2]).unwrap().contains("broker 1, is among them"));
         assert!(headline(&[2, 3], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
         assert!(headline(&[], &[1]).unwrap().starts_with("controller 1 DOES NOT ANSWER"));
+    }
+
+    #[test]
+    fn outdated_states_are_announced() {
+        let headline = |is_current| {
+            let cluster =
+                ClusterDescription { metadata_version: 3, is_current, ..cluster(["online"; 3]) };
+            Trouble::default().headline(&cluster)
+        };
+        assert_eq!(headline(true), None);
+        assert!(headline(false).unwrap().starts_with("NO CONTROLLER"));
     }
 
     #[test]

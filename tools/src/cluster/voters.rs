@@ -2,8 +2,9 @@
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{Admin, BrokerId, DescribedVoter, VoterChoice, Voters};
+use thalweg_client::{Admin, BrokerId, ClusterSurvey, DescribedVoter, VoterChoice, Voters};
 
+use crate::broker_state::BrokerState;
 use crate::confirm::ask;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -53,14 +54,15 @@ struct ShownVoter<'a> {
 impl VotersArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
+        let survey = admin.survey().await?;
         let voters = match self.set {
-            None => admin.voters().await?,
+            None => survey.admin.voters().await?,
             Some(choice) => {
                 let choice = confirmed(&admin, choice, self.yes, console).await?;
                 admin.choose_voters(choice).await?
             }
         };
-        show(&voters, console)
+        show(&voters, &survey, console)
     }
 }
 
@@ -85,14 +87,17 @@ async fn confirmed(
     Ok(VoterChoice::Single(broker))
 }
 
-fn show(voters: &Voters, console: &mut Console) -> Result<(), Failure> {
+fn show(voters: &Voters, survey: &ClusterSurvey, console: &mut Console) -> Result<(), Failure> {
     if console.is_json() {
         return console.json(&shown(voters));
     }
     let mut table = Table::new(&["#broker", "role", "address", "state"]);
     for voter in &voters.voters {
         let address = format!("{}:{}", voter.host, voter.port);
-        table.row([voter.broker.to_string(), voter.role.clone(), address, voter.state.clone()]);
+        let broker = survey.cluster.brokers.iter().find(|it| it.id == voter.broker);
+        let state = broker.map(|it| BrokerState::of(it, !survey.silent.contains(&it.id)));
+        let state = state.map_or_else(|| voter.state.clone(), |state| state.to_string());
+        table.row([voter.broker.to_string(), voter.role.clone(), address, state]);
     }
     console.table(&table)?;
     if let Some(choice) = explained(voters) {

@@ -12,6 +12,7 @@ use thalweg_client::{
 use super::history::History;
 use super::rate::Rate;
 use super::sample::Sample;
+use crate::broker_state::{BrokerState, ShownState};
 
 /// Everything that the screen shows.
 #[derive(Debug, Default, Serialize)]
@@ -33,8 +34,16 @@ pub(super) struct Broker {
     pub(super) version: String,
     /// The released name of `version`.
     pub(super) release: String,
-    /// True for a broker that answered before and is missing from the newest answer.
+    /// True for a broker that does not answer, or that the cluster no longer lists.
     pub(super) is_gone: bool,
+    #[serde(flatten)]
+    health: ShownState,
+    /// The state in words.
+    #[serde(skip)]
+    pub(super) state: String,
+    /// A sentence about the broker if it is not well.
+    #[serde(skip)]
+    pub(super) warning: Option<String>,
     pub(super) leaders: u32,
     pub(super) replicas: u32,
     /// Records per second into the partitions that it leads.
@@ -132,12 +141,11 @@ impl Figures {
         history: &History,
     ) -> Self {
         let topics: Vec<Topic> = sample.topics.iter().map(|it| topic(it, history)).collect();
-        let there = |id| sample.cluster.brokers.iter().any(|it| it.id.get() == id);
         Self {
             cluster: sample.cluster.cluster.to_string(),
             partitions_leaderless: sample.cluster.partitions_leaderless,
             partitions_under_replicated: sample.cluster.partitions_under_replicated,
-            brokers: seen.values().map(|it| broker(it, there(it.id.get()), &topics)).collect(),
+            brokers: seen.values().map(|it| broker(it, sample, &topics)).collect(),
             topics,
             groups: groups.iter().map(|it| group(it, history)).collect(),
         }
@@ -159,7 +167,12 @@ fn sum(rates: impl Iterator<Item = Option<Rate>>) -> Option<Rate> {
     rates.flatten().fold(None, |sum, one| Some(sum.unwrap_or_default() + one))
 }
 
-fn broker(it: &DescribedBroker, is_there: bool, topics: &[Topic]) -> Broker {
+fn broker(it: &DescribedBroker, sample: &Sample, topics: &[Topic]) -> Broker {
+    let is_listed = sample.cluster.brokers.iter().any(|listed| listed.id == it.id);
+    let answers = is_listed && !sample.silent.contains(&it.id);
+    let state = BrokerState::of(it, answers);
+    let down =
+        matches!(state, BrokerState::Down(_)).then(|| format!("broker {} is {state}", it.id));
     let led = topics.iter().flat_map(|topic| &topic.partitions);
     let led = led.filter(|partition| partition.leader == it.id.get());
     let broken = it.directories.iter().find(|directory| directory.state != "online");
@@ -169,7 +182,10 @@ fn broker(it: &DescribedBroker, is_there: bool, topics: &[Topic]) -> Broker {
         address: format!("{}:{}", it.host, it.port),
         version: it.version.clone(),
         release: it.version.clone(),
-        is_gone: !is_there,
+        is_gone: !answers,
+        health: ShownState::of(it, answers),
+        state: if is_listed { state.to_string() } else { "gone".to_owned() },
+        warning: state.warning(it).or(down).filter(|_| is_listed),
         leaders: it.leaders,
         replicas: it.replicas,
         records_per_second: sum(led.map(|partition| partition.records_per_second)),

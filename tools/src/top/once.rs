@@ -19,6 +19,9 @@ pub(super) fn print(samples: [Sample; 2], console: &mut Console) -> Result<(), F
     if console.is_json() {
         return console.json(&model.figures);
     }
+    for warning in model.figures.brokers.iter().filter_map(|it| it.warning.as_ref()) {
+        console.line(warning)?;
+    }
     for page in ['4', '1', '2', '3'] {
         model.press(Key::Char(page));
         console.table(&table(model.page()))?;

@@ -97,7 +97,7 @@ pub(super) fn brokers(figures: &Figures) -> Page {
         ("native/kafka", 12),
     ]);
     page.rows.extend(figures.brokers.iter().map(|it| {
-        let state = if it.is_gone { "gone" } else { it.trouble.as_deref().unwrap_or("up") };
+        let state = it.trouble.as_ref().filter(|_| !it.is_gone).unwrap_or(&it.state);
         let cells = vec![
             number(it.id),
             text(&it.address),

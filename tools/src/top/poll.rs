@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use thalweg_client::{Admin, AdminError, DescribedGroup};
+use futures_util::TryFutureExt;
+use thalweg_client::{Admin, AdminError, ClusterSurvey, DescribedGroup};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
@@ -10,6 +11,9 @@ use super::sample::{RoundResult, Sample};
 use super::unknown::{self, Unknown};
 use crate::clock::Started;
 use crate::failure::Failure;
+
+/// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
+const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 
 /// Runs until the receiver is dropped. The channel is bounded, so a slow screen slows the rounds down.
 pub(super) async fn rounds(
@@ -32,26 +36,23 @@ pub(super) async fn rounds(
 }
 
 pub(super) async fn sample(admin: &Admin, started: Started) -> Result<Sample, AdminError> {
-    let (cluster, brokers, topics, groups) = tokio::join!(
-        admin.describe_cluster(),
-        admin.describe_brokers(),
-        admin.describe_topics(),
-        groups(admin)
-    );
-    let (mut cluster, brokers) = (cluster?, brokers?);
-    for own in brokers {
-        // The broker that answered for the cluster knows only its own directories and connections.
-        if let Some(broker) = cluster.brokers.iter_mut().find(|broker| broker.id == own.id) {
-            broker.directories = own.directories;
-            broker.native_connections = own.native_connections;
-            broker.kafka_connections = own.kafka_connections;
+    let ClusterSurvey { cluster, silent, admin, .. } = admin.survey().await?;
+    let is_in_trouble =
+        !silent.is_empty() || cluster.brokers.iter().any(|it| it.sickness.is_some());
+    let groups = async {
+        let groups = groups(&admin).map_err(|error| error.to_string());
+        if !is_in_trouble {
+            return groups.await;
         }
-    }
+        let late = format!("a coordinator does not answer within {GROUPS_IN_TROUBLE_MAX:?}");
+        timeout(GROUPS_IN_TROUBLE_MAX, groups).await.unwrap_or(Err(late))
+    };
+    let (topics, groups) = tokio::join!(admin.describe_topics(), groups);
     let (groups, groups_unknown) = match groups {
         Ok((groups, unknown)) => (Ok(groups), unknown),
-        Err(error) => (Err(error.to_string()), Vec::new()),
+        Err(reason) => (Err(reason), Vec::new()),
     };
-    Ok(Sample { cluster, topics: topics?, groups, groups_unknown, at: started.elapsed() })
+    Ok(Sample { cluster, silent, topics: topics?, groups, groups_unknown, at: started.elapsed() })
 }
 
 /// The groups that can be listed and described, and the errors for the others.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::{ClusterDescription, DescribedGroup, DescribedTopic};
+use thalweg_client::{BrokerId, ClusterDescription, DescribedGroup, DescribedTopic};
 
 use super::unknown::Unknown;
 
@@ -12,6 +12,8 @@ pub(super) struct Sample {
     /// When the responses arrived, as time since the command started.
     pub(super) at: Duration,
     pub(super) cluster: ClusterDescription,
+    /// The brokers that have not answered.
+    pub(super) silent: Vec<BrokerId>,
     pub(super) topics: Vec<DescribedTopic>,
     /// The groups, or the reason why none are known: a coordinator may be loading while everything else works.
     pub(super) groups: Result<Vec<DescribedGroup>, String>,

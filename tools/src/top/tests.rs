@@ -5,16 +5,15 @@ use std::time::Duration;
 use ratatui::Terminal;
 use ratatui::backend::TestBackend;
 use thalweg_client::{
-    BrokerId, ClusterDescription, ClusterId, DescribedBroker, DescribedGroup, DescribedPartition,
-    DescribedTopic, ErrorCode, GroupEpoch, GroupKind, GroupState, LeaderEpoch, MissingShard,
-    Offset, PartitionIndex, TopicId,
+    BrokerId, DescribedBroker, DescribedGroup, DescribedPartition, DescribedTopic, ErrorCode,
+    GroupEpoch, GroupKind, GroupState, LeaderEpoch, MissingShard, Offset, PartitionIndex, TopicId,
 };
-use thalweg_protocol::BrokerEpoch;
 use thalweg_protocol::native::ApiError;
 
 use super::model::{Key, Model, Route};
 use super::sample::{RoundResult, Sample};
 use super::{unknown, view};
+use crate::broker_state::tests as samples;
 
 fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
     let partition = DescribedPartition {
@@ -44,17 +43,8 @@ fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
 fn sample(at: u64, topics: Vec<DescribedTopic>) -> Sample {
     Sample {
         at: Duration::from_secs(at),
-        cluster: ClusterDescription {
-            cluster: ClusterId::random(),
-            controller: BrokerId::new(1),
-            brokers: Vec::new(),
-            topics: 0,
-            partitions: 0,
-            partitions_leaderless: 0,
-            partitions_under_replicated: 0,
-            partitions_below_min_isr: 0,
-            topics_with_one_replica: 0,
-        },
+        cluster: samples::cluster(Vec::new()),
+        silent: Vec::new(),
         topics,
         groups: Ok(Vec::new()),
         groups_unknown: Vec::new(),
@@ -62,21 +52,29 @@ fn sample(at: u64, topics: Vec<DescribedTopic>) -> Sample {
 }
 
 #[test]
+fn dead_broker_is_shown_as_down() {
+    let mut sample = sample(1, Vec::new());
+    let dead = DescribedBroker { fenced_ms: Some(360_000), ..samples::broker(2, "fenced") };
+    sample.silent.push(dead.id);
+    sample.cluster.brokers = vec![samples::broker(1, "online"), dead];
+    let mut model = Model::new();
+    model.apply(RoundResult::Sample(Box::new(sample)));
+    model.press(Key::Char('4'));
+    let shown = screen(&model, 1, 100, 12).join("\n");
+    assert!(shown.contains("broker 2 is down for 6 min"), "{shown}");
+    assert_eq!(shown.matches("down for 6 min").count(), 2, "{shown}");
+    assert_eq!(shown.matches("online").count(), 1, "{shown}");
+}
+
+#[test]
 fn connections_are_shown_by_protocol() {
     let mut sample = sample(1, Vec::new());
     sample.cluster.brokers.push(DescribedBroker {
-        id: BrokerId::new(1),
-        epoch: BrokerEpoch::new(1),
         host: "10.0.0.21".to_owned(),
         port: 59092,
-        rack: None,
-        version: String::new(),
-        leaders: 0,
-        replicas: 0,
-        directories: Vec::new(),
-        state: "online".to_owned(),
         native_connections: 12,
         kafka_connections: 3,
+        ..samples::broker(1, "online")
     });
     let mut model = Model::new();
     model.apply(RoundResult::Sample(Box::new(sample)));

@@ -19,6 +19,9 @@ const SPACING: u16 = 2;
 /// The minimum width of a name: a shorter part would not identify it.
 const NAME_WIDTH_MIN: u16 = 10;
 
+/// Lines about brokers above the figures. The page of the brokers shows all states.
+const BROKER_WARNINGS_MAX: usize = 3;
+
 const HELP: &str =
     "q quit  1-4 page  ↑↓ Enter open  Esc back  s sort  r turn  / filter  i internal";
 
@@ -85,6 +88,8 @@ fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
         (Some(reason), None) => wrong.push(format!("NO ANSWER yet: {reason}")),
         (None, None) => return vec![Line::from("connecting")],
         (None, Some(_)) => {
+            let warnings = it.brokers.iter().filter_map(|broker| broker.warning.clone());
+            wrong.extend(warnings.take(BROKER_WARNINGS_MAX));
             if leaderless + under > 0 {
                 wrong.push(format!(
                     "partitions: {leaderless} without a leader, {under} under-replicated"

@@ -91,6 +91,9 @@ fn decode_body(api: Api, body: Reader) -> Result<Decoded, Failure> {
             whole::<native::DescribeClusterRequest>(api, body)?;
             Request::DescribeCluster
         }
+        Api::CheckCluster => {
+            Request::CheckCluster(whole::<native::CheckClusterRequest>(api, body)?.stop)
+        }
         Api::DescribeReplicas => {
             let native::DescribeReplicasRequest { names, behind_only } = whole(api, body)?;
             Request::DescribeReplicas(describe_replicas::Request { names, behind_only })

@@ -10,7 +10,7 @@ mod topics;
 use thalweg_protocol::native::{self, RequestHeader};
 use thalweg_storage::Read;
 
-use self::cluster::{cluster, elected, rebuilding, removal, replicas, strays, voters};
+use self::cluster::{checked, cluster, elected, rebuilding, removal, replicas, strays, voters};
 use self::frames::frame;
 pub(crate) use self::frames::{encode_failure, encode_handshake};
 use self::records::{compacted, deleted, epoch_ends, fetched, listed, produced};
@@ -47,6 +47,7 @@ fn encode_response(header: &RequestHeader, response: Response) -> EncodedRespons
         }
         Response::Metadata(response) => read(Vec::new(), frame(header, &from_metadata(response))),
         Response::DescribeCluster(response) => read(Vec::new(), frame(header, &cluster(response))),
+        Response::CheckCluster(result) => read(Vec::new(), frame(header, &checked(result))),
         Response::DescribeReplicas(response) => {
             read(Vec::new(), frame(header, &replicas(response)))
         }

@@ -27,7 +27,7 @@ impl Server {
         let readiness = Readiness::new();
         let metrics = Metrics::new(&BrokerConfig::default());
         let stop = CancellationToken::new();
-        let sources = Sources::new(readiness.clone(), Arc::clone(&metrics));
+        let sources = Sources::new(readiness.clone(), Arc::clone(&metrics), Arc::default());
         let serving = tokio::spawn(serve_within(listener, sources, stop.clone(), idle_max));
         Self { address, readiness, metrics, stop, serving }
     }
@@ -86,6 +86,16 @@ async fn readiness_as_json() {
     server.readiness.ready("start");
     let (head, body) = server.ask("/readyz?format=json", "").await;
     assert_eq!((status(&head), body.as_str()), ("200", r#"{"ready":true,"reasons":[]}"#));
+}
+
+#[tokio::test]
+async fn starting_broker_does_not_say_that_it_can_stop() {
+    let server = Server::start().await;
+    let (head, body) = server.ask("/can-stop", "").await;
+    let expected = "cannot stop\nproblem: this broker has not finished its start\n";
+    assert_eq!((status(&head), body.as_str()), ("503", expected));
+    let (_, body) = server.ask("/can-stop?format=json", "").await;
+    assert!(body.starts_with(r#"{"ok":false,"problems":[{"code":"starting""#), "{body}");
 }
 
 #[tokio::test]

@@ -104,7 +104,8 @@ impl Listening {
         let Some(address) = &self.config.http_address else { return Ok(()) };
         let (socket, at) = bind_one(address, &self.control)?;
         let (readiness, metrics) = (self.readiness.clone(), Arc::clone(&self.metrics));
-        let serving = admin_http::serve(socket, readiness, metrics, self.stop_http.clone());
+        let (started, stop) = (Arc::clone(&self.clients), self.stop_http.clone());
+        let serving = admin_http::serve(socket, readiness, metrics, started, stop);
         tasks.spawn("http", self.control.handle(), serving);
         self.http_address = Some(at);
         Ok(())

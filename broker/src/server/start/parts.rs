@@ -10,7 +10,7 @@ use super::listening::Listening;
 use super::supervision::supervised;
 use crate::api::{ReadPool, Services};
 use crate::base::Tasks;
-use crate::cluster::{Heartbeats, Image};
+use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image};
 use crate::coordinator::{Coordinator, CoordinatorOptions};
 use crate::partition::{
     Compactor, CompactorHandle, CompactorOptions, Decompressor, Maintenance, MaintenanceOptions,
@@ -129,10 +129,27 @@ impl Parts {
         })
     }
 
+    pub(super) fn checker(&self, lease: &Arc<Heartbeats>) -> Arc<ClusterChecker> {
+        let (service, probe) = (Arc::clone(&self.membership.service), Arc::clone(&self.links));
+        Arc::new(ClusterChecker::new(service, Arc::clone(lease), probe))
+    }
+
+    /// Notes from now on since when brokers are fenced.
+    fn follow_downtimes(&self) -> Arc<Downtimes> {
+        let Listening { clock, metrics, control, stop, .. } = &self.listening;
+        let downtimes = Arc::new(Downtimes::default());
+        let (noting, images) = (Arc::clone(&downtimes), self.membership.metadata.subscribe());
+        let (clock, stop) = (Arc::clone(clock), stop.clone());
+        let follow = async move { stop.run_until_cancelled(noting.follow(images, &*clock)).await };
+        supervised(metrics).spawn("downtimes", control.handle(), follow);
+        downtimes
+    }
+
     /// Serves clients, including those that have connected since the broker listens.
     pub(super) fn serve_clients(
         &self,
         lease: Arc<Heartbeats>,
+        checker: Arc<ClusterChecker>,
         followers: Arc<LeaderSessions>,
         compactor: CompactorHandle,
         decompressor: Decompressor,
@@ -141,6 +158,8 @@ impl Parts {
             table: Arc::clone(&self.table),
             metadata: self.membership.metadata.clone(),
             lease,
+            checker,
+            downtimes: self.follow_downtimes(),
             followers,
             groups: self.coordinate(),
             compactor,

@@ -181,6 +181,7 @@ fn page_names_every_printed_field() {
         &status,
         &without("cluster status", &["offline_replicas", "lag_records", "remaining_ms"]),
     );
+    check(&broker, "cluster check", &["cluster", "check", "--stop", "1"]);
     check(&broker, "cluster elect", &["cluster", "elect", "events:0"]);
     check(&broker, "cluster rebuild", &["cluster", "rebuild", "1"]);
     check(&broker, "cluster voters", &["cluster", "voters"]);

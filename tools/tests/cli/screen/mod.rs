@@ -37,7 +37,7 @@ fn pages_are_sorted_filtered_opened_and_left() {
     top.until("all topics again", |screen| screen.contains("alarms"));
     top.press("4");
     top.until("brokers", |screen| {
-        screen.contains("ADDRESS") && screen.contains("up") && screen.contains(&broker.address)
+        screen.contains("ADDRESS") && screen.contains("online") && screen.contains(&broker.address)
     });
     top.press("2");
     top.until("the group", |screen| screen.contains("readers") && screen.contains("BEHIND"));

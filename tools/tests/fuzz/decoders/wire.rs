@@ -24,6 +24,7 @@ macro_rules! by_api {
             DescribeReplicas: DescribeReplicasRequest, ElectLeaders: ElectLeadersRequest,
             StrayReplicas: StrayReplicasRequest, RebuildReplicas: RebuildReplicasRequest,
             RemoveBroker: RemoveBrokerRequest, Voters: VotersRequest,
+            CheckCluster: CheckClusterRequest,
             CreateTopics: CreateTopicsRequest, DeleteTopics: DeleteTopicsRequest,
             AlterTopics: AlterTopicsRequest, DescribeTopics: DescribeTopicsRequest,
             Produce: ProduceRequest, Fetch: FetchRequest, ListOffsets: ListOffsetsRequest,

@@ -1,5 +1,7 @@
 //! Encodes responses about brokers and replicas.
 
+use std::time::Duration;
+
 use thalweg_protocol::native;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 
@@ -8,6 +10,7 @@ use crate::api::describe_replicas::{self, LedPartition};
 use crate::api::{
     describe_cluster, elect_leaders, rebuild_replicas, remove_broker, stray_replicas, voters,
 };
+use crate::cluster::{CheckResult, Finding};
 use crate::partition::FollowerStatus;
 
 pub(super) fn cluster(response: describe_cluster::Response) -> native::DescribeClusterResponse {
@@ -19,6 +22,7 @@ pub(super) fn cluster(response: describe_cluster::Response) -> native::DescribeC
         total_bytes: dir.total_bytes,
         free_bytes: dir.free_bytes,
         replicas: count(dir.replicas),
+        hangs: dir.hangs,
     };
     let broker = |described: describe_cluster::DescribedBroker| {
         let (host, port) = endpoint(&described.broker, &response.listener);
@@ -35,6 +39,11 @@ pub(super) fn cluster(response: describe_cluster::Response) -> native::DescribeC
             state: described.state.to_owned(),
             native_connections: described.native_connections,
             kafka_connections: described.kafka_connections,
+            is_fenced: described.broker.fenced,
+            fenced_ms: described.fenced_for.map(millis),
+            sickness: described.sickness.map(finding),
+            troubled: described.broker.troubled.clone(),
+            metadata_version_max: described.broker.metadata_version_max,
         }
     };
     native::DescribeClusterResponse {
@@ -46,8 +55,27 @@ pub(super) fn cluster(response: describe_cluster::Response) -> native::DescribeC
         partitions_under_replicated: count(response.under_replicated),
         partitions_below_min_isr: count(response.below_min_isr),
         topics_with_one_replica: count(response.topics_with_one_replica),
+        metadata_version: response.image.metadata_version(),
+        metadata_index: response.image.index().get(),
+        is_current: response.is_current,
+        time_ms: Some(response.time.get()),
         brokers: response.brokers.into_iter().map(broker).collect(),
     }
+}
+
+pub(super) fn checked(result: CheckResult) -> native::CheckClusterResponse {
+    native::CheckClusterResponse {
+        problems: result.problems.into_iter().map(finding).collect(),
+        warnings: result.warnings.into_iter().map(finding).collect(),
+    }
+}
+
+fn finding(finding: Finding) -> native::Finding {
+    native::Finding { code: finding.code.to_owned(), message: finding.message }
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 pub(super) fn replicas(response: describe_replicas::Response) -> native::DescribeReplicasResponse {
@@ -64,7 +92,7 @@ fn led_partition(led: &LedPartition) -> native::ReplicatedPartition {
         broker: follower.broker,
         in_sync: follower.is_in_sync(&led.entry.isr),
         log_end: follower.log_end.unwrap_or(Offset::NONE),
-        behind_ms: u64::try_from(follower.lag.as_millis()).unwrap_or(u64::MAX),
+        behind_ms: millis(follower.lag),
     };
     native::ReplicatedPartition {
         partition: led.entry.index,

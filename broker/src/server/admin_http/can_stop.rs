@@ -1,0 +1,51 @@
+//! The response of `/can-stop`.
+
+use std::fmt::Write;
+
+use axum::Json;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+
+use crate::cluster::{CheckResult, Finding};
+
+#[derive(Debug, Serialize)]
+struct Answer<'a> {
+    ok: bool,
+    problems: Vec<Line<'a>>,
+    warnings: Vec<Line<'a>>,
+}
+
+#[derive(Debug, Serialize)]
+struct Line<'a> {
+    code: &'a str,
+    message: &'a str,
+}
+
+/// The result while the broker starts, and has no metadata that it could rely on.
+pub(super) fn starting() -> CheckResult {
+    let problem = Finding::new("starting", "this broker has not finished its start");
+    CheckResult { problems: vec![problem], warnings: Vec::new() }
+}
+
+pub(super) fn respond(result: &CheckResult, is_json: bool) -> Response {
+    let ok = result.passes();
+    let status = if ok { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    if is_json {
+        let body =
+            Answer { ok, problems: lines(&result.problems), warnings: lines(&result.warnings) };
+        return (status, Json(body)).into_response();
+    }
+    let mut text = if ok { "can stop\n" } else { "cannot stop\n" }.to_owned();
+    for (kind, findings) in [("problem", &result.problems), ("warning", &result.warnings)] {
+        for finding in findings {
+            // Writing to a String cannot fail.
+            let _ = writeln!(text, "{kind}: {finding}");
+        }
+    }
+    (status, text).into_response()
+}
+
+fn lines(findings: &[Finding]) -> Vec<Line<'_>> {
+    findings.iter().map(|it| Line { code: it.code, message: &it.message }).collect()
+}

@@ -1,0 +1,200 @@
+//! Asks all brokers about the cluster at once, without depending on any single one.
+//!
+//! A sick broker may be silent, or answer with outdated metadata. So the survey takes the newest description, and waits
+//! only briefly for brokers that this description shows as fenced or sick.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::{FuturesUnordered, StreamExt};
+use thalweg_protocol::BrokerId;
+use thalweg_protocol::native::{
+    CheckClusterRequest, CheckClusterResponse, DescribeClusterRequest, DescribeClusterResponse,
+    DescribedBroker,
+};
+use tokio::time::timeout_at;
+
+use super::Admin;
+use super::cluster::ANSWER_MAX;
+use crate::attendance::responder;
+use crate::clock::{now, wall_clock};
+use crate::error::AdminError;
+use crate::metadata::address;
+
+/// The least time for a fenced or sick broker to answer.
+const UNWELL_ANSWER_MIN: Duration = Duration::from_millis(500);
+
+/// On a slow network, such a broker gets this many times what the quickest broker took: it needs a new connection.
+const ROUND_TRIPS: u32 = 4;
+
+/// The cluster, as all brokers that respond describe it together.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ClusterSurvey {
+    /// The newest description, with the log directories and connections of each broker that responds.
+    pub cluster: DescribeClusterResponse,
+    /// The brokers that do not respond, in ascending order. Another broker at the same address does not count.
+    pub silent: Vec<BrokerId>,
+    /// The wall clocks of the brokers that report theirs.
+    pub clocks: Vec<BrokerClock>,
+    /// For further questions. It asks only brokers that have responded and are up to date.
+    pub admin: Admin,
+}
+
+/// The difference between the wall clocks of a broker and this client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BrokerClock {
+    /// The broker.
+    pub broker: BrokerId,
+    /// How far its clock is ahead, in milliseconds; negative if it is behind.
+    pub ahead_ms: i64,
+    /// The largest possible error of that figure, because the request took time.
+    pub error_ms: i64,
+}
+
+/// The response of one broker.
+struct Answer {
+    address: Arc<str>,
+    cluster: DescribeClusterResponse,
+    clock: Option<BrokerClock>,
+}
+
+impl Admin {
+    /// Describes the cluster as all its brokers see it. Takes about half a second if a broker is fenced or sick, and at
+    /// most two seconds more than the quickest broker needs.
+    pub async fn survey(&self) -> Result<ClusterSurvey, AdminError> {
+        let request = DescribeClusterRequest {};
+        let (first_address, mut newest) =
+            self.router.ask_hedged("describe the cluster", &request).await?;
+        if newest.brokers.len() <= 1 {
+            let admin = self.among(vec![first_address]);
+            return Ok(ClusterSurvey { cluster: newest, silent: vec![], clocks: vec![], admin });
+        }
+        let answers = self.ask_brokers(&mut newest).await;
+        let (mut silent, mut useful) = (Vec::new(), Vec::new());
+        let is_any_current = answers.values().any(|answer| answer.cluster.is_current);
+        for broker in &mut newest.brokers {
+            broker.fenced_ms = fenced_ms(broker, &answers);
+            let Some(answer) = answers.get(&broker.id) else {
+                silent.push(broker.id);
+                self.router.pool().suspect(&address(&broker.host, broker.port));
+                continue;
+            };
+            take_own_figures(broker, &answer.cluster);
+            // Older releases do not tell whether their metadata is current, and cannot check the cluster.
+            let is_older_release = answer.cluster.metadata_version == 0;
+            let is_outdated = is_any_current && !answer.cluster.is_current && !is_older_release;
+            if broker.leaders == 0 && (is_outdated || is_unwell(broker)) {
+                self.router.pool().suspect(&answer.address);
+            } else {
+                let rank = (is_outdated, is_older_release, is_unwell(broker));
+                useful.push((rank, Arc::clone(&answer.address)));
+            }
+        }
+        useful.sort();
+        let mut useful: Vec<_> = useful.into_iter().map(|(_, address)| address).collect();
+        if useful.is_empty() {
+            useful.push(first_address);
+        }
+        let clocks = answers.values().filter_map(|answer| answer.clock).collect();
+        Ok(ClusterSurvey { cluster: newest, silent, clocks, admin: self.among(useful) })
+    }
+
+    /// Checks that the broker `stop` may be stopped: that no partition would lose its leader or fall below
+    /// `min.insync.replicas`, and that the voters would keep their majority. Without a broker, checks that nothing is
+    /// wrong at all. The check passes if the response has no problems.
+    pub async fn check_cluster(
+        &self,
+        stop: Option<BrokerId>,
+    ) -> Result<CheckClusterResponse, AdminError> {
+        let admin = self.survey().await?.admin;
+        let request = CheckClusterRequest { stop };
+        admin.router.ask_cluster("check the cluster", admin.any(), &request, |it, _| Ok(it)).await
+    }
+
+    /// Asks each broker that `newest` lists, and replaces `newest` by each newer description.
+    async fn ask_brokers(
+        &self,
+        newest: &mut DescribeClusterResponse,
+    ) -> BTreeMap<BrokerId, Answer> {
+        let started_at = now();
+        let limit = self.router.options().request_timeout.min(ANSWER_MAX);
+        let mut unwell_limit = limit;
+        let (mut asked, mut ended) = (BTreeSet::new(), BTreeSet::new());
+        let (mut calls, mut answers) = (FuturesUnordered::new(), BTreeMap::new());
+        loop {
+            for broker in &newest.brokers {
+                let at = (broker.id, address(&broker.host, broker.port));
+                if asked.insert(at.clone()) {
+                    calls.push(self.ask_broker(at.0, at.1, limit));
+                }
+            }
+            let is_awaited = |it: &DescribedBroker| {
+                !is_unwell(it) && !ended.contains(&(it.id, address(&it.host, it.port)))
+            };
+            let wait = if newest.brokers.iter().any(is_awaited) { limit } else { unwell_limit };
+            let Ok(Some((at, answer))) = timeout_at(started_at + wait, calls.next()).await else {
+                return answers;
+            };
+            if let Some(answer) = answer {
+                let round_trips = (now() - started_at) * ROUND_TRIPS;
+                unwell_limit = unwell_limit.min(round_trips.max(UNWELL_ANSWER_MIN));
+                if recency(&answer.cluster) > recency(newest) {
+                    newest.clone_from(&answer.cluster);
+                }
+                answers.insert(at.0, answer);
+            }
+            ended.insert(at);
+        }
+    }
+
+    /// Returns the broker and its address, and its response if it is this broker that responds there.
+    async fn ask_broker(
+        &self,
+        broker: BrokerId,
+        address: Arc<str>,
+        limit: Duration,
+    ) -> ((BrokerId, Arc<str>), Option<Answer>) {
+        let (request, sent) = (DescribeClusterRequest {}, wall_clock().get());
+        let answer = self.router.pool().call_within(&address, &request, limit).await;
+        let error_ms = (wall_clock().get() - sent) / 2;
+        let answer = answer.ok().filter(|it| responder(it) == Some(broker)).map(|cluster| {
+            let clock = cluster.time_ms.map(|time_ms| BrokerClock {
+                broker,
+                ahead_ms: time_ms.saturating_sub(sent + error_ms),
+                error_ms,
+            });
+            Answer { address: Arc::clone(&address), cluster, clock }
+        });
+        ((broker, address), answer)
+    }
+}
+
+/// Whether the cluster knows that something is wrong with the broker.
+fn is_unwell(broker: &DescribedBroker) -> bool {
+    broker.sickness.is_some() || matches!(broker.state.as_str(), "fenced" | "stopping")
+}
+
+/// Orders descriptions from the oldest to the newest. Older releases report no index; their controller is taken to know best.
+fn recency(cluster: &DescribeClusterResponse) -> (bool, bool, u64) {
+    let is_controller = responder(cluster) == Some(cluster.controller);
+    (cluster.is_current, is_controller && cluster.metadata_version == 0, cluster.metadata_index)
+}
+
+/// The longest time for which any broker has seen this start of `broker` fenced. Brokers that started later know none.
+fn fenced_ms(broker: &DescribedBroker, answers: &BTreeMap<BrokerId, Answer>) -> Option<u64> {
+    let views = answers.values().flat_map(|answer| &answer.cluster.brokers);
+    let views =
+        views.filter(|it| broker.is_fenced && (it.id, it.epoch) == (broker.id, broker.epoch));
+    views.filter_map(|it| it.fenced_ms).max()
+}
+
+/// Adds what only the broker itself knows.
+fn take_own_figures(broker: &mut DescribedBroker, its_view: &DescribeClusterResponse) {
+    if let Some(own) = its_view.brokers.iter().find(|it| it.id == broker.id) {
+        broker.directories.clone_from(&own.directories);
+        broker.native_connections = own.native_connections;
+        broker.kafka_connections = own.kafka_connections;
+    }
+}

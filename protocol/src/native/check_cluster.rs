@@ -1,0 +1,34 @@
+//! Whether the cluster is healthy, and whether it can spare a broker.
+
+use super::wire::message;
+use super::{Api, Request};
+use crate::BrokerId;
+
+message! {
+    /// Has a broker check the cluster. Changes nothing.
+    pub struct CheckClusterRequest {
+        /// The broker that is about to be stopped; `None` checks that nothing is wrong at all.
+        pub stop: Option<BrokerId>,
+    }
+
+    /// The result of the check.
+    pub struct CheckClusterResponse {
+        /// The reasons why the check fails; empty if it passes.
+        pub problems: Vec<Finding>,
+        /// Consequences of the stop that no waiting would avoid.
+        pub warnings: Vec<Finding>,
+    }
+
+    /// Something that an operator should know about the cluster or a broker.
+    pub struct Finding {
+        /// Its kind, for programs, such as `no-majority`. Later releases may add kinds.
+        pub code: String,
+        /// A message for people.
+        pub message: String,
+    }
+}
+
+impl Request for CheckClusterRequest {
+    const API: Api = Api::CheckCluster;
+    type Response = CheckClusterResponse;
+}

@@ -1,0 +1,199 @@
+//! The state of a broker in the words that `cluster status` and `top` share.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::Serialize;
+use thalweg_client::DescribedBroker;
+
+use crate::values;
+
+/// The state of a broker, from the metadata and from whether the broker answers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum BrokerState {
+    Online,
+    /// It has returned with an older copy of a disk, and copies the missing records.
+    Restoring,
+    /// It hands over its duties, and still answers.
+    Stopping,
+    /// It answers, but has no contact with the controller or is still opening its logs.
+    Fenced,
+    /// It runs, but other brokers take over its duties, for this reason.
+    Sick(String),
+    /// It does not answer, although the metadata shows nothing wrong.
+    Silent,
+    /// It has stopped, crashed or is cut off, for this time if that is known.
+    Down(Option<Duration>),
+}
+
+impl BrokerState {
+    pub(crate) fn of(broker: &DescribedBroker, answers: bool) -> Self {
+        let is_fenced = broker.is_fenced || broker.state == "fenced";
+        let is_stopping = broker.state == "stopping";
+        match cause_of_sickness(broker) {
+            _ if !answers && (is_fenced || is_stopping) => {
+                Self::Down(broker.fenced_ms.map(Duration::from_millis))
+            }
+            _ if is_stopping => Self::Stopping,
+            Some(cause) => Self::Sick(cause),
+            None if !answers => Self::Silent,
+            None if is_fenced => Self::Fenced,
+            None if broker.state == "restoring" => Self::Restoring,
+            None => Self::Online,
+        }
+    }
+
+    /// One word, for programs.
+    const fn name(&self) -> &'static str {
+        match self {
+            Self::Online => "online",
+            Self::Restoring => "restoring",
+            Self::Stopping => "stopping",
+            Self::Fenced => "fenced",
+            Self::Sick(_) => "sick",
+            Self::Silent => "silent",
+            Self::Down(_) => "down",
+        }
+    }
+
+    /// A sentence about the broker, if it runs and something is wrong with it.
+    pub(crate) fn warning(&self, broker: &DescribedBroker) -> Option<String> {
+        let DescribedBroker { id, host, port, .. } = broker;
+        match self {
+            Self::Sick(cause) => Some(format!("broker {id} is sick: {cause}")),
+            Self::Silent => Some(format!("broker {id} does not answer at {host}:{port}")),
+            _ => None,
+        }
+    }
+
+    /// The reason why the broker is sick.
+    fn cause(&self) -> Option<&str> {
+        if let Self::Sick(cause) = self { Some(cause) } else { None }
+    }
+}
+
+impl fmt::Display for BrokerState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Down(Some(time)) => write!(f, "down for {}", values::age(*time)),
+            Self::Silent => f.write_str("no answer"),
+            _ => f.write_str(self.name()),
+        }
+    }
+}
+
+/// The fields about a broker's state in JSON.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct ShownState {
+    health: &'static str,
+    down_ms: Option<u64>,
+    sickness: Option<String>,
+    sickness_code: Option<String>,
+}
+
+impl ShownState {
+    pub(crate) fn of(broker: &DescribedBroker, answers: bool) -> Self {
+        let state = BrokerState::of(broker, answers);
+        let code = broker.sickness.as_ref().map_or("troubled", |it| &it.code);
+        Self {
+            health: state.name(),
+            down_ms: broker.fenced_ms.filter(|_| matches!(state, BrokerState::Down(_))),
+            sickness: state.cause().map(str::to_owned),
+            sickness_code: state.cause().map(|_| code.to_owned()),
+        }
+    }
+}
+
+/// The broker's own report names the directory, so it is preferred to what the metadata says.
+fn cause_of_sickness(broker: &DescribedBroker) -> Option<String> {
+    if let Some(directory) = broker.directories.iter().find(|it| it.hangs) {
+        return Some(format!("the disk of {} hangs", directory.path));
+    }
+    let sickness = broker.sickness.as_ref()?;
+    let full = broker.directories.iter().find(|it| it.state == "read-only");
+    let full = full.map(|directory| format!("the disk of {} is full", directory.path));
+    full.or_else(|| Some(sickness.message.clone()))
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use thalweg_client::{
+        BrokerEpoch, BrokerId, ClusterDescription, ClusterId, DescribedDirectory, DirectoryId,
+        Finding,
+    };
+
+    use super::*;
+
+    /// A broker in this state of the metadata.
+    pub(crate) fn broker(id: i32, state: &str) -> DescribedBroker {
+        DescribedBroker {
+            id: BrokerId::new(id),
+            epoch: BrokerEpoch::new(1),
+            host: "10.0.0.1".to_owned(),
+            port: 9092,
+            rack: None,
+            version: String::new(),
+            leaders: 0,
+            replicas: 0,
+            directories: Vec::new(),
+            state: state.to_owned(),
+            native_connections: 0,
+            kafka_connections: 0,
+            is_fenced: state == "fenced",
+            fenced_ms: None,
+            sickness: None,
+            troubled: Vec::new(),
+            metadata_version_max: 0,
+        }
+    }
+
+    /// A cluster of these brokers without topics. Broker 1 is the controller.
+    pub(crate) fn cluster(brokers: Vec<DescribedBroker>) -> ClusterDescription {
+        ClusterDescription {
+            cluster: ClusterId::NONE,
+            controller: BrokerId::new(1),
+            brokers,
+            topics: 0,
+            partitions: 0,
+            partitions_leaderless: 0,
+            partitions_under_replicated: 0,
+            partitions_below_min_isr: 0,
+            topics_with_one_replica: 0,
+            metadata_version: 0,
+            metadata_index: 0,
+            is_current: true,
+            time_ms: None,
+        }
+    }
+
+    #[test]
+    fn dead_broker_is_never_stopping_or_online() {
+        let words = |state, answers| BrokerState::of(&broker(1, state), answers).to_string();
+        let states = ["online", "restoring", "stopping", "fenced"];
+        assert_eq!(states.map(|state| words(state, true)), states);
+        let silent = states.map(|state| words(state, false));
+        assert_eq!(silent, ["no answer", "no answer", "down", "down"]);
+        let (is_fenced, fenced_ms) = (true, Some(370_000));
+        let stopped = DescribedBroker { is_fenced, fenced_ms, ..broker(1, "stopping") };
+        assert_eq!(BrokerState::of(&stopped, false).to_string(), "down for 6 min");
+    }
+
+    #[test]
+    fn sick_broker_has_a_cause_even_if_it_is_silent() {
+        let sickness =
+            Finding { code: "unreachable".into(), message: "its port is blocked".into() };
+        let mut sick = DescribedBroker { sickness: Some(sickness), ..broker(1, "online") };
+        assert_eq!(BrokerState::of(&sick, false).cause(), Some("its port is blocked"));
+        sick.directories.push(DescribedDirectory {
+            id: DirectoryId::NONE,
+            path: "/data".to_owned(),
+            state: "online".to_owned(),
+            reason: String::new(),
+            total_bytes: 0,
+            free_bytes: 0,
+            replicas: 0,
+            hangs: true,
+        });
+        assert_eq!(BrokerState::of(&sick, true).cause(), Some("the disk of /data hangs"));
+    }
+}

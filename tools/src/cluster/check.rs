@@ -1,0 +1,112 @@
+//! `thalweg cluster check`: whether the cluster is healthy, or can spare a broker, as an exit code.
+
+use std::time::Duration;
+
+use clap::Args;
+use serde::Serialize;
+use thalweg_client::{Admin, AdminError, BrokerId, CallError, ClusterCheck, Finding};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+
+/// The pause between two checks with `--wait`.
+const PAUSE: Duration = Duration::from_millis(500);
+
+/// Options of `thalweg cluster check`.
+#[derive(Debug, Args)]
+#[command(mut_arg("timeout", |timeout| timeout.default_value_if("wait", "true", "10min")))]
+pub(crate) struct CheckArgs {
+    /// Check that this broker may be stopped, instead of that nothing is wrong at all
+    #[arg(long, value_name = "BROKER", value_parser = clap::value_parser!(i32).range(0..))]
+    stop: Option<i32>,
+    /// Repeat the check until it passes, for 10min or until --timeout
+    #[arg(long)]
+    wait: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+#[derive(Serialize)]
+struct Shown<'a> {
+    ok: bool,
+    stop: Option<i32>,
+    problems: Vec<ShownFinding<'a>>,
+    warnings: Vec<ShownFinding<'a>>,
+}
+
+#[derive(Serialize)]
+struct ShownFinding<'a> {
+    code: &'a str,
+    message: &'a str,
+}
+
+impl CheckArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let admin = self.connect.client()?.admin();
+        let deadline = Instant::now() + self.connect.timeout;
+        let mut result = self.check(&admin).await?;
+        let mut told = None;
+        while let Some(problem) = result.problems.first().filter(|_| self.wait) {
+            if told.as_ref() != Some(&problem.code) {
+                console.note(&format!("waiting: {}", problem.message));
+                told = Some(problem.code.clone());
+            }
+            let again = async {
+                sleep(PAUSE).await;
+                self.check(&admin).await
+            };
+            let Ok(next) = timeout_at(deadline, again).await else { break };
+            result = next?;
+        }
+        let shown = self.show(&result, console);
+        // The exit code must say no even if nobody reads the output.
+        if result.problems.is_empty() { shown } else { Err(Failure::Logged(1)) }
+    }
+
+    async fn check(&self, admin: &Admin) -> Result<ClusterCheck, Failure> {
+        let result = match admin.check_cluster(self.stop.map(BrokerId::new)).await {
+            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => {
+                return Err(Failure::failed(
+                    "no broker that answers runs a release that can check the cluster\n  \
+                     hint: stop a broker only while `thalweg cluster status` shows 0 under-replicated partitions",
+                ));
+            }
+            result => result?,
+        };
+        if let [only] = result.problems.as_slice()
+            && only.code == "unknown-broker"
+        {
+            return Err(Failure::usage(format!(
+                "{}; `thalweg cluster status` lists the brokers",
+                only.message
+            )));
+        }
+        Ok(result)
+    }
+
+    fn show(&self, result: &ClusterCheck, console: &mut Console) -> Result<(), Failure> {
+        let (ok, stop) = (result.problems.is_empty(), self.stop);
+        if console.is_json() {
+            let (problems, warnings) = (shown(&result.problems), shown(&result.warnings));
+            return console.json(&Shown { ok, stop, problems, warnings });
+        }
+        console.line(&match (stop, ok) {
+            (Some(broker), true) => format!("broker {broker} can be stopped"),
+            (Some(broker), false) => format!("broker {broker} cannot be stopped now"),
+            (None, true) => "the cluster is healthy".to_owned(),
+            (None, false) => "the cluster is not healthy".to_owned(),
+        })?;
+        for (kind, findings) in [("problem", &result.problems), ("warning", &result.warnings)] {
+            for finding in findings {
+                console.line(&format!("{kind}: {}", finding.message))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn shown(findings: &[Finding]) -> Vec<ShownFinding<'_>> {
+    findings.iter().map(|it| ShownFinding { code: &it.code, message: &it.message }).collect()
+}
