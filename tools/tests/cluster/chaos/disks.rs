@@ -1,7 +1,9 @@
-//! A small disk for each broker, which can be filled.
+//! A small disk for each broker, which can be filled or frozen.
 
 use std::fs::File;
+use std::io::Read;
 use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
 
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::io::Errno;
@@ -16,7 +18,21 @@ const BYTES: u64 = 1 << 30;
 /// The smallest unit of space.
 const BLOCK_BYTES: u64 = 4096;
 
+/// Freezes the file system `$0` until standard input ends. So it thaws even if the test is killed.
+const FREEZE: &str = r#"trap '' INT TERM HUP PIPE; PATH=$PATH:/usr/sbin:/sbin
+fsfreeze -f "$0" || exit; echo; read -r _; fsfreeze -u "$0""#;
+
 pub struct Disks(Vec<Image>);
+
+/// A file system on which every write blocks, until this is dropped.
+pub struct Frozen(Child);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        // Waiting closes the standard input.
+        drop(self.0.wait());
+    }
+}
 
 impl Disks {
     /// Creates the disks. If this machine does not allow that, prints the reason and returns `None`; with `FAULTS=required` it
@@ -25,7 +41,7 @@ impl Disks {
         match (0..BROKERS).map(|_| Image::with_bytes(BYTES)).collect() {
             Ok(images) => Some(Self(images)),
             Err(reason) => {
-                say(&format!("FULL DISKS DID NOT RUN: {reason}"));
+                say(&format!("FULL AND FROZEN DISKS DID NOT RUN: {reason}"));
                 let required = std::env::var("FAULTS").is_ok_and(|value| value == "required");
                 assert!(!required, "FAULTS=required, but: {reason}");
                 None
@@ -54,6 +70,16 @@ impl Disks {
     /// Gives the space back.
     pub fn free(&self, place: usize) {
         std::fs::remove_file(self.filler(place)).unwrap();
+    }
+
+    pub fn freeze(&self, place: usize) -> Frozen {
+        let mut command = Command::new("sh");
+        command.args(["-c", FREEZE]).arg(self.0[place].mount_point());
+        let mut frozen =
+            Frozen(command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());
+        let mut confirmation = frozen.0.stdout.take().unwrap();
+        confirmation.read_exact(&mut [0]).expect("fsfreeze has failed");
+        frozen
     }
 
     fn filler(&self, place: usize) -> PathBuf {

@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_client::{Admin, LeaderChoice};
-use tokio::time::{Instant, interval, sleep, timeout};
+use thalweg_client::{Admin, Client, LeaderChoice};
+use thalweg_test::history::TopicPartition;
+use tokio::time::{interval, sleep, timeout};
 
-use super::disks::Disks;
+use super::bits::{Among, Flip};
+use super::disks::{Disks, Frozen};
 use super::journal::Journal;
+use super::readers::read_at;
 use super::writers::Writers;
 use super::{PARTITIONS, TOPICS};
-use crate::brokers::{BROKERS, Cluster, id, in_sync, place, voters};
+use crate::brokers::{BROKERS, Cluster, id, in_sync, place, until};
 use crate::network::{Direction, Peer};
 use crate::support::{DEADLINE, say};
 
@@ -24,9 +27,50 @@ pub enum Fault {
     OneWay,
     /// No data arrives from or at the other brokers. Half of the time, clients cannot reach the broker either.
     Isolated,
+    /// Other brokers cannot connect to the broker, and half of the time neither can clients. Its own connections work.
+    BlockedPort,
     FullDisk,
+    /// Syncs do not return.
+    HangingSyncs,
+    /// Writes do not return.
+    FrozenDisk,
+    /// Each sync takes up to a second.
+    SlowDisk,
+    /// The broker is killed, and a bit of any committed batch is wrong when it returns.
+    FlippedBit,
+    /// All brokers are killed at the same moment.
+    CrashOfAll,
+    /// The same, and on this broker a bit of a batch that was just committed is wrong.
+    CrashWithBit,
     /// All brokers are stopped and started, one after the other, beginning with this one.
     RollingRestart,
+}
+
+impl Fault {
+    const ALL: [Self; 13] = [
+        Self::Killed,
+        Self::Paused,
+        Self::OneWay,
+        Self::Isolated,
+        Self::BlockedPort,
+        Self::FullDisk,
+        Self::HangingSyncs,
+        Self::FrozenDisk,
+        Self::SlowDisk,
+        Self::FlippedBit,
+        Self::CrashOfAll,
+        Self::CrashWithBit,
+        Self::RollingRestart,
+    ];
+}
+
+/// The next fault.
+#[derive(Clone, Copy, Debug)]
+pub struct Plan {
+    pub fault: Fault,
+    pub target: Target,
+    /// Whether a fault of a single broker lasts until all partitions are written to in spite of it.
+    pub must_be_overcome: bool,
 }
 
 /// The broker that a fault hits.
@@ -55,11 +99,30 @@ const LENGTH_MS: std::ops::Range<u64> = 300..3_500;
 /// How long to wait for a batch in flight. If a broker has lost its leaderships, another one is chosen.
 const IN_FLIGHT_WAIT: Duration = Duration::from_secs(10);
 
+/// The range from which the time of a sync on a slow disk is chosen, in milliseconds.
+const SLOW_SYNC_MS: std::ops::Range<i64> = 300..1_000;
+
+/// The length of a slow disk that must be overcome. Writes go on anyway, and the controller reacts only after seconds.
+const SLOW_DISK_LENGTH: Duration = Duration::from_secs(7);
+
+/// The interval between two questions to the brokers.
+const ASK_EVERY: Duration = Duration::from_millis(100);
+
+/// A fault under way: the things that its repair needs.
+#[derive(Default)]
+struct Injected {
+    frozen: Option<Frozen>,
+    flip: Option<Flip>,
+    /// The number of syncs that the shim had hindered before.
+    hindered_syncs: i64,
+}
+
 pub struct Chaos<'a> {
     cluster: &'a mut Cluster,
     disks: Option<&'a Disks>,
     writers: &'a Writers,
     journal: &'a Journal,
+    client: Client,
     admin: Admin,
 }
 
@@ -70,60 +133,179 @@ impl<'a> Chaos<'a> {
         writers: &'a Writers,
         journal: &'a Journal,
     ) -> Self {
-        let admin = cluster.client().admin();
-        Self { cluster, disks, writers, journal, admin }
+        let client = cluster.client();
+        Self { cluster, disks, writers, journal, admin: client.admin(), client }
     }
 
-    /// The faults that this machine allows.
+    /// The faults that this machine allows. `FAULT` selects those whose names contain it.
     pub fn faults(&self) -> Vec<Fault> {
-        use Fault::{FullDisk, Isolated, Killed, OneWay, Paused, RollingRestart};
-        let mut faults = vec![Killed, Paused, OneWay, Isolated, RollingRestart];
-        faults.extend(self.disks.map(|_| FullDisk));
+        let selected = std::env::var("FAULT").unwrap_or_default();
+        let needs_disks = |fault: &Fault| matches!(fault, Fault::FullDisk | Fault::FrozenDisk);
+        let possible = Fault::ALL.into_iter().filter(|it| self.disks.is_some() || !needs_disks(it));
+        let faults: Vec<_> = possible.filter(|it| format!("{it:?}").contains(&selected)).collect();
+        assert!(!faults.is_empty(), "FAULT={selected} selects none of {:?}", Fault::ALL);
         faults
     }
 
-    /// Makes a broker fail, repairs it, and waits until every partition is written to again.
-    pub async fn fail(&mut self, fault: Fault, target: Target, random: &mut Rng) -> Hit {
+    /// Makes a broker fail, repairs it, and waits until every partition is written to again. Also returns the longest time
+    /// without writes while two brokers were healthy.
+    pub async fn fail(&mut self, plan: Plan, random: &mut Rng) -> (Hit, Duration) {
+        let Plan { fault, target, .. } = plan;
+        // The promises hold for one damaged disk, with the other two replicas in sync.
+        if matches!(fault, Fault::FlippedBit | Fault::CrashWithBit) {
+            self.until_healthy(None).await;
+        }
         let hit = self.aim(target, random).await;
-        let victim = hit.place;
-        let length = Duration::from_millis(random.u64(LENGTH_MS));
-        let (began_at, began) = (self.journal.now(), Instant::now());
+        let (victim, began_at) = (hit.place, self.journal.now());
+        let role = if hit.is_controller { ", the controller" } else { "" };
+        let situation = format!("{:<14}  broker {}{role}", format!("{fault:?}"), id(victim));
+        let hits_all = matches!(fault, Fault::CrashOfAll | Fault::CrashWithBit);
+        let is_measured = plan.must_be_overcome && !hits_all;
+        let length = match fault {
+            Fault::RollingRestart => Duration::ZERO,
+            Fault::SlowDisk if is_measured => SLOW_DISK_LENGTH,
+            _ => Duration::from_millis(random.u64(LENGTH_MS)),
+        };
+        self.writers.measure_from_now();
+        let injected = self.inject(fault, victim, random).await;
+        // Clients that still reach the broker can go on, or their acknowledgements arrive after the fault.
+        if random.bool() || is_measured {
+            self.cluster.release_acknowledgements();
+        }
+        sleep(length).await;
+        if is_measured {
+            self.writers.go_on_in_time(&format!("{situation}, while it lasts")).await;
+        }
+        let flip = self.repair(fault, victim, injected).await;
+        self.cluster.release_acknowledgements();
+        let lasted = self.journal.now().saturating_sub(began_at);
+        if !is_measured {
+            self.writers.measure_from_now();
+        }
+        let mut gap = self.writers.go_on_in_time(&format!("{situation}, after the repair")).await;
+        if let Some(flip) = flip {
+            self.until_repaired(&flip, victim).await;
+            gap = self
+                .writers
+                .go_on_in_time(&format!("{situation}, while the bit is repaired"))
+                .await;
+        }
+        let since = if is_measured { "" } else { " after that" };
+        say(&format!(
+            "{:4} s  {situation}, {lasted:.1?}; no writes for {gap:.1?}{since}",
+            began_at.as_secs()
+        ));
+        (hit, gap)
+    }
+
+    async fn inject(&mut self, fault: Fault, victim: usize, random: &mut Rng) -> Injected {
+        let hindered_syncs = self.cluster.shim(victim).hindered_syncs();
+        let mut injected = Injected { hindered_syncs, ..Injected::default() };
         match fault {
             Fault::Killed => self.cluster.kill(victim),
             Fault::Paused => self.cluster.pause(victim),
-            Fault::OneWay | Fault::Isolated => {
-                self.cluster.block(&blocked(fault, victim, random));
+            Fault::OneWay | Fault::Isolated => self.cluster.block(&blocked(fault, victim, random)),
+            Fault::BlockedPort => {
+                let callers =
+                    (0..BROKERS).map(Peer::Broker).chain(random.bool().then_some(Peer::Client));
+                self.cluster.block_port(victim, &callers.collect::<Vec<_>>());
             }
             Fault::FullDisk => self.fill_disk(victim),
+            Fault::HangingSyncs => self.cluster.shim(victim).hold_syncs(),
+            Fault::FrozenDisk => injected.frozen = Some(self.disks().freeze(victim)),
+            Fault::SlowDisk => self.cluster.shim(victim).delay_syncs(random.i64(SLOW_SYNC_MS)),
+            Fault::FlippedBit | Fault::CrashWithBit => {
+                injected.flip = Some(self.flip_bit(fault, victim, random).await);
+            }
+            Fault::CrashOfAll => self.cluster.kill_all(),
             Fault::RollingRestart => self.restart_all(victim).await,
         }
-        // Clients that still reach the broker can go on, or their acknowledgements arrive after the fault.
-        if random.bool() {
-            self.cluster.release_acknowledgements();
-        }
-        if fault != Fault::RollingRestart {
-            sleep(length).await;
-        }
+        injected
+    }
+
+    /// Ends the fault. Returns the flipped bit, which the brokers have to repair.
+    async fn repair(&mut self, fault: Fault, victim: usize, injected: Injected) -> Option<Flip> {
         match fault {
-            Fault::Killed => self.cluster.start_one(victim),
+            Fault::Killed | Fault::FlippedBit => self.cluster.start_one(victim),
             Fault::Paused => self.cluster.resume(victim),
-            Fault::OneWay | Fault::Isolated => self.cluster.block(&[]),
+            Fault::OneWay | Fault::Isolated | Fault::BlockedPort => self.cluster.block(&[]),
             Fault::FullDisk => self.disks().free(victim),
+            Fault::HangingSyncs | Fault::SlowDisk => {
+                let shim = self.cluster.shim(victim);
+                let has_fired = || (shim.hindered_syncs() > injected.hindered_syncs).then_some(());
+                until("the broker syncs", has_fired).await;
+                shim.release_syncs();
+            }
+            Fault::FrozenDisk => drop(injected.frozen),
+            Fault::CrashOfAll | Fault::CrashWithBit => {
+                // The victim starts first, so that it has the best chance to lead.
+                let order: Vec<_> = (0..BROKERS).map(|next| (victim + next) % BROKERS).collect();
+                self.cluster.start_together(&order);
+            }
             Fault::RollingRestart => {}
         }
-        self.cluster.release_acknowledgements();
-        let (lasted, repaired) = (began.elapsed(), Instant::now());
-        self.writers.go_on().await;
+        injected.flip
+    }
+
+    /// Kills the victim or all brokers, and flips a bit on the victim's disk.
+    async fn flip_bit(&mut self, fault: Fault, victim: usize, random: &mut Rng) -> Flip {
+        let is_crash_of_all = fault == Fault::CrashWithBit;
+        // Only `synced` topics promise to survive both faults together.
+        let topic = TOPICS[if is_crash_of_all { 0 } else { random.usize(..TOPICS.len()) }];
+        let mut partitions = in_sync(&self.admin, topic).await.partitions;
+        random.shuffle(&mut partitions);
+        let chosen = partitions.iter().max_by_key(|it| it.leader == id(victim)).unwrap();
+        let partition = TopicPartition { topic, partition: chosen.partition.get() };
+        let among = if is_crash_of_all { Among::Newest } else { Among::All };
+        if is_crash_of_all {
+            self.cluster.kill_all();
+        } else {
+            self.cluster.kill(victim);
+        }
+        let batches = (among, chosen.high_watermark.get());
+        let flip = Flip::make(self.cluster.data(victim), partition, batches, random);
+        let flip = flip.unwrap_or_else(|| panic!("no committed batch to damage: {chosen:?}"));
         say(&format!(
-            "{:4} s  {:<14}  broker {}{}, {:.1} s; all partitions are written to {:.1} s later",
-            began_at.as_secs(),
-            format!("{fault:?}"),
-            id(victim),
-            if hit.is_controller { ", the controller" } else { "" },
-            lasted.as_secs_f64(),
-            repaired.elapsed().as_secs_f64(),
+            "        flipped a bit in byte {} of the batch at {} of {partition:?}",
+            flip.byte, flip.offset
         ));
-        hit
+        flip
+    }
+
+    /// Has the damaged batch read from the victim until the victim has the original again.
+    async fn until_repaired(&self, flip: &Flip, victim: usize) {
+        let TopicPartition { topic, partition } = flip.partition;
+        let repairing = async {
+            let mut ticks = interval(ASK_EVERY);
+            while !flip.is_repaired() {
+                ticks.tick().await;
+                // This fails while the victim is not in sync.
+                drop(
+                    self.admin
+                        .elect_leader(topic, partition, LeaderChoice::Broker(id(victim)))
+                        .await,
+                );
+                read_at(&self.client, self.journal, flip.partition, flip.offset).await;
+                self.journal.check_troubles();
+            }
+        };
+        timeout(DEADLINE, repairing).await.expect("the flipped bit is not repaired");
+    }
+
+    /// Waits until `cluster check` passes, for the stop of this broker or for the whole cluster.
+    pub async fn until_healthy(&self, stop: Option<usize>) {
+        let (mut ticks, mut last) = (interval(ASK_EVERY), None);
+        let checking = async {
+            loop {
+                ticks.tick().await;
+                let checked = self.admin.check_cluster(stop.map(id)).await;
+                if last.insert(checked).as_ref().is_ok_and(|it| it.problems.is_empty()) {
+                    return;
+                }
+            }
+        };
+        let passed = timeout(DEADLINE, checking).await;
+        assert!(passed.is_ok(), "the check of the cluster does not pass: {last:?}");
     }
 
     /// Chooses a broker. Holds back its acknowledgements, and waits until there is one.
@@ -153,12 +335,12 @@ impl<'a> Chaos<'a> {
     }
 
     async fn choose(&self, target: Target, random: &mut Rng) -> usize {
+        self.until_healthy(None).await;
         let mut leaders = Vec::new();
         for topic in TOPICS {
             let partitions = in_sync(&self.admin, topic).await.partitions;
             leaders.extend(partitions.iter().map(|it| place(it.leader)));
         }
-        voters(&self.admin).await;
         let controller = controller(&self.admin).await;
         if target == Target::Leader {
             return leaders[random.usize(..leaders.len())];
@@ -174,7 +356,7 @@ impl<'a> Chaos<'a> {
     }
 
     fn disks(&self) -> &'a Disks {
-        self.disks.expect("this fault needs disks that can be filled")
+        self.disks.expect("this fault needs disks of its own")
     }
 
     /// Fills the disk, and waits until the broker has noticed.
@@ -186,12 +368,10 @@ impl<'a> Chaos<'a> {
         });
     }
 
-    /// Restarts all brokers, each when all replicas are in sync.
+    /// Restarts all brokers, each as soon as `cluster check` allows it.
     async fn restart_all(&mut self, first: usize) {
         for place in (0..BROKERS).map(|next| (first + next) % BROKERS) {
-            for topic in TOPICS {
-                in_sync(&self.admin, topic).await;
-            }
+            self.until_healthy(Some(place)).await;
             self.cluster.stop_one(place);
             self.cluster.start_one(place);
             self.cluster.release_acknowledgements();

@@ -4,15 +4,20 @@
 //! `SEED` chooses the faults, their order, their length and the brokers. The run ends after `MINUTES`, or after `N` faults;
 //! without either, after one fault of each kind. The first fault of each kind hits the controller, because a run in which one
 //! never does fails as vacuous.
+//!
+//! No partition may be without writes for more than 15 s (`GAP_SECONDS`) while two brokers are healthy. To show that, the first
+//! fault of each kind, and half of the later ones, last until all partitions are written to in spite of it.
 
+mod bits;
 mod disks;
 mod faults;
-mod journal;
+pub mod journal;
 mod member;
-mod readers;
+mod progress;
+pub mod readers;
 mod tally;
-mod verdict;
-mod writers;
+pub mod verdict;
+pub mod writers;
 
 use std::time::Duration;
 
@@ -24,7 +29,7 @@ use tokio::time::Instant;
 use crate::brokers::{BROKERS, Cluster, lead};
 use crate::support::{number, say};
 use disks::Disks;
-use faults::{Chaos, Target};
+use faults::{Chaos, Plan, Target};
 use journal::Journal;
 use readers::Readers;
 use tally::Tally;
@@ -32,7 +37,7 @@ use verdict::Verdict;
 use writers::Writers;
 
 /// A topic that is acknowledged when it is synced on disk, and one that is acknowledged when it is in memory.
-const TOPICS: [&str; 2] = ["synced", "replicated"];
+pub const TOPICS: [&str; 2] = ["synced", "replicated"];
 
 const PARTITIONS: i32 = 3;
 
@@ -42,7 +47,7 @@ fn partitions() -> impl Iterator<Item = TopicPartition> {
     TOPICS.into_iter().flat_map(of_topic)
 }
 
-async fn create_topics(client: &Client) {
+pub async fn create_topics(client: &Client) {
     for topic in TOPICS {
         let new = NewTopic::new(topic).partitions(PARTITIONS).config("durability", topic);
         // Small, so that segments are rolled during faults.
@@ -67,7 +72,10 @@ async fn run(chaos: &mut Chaos<'_>, journal: &Journal, random: &mut Rng) -> Tall
         let fault = next.pop().unwrap();
         let targets = [Target::Controller, Target::Leader, Target::Any];
         let target = if tally.lacks(fault) { targets[0] } else { targets[random.usize(..3)] };
-        tally.add(fault, chaos.fail(fault, target, random).await);
+        // With any broker as the target, the others may not have recovered from the fault before.
+        let must_be_overcome = tally.lacks(fault) || (target != Target::Any && random.u8(..4) > 0);
+        let (hit, gap) = chaos.fail(Plan { fault, target, must_be_overcome }, random).await;
+        tally.add(fault, hit, gap);
         journal.check_troubles();
     }
     tally
@@ -78,7 +86,8 @@ async fn clients_see_no_anomaly() {
     let seed = number("SEED").unwrap_or(1);
     let mut random = Rng::with_seed(seed);
     let disks = Disks::create();
-    let settings = ["storage.free_bytes_min=4MiB"];
+    // Each broker fails again and again, and is soon in quarantine for 30 times this time.
+    let settings = ["storage.free_bytes_min=4MiB", "quarantine_ms=100"];
     let folders = disks.as_ref().map(Disks::folders);
     let mut cluster = Cluster::start_with_shims(folders.as_deref(), &settings);
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
@@ -93,6 +102,7 @@ async fn clients_see_no_anomaly() {
     let mut chaos = Chaos::new(&mut cluster, disks.as_ref(), &writers, &journal);
     let tally = run(&mut chaos, &journal, &mut random).await;
 
+    chaos.until_healthy(None).await;
     let sent = writers.finish().await;
     readers.finish(&client).await;
     for place in 0..BROKERS {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_client::{
-    Client, ConsumeError, ConsumedBatch, Consumer, ConsumerBuilder, OffsetQuery, StartAt,
+    Client, ConsumeError, ConsumedBatch, Consumer, ConsumerBuilder, Offset, OffsetQuery, StartAt,
 };
-use thalweg_test::history::{Action, Reader};
+use thalweg_test::history::{Action, Reader, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
@@ -102,6 +102,15 @@ pub async fn read_everything(client: &Client, journal: &Journal) {
     for partition in partitions() {
         journal.add(partition, start, Action::ReachEnd { reader });
     }
+}
+
+/// Reads the batch that begins at `offset`.
+pub async fn read_at(client: &Client, journal: &Journal, partition: TopicPartition, offset: i64) {
+    let position = (partition.topic, partition.partition, StartAt::Offset(Offset::new(offset)));
+    let mut consumer = client.consumer().assign([position]).build().await.unwrap();
+    let reader = journal.reader(None);
+    journal.add(partition, journal.now(), Action::Begin { reader, offset });
+    add(journal, reader, timeout(DEADLINE, consumer.next_batch()).await.unwrap().unwrap());
 }
 
 async fn stay(client: Client, journal: Journal, mut stop: watch::Receiver<bool>) {

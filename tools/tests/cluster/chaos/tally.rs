@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::time::Duration;
 
 use super::faults::{Fault, Hit};
 
@@ -10,6 +11,7 @@ struct Count {
     times: u64,
     controller: u64,
     in_flight: u64,
+    longest_gap: Duration,
 }
 
 pub struct Tally(BTreeMap<Fault, Count>);
@@ -19,9 +21,10 @@ impl Tally {
         Self(faults.iter().map(|fault| (*fault, Count::default())).collect())
     }
 
-    pub fn add(&mut self, fault: Fault, hit: Hit) {
+    pub fn add(&mut self, fault: Fault, hit: Hit, gap: Duration) {
         let count = self.0.entry(fault).or_default();
         count.times += 1;
+        count.longest_gap = count.longest_gap.max(gap);
         count.controller += u64::from(hit.is_controller);
         count.in_flight += u64::from(hit.in_flight);
     }
@@ -41,10 +44,15 @@ impl Tally {
 
     pub fn table(&self) -> String {
         let mut table =
-            "fault              times  controller  leader with a batch in flight".to_owned();
-        for (fault, Count { times, controller, in_flight }) in &self.0 {
+            "fault              times  controller  leader with a batch in flight  without writes"
+                .to_owned();
+        for (fault, Count { times, controller, in_flight, longest_gap }) in &self.0 {
             let name = format!("{fault:?}");
-            write!(table, "\n{name:<16} {times:>7} {controller:>11} {in_flight:>30}").unwrap();
+            write!(
+                table,
+                "\n{name:<16} {times:>7} {controller:>11} {in_flight:>30} {longest_gap:>15.1?}"
+            )
+            .unwrap();
         }
         table
     }

@@ -1,6 +1,5 @@
 //! Producers that write to every partition all the time. Half of them give up early, so that some results are unknown.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,9 +15,10 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::journal::{Journal, value};
 use super::partitions;
+use super::progress::Progress;
 use crate::brokers::until;
 use crate::load::CODECS;
-use crate::support::DEADLINE;
+use crate::support::{DEADLINE, number};
 
 const PRODUCERS: u32 = 4;
 
@@ -28,11 +28,13 @@ const PAUSE: Duration = Duration::from_millis(25);
 /// The delivery timeout of the impatient producers, shorter than most faults.
 const IMPATIENCE: Duration = Duration::from_millis(700);
 
+/// The longest time without writes to a partition while two of the three brokers are healthy.
+const GAP_MAX: Duration = Duration::from_secs(15);
+
 /// The number of records with each result.
 #[derive(Debug, Default)]
 pub struct Sent {
-    /// Acknowledged, by partition.
-    acknowledged: BTreeMap<TopicPartition, AtomicU64>,
+    acknowledged: AtomicU64,
     failed: AtomicU64,
     unknown: AtomicU64,
 }
@@ -40,7 +42,7 @@ pub struct Sent {
 impl fmt::Display for Sent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let get = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let acknowledged: u64 = self.acknowledged.values().map(get).sum();
+        let acknowledged = get(&self.acknowledged);
         let (failed, unknown) = (get(&self.failed), get(&self.unknown));
         write!(f, "{acknowledged} records acknowledged, {failed} failed, {unknown} unknown")
     }
@@ -48,14 +50,15 @@ impl fmt::Display for Sent {
 
 pub struct Writers {
     sent: Arc<Sent>,
+    progress: Arc<Progress>,
+    journal: Journal,
     stop: watch::Sender<bool>,
     tasks: JoinSet<()>,
 }
 
 impl Writers {
     pub async fn start(client: &Client, journal: &Journal) -> Self {
-        let acknowledged = partitions().map(|partition| (partition, AtomicU64::new(0))).collect();
-        let sent = Arc::new(Sent { acknowledged, ..Sent::default() });
+        let (sent, progress) = (Arc::new(Sent::default()), Arc::new(Progress::new()));
         let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
         for (number, compression) in (0..PRODUCERS).zip(CODECS) {
             let builder = client.producer().compression(compression);
@@ -64,22 +67,42 @@ impl Writers {
                 _ => builder.delivery_timeout(IMPATIENCE),
             };
             let producer = builder.build().await.unwrap();
-            let writer = Writer { number, journal: journal.clone(), sent: Arc::clone(&sent) };
+            let writer = Writer {
+                number,
+                journal: journal.clone(),
+                sent: Arc::clone(&sent),
+                progress: Arc::clone(&progress),
+            };
             tasks.spawn(writer.write(producer, stop.subscribe()));
         }
-        Self { sent, stop, tasks }
+        Self { sent, progress, journal: journal.clone(), stop, tasks }
     }
 
-    /// Waits until every partition has acknowledged another record.
+    /// Begins to measure the time without writes anew.
+    pub fn measure_from_now(&self) {
+        self.progress.measure_from(self.journal.now());
+    }
+
+    /// Waits until every partition has acknowledged a record that is sent from now on.
     pub async fn go_on(&self) {
-        let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let counts = &self.sent.acknowledged;
-        let before: Vec<u64> = counts.values().map(count).collect();
+        let asked_at = self.journal.now();
         until("every partition is written to", || {
-            let more = |(now, before): (&AtomicU64, &u64)| count(now) > *before;
-            counts.values().zip(&before).all(more).then_some(())
+            self.progress.all_written_after(asked_at).then_some(())
         })
         .await;
+    }
+
+    /// Like [`Self::go_on`], and returns the longest time for which a partition has acknowledged nothing since
+    /// [`Self::measure_from_now`]. Panics as soon as that time exceeds the bound.
+    pub async fn go_on_in_time(&self, situation: &str) -> Duration {
+        let gap_max = number("GAP_SECONDS").map_or(GAP_MAX, Duration::from_secs);
+        let asked_at = self.journal.now();
+        until("every partition is written to", || {
+            let (gap, partition) = self.progress.longest_gap(self.journal.now());
+            assert!(gap <= gap_max, "{situation}: no writes to {partition:?} for {gap:.1?}");
+            self.progress.all_written_after(asked_at).then_some(gap)
+        })
+        .await
     }
 
     /// Stops the producers, and waits for the results of all records.
@@ -96,6 +119,7 @@ struct Writer {
     number: u32,
     journal: Journal,
     sent: Arc<Sent>,
+    progress: Arc<Progress>,
 }
 
 impl Writer {
@@ -141,7 +165,8 @@ impl Writer {
         let (count, outcome) = match result {
             Ok(at) => {
                 let offset = (at.offset != Offset::NONE).then(|| at.offset.get());
-                (&self.sent.acknowledged[&partition], Outcome::Ok(offset))
+                self.progress.acknowledged(partition, start, self.journal.now());
+                (&self.sent.acknowledged, Outcome::Ok(offset))
             }
             Err(error) if error.maybe_stored() => (&self.sent.unknown, Outcome::Unknown),
             Err(_) => (&self.sent.failed, Outcome::Failed),
