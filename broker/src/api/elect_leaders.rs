@@ -40,7 +40,11 @@ pub(super) async fn answer(
     let deadline = Instant::now() + context.timeout;
     let mut items = Vec::with_capacity(request.elections.len());
     for election in request.elections {
-        let at = election.partition;
+        let (at, image) = (election.partition, services.metadata.image());
+        if skips_comparison(&image, &election) {
+            items.push((at, Err(no_leader(&image, at))));
+            continue;
+        }
         let wanted = ControllerRequest::Elect {
             partitions: vec![at],
             leader: election.leader,
@@ -61,6 +65,15 @@ pub(super) async fn answer(
         items.push((at, elected));
     }
     Ok(Elected { items })
+}
+
+/// Whether a replica would lead whose disk may have lost records, without the operator's consent to a loss. The controller
+/// accepts that, because a broker sends the same request for a log that it knows to be intact.
+fn skips_comparison(image: &Image, election: &Election) -> bool {
+    let is_waiting = |entry: &Partition| {
+        entry.awaits_comparison() && entry.recovering.contains(&election.leader)
+    };
+    !election.unclean && image.partition(election.partition).is_some_and(|entry| is_waiting(entry))
 }
 
 /// The error if the partition still has no leader after its election.

@@ -18,7 +18,9 @@ impl World {
         let at = self.rng.choice(self.partitions.clone()).unwrap();
         let Some(controller) = &mut self.machines[self.controller].process else { return false };
         let image = controller.core.image();
-        let Some(entry) = image.partition(at) else { return false };
+        // Brokers refuse an operator's clean election while a partition waits for a comparison.
+        let entry = image.partition(at).filter(|entry| !entry.awaits_comparison());
+        let Some(entry) = entry else { return false };
         let others = entry.isr.iter().copied().filter(|it| *it != entry.leader);
         let Some(leader) = self.rng.choice(others.collect::<Vec<BrokerId>>()) else { return false };
         let index = entry.isr.iter().find(|it| **it == entry.leader).map_or(0, |it| index_of(*it));
