@@ -23,7 +23,7 @@ use crate::cluster::{
 use crate::partition::{Partition, Table};
 
 /// The time from the start for which an intact replica waits for a second log.
-pub const COMPARISON_WAIT: Duration = Duration::from_secs(10);
+const COMPARISON_WAIT: Duration = Duration::from_secs(10);
 
 /// The timeout of one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,6 +7,8 @@
 //! - `leaders`: Leaders are killed, paused and isolated under load. No acknowledged record is lost, duplicated or reordered, in
 //!   topics of each kind and with every codec; the copy of each broker is checked.
 //! - `controller`: The same as `leaders` when one controller after the other is killed or stopped.
+//! - `crash_of_all`: All brokers are killed, and one disk has a wrong bit, lacks its last bytes, or is an older copy. No record
+//!   is lost, and a replica that halts prints a command that works.
 //! - `damage`: A new replica can copy a log with damaged records on its leader's disk: it gets them from another replica, or
 //!   reports them as lost.
 //! - `described`: Commands show the same lag through every broker, and name a controller that does not answer and lost
@@ -38,6 +40,7 @@ mod chaos;
 mod commands;
 mod controller;
 mod copy;
+mod crash_of_all;
 mod damage;
 mod described;
 mod failover;

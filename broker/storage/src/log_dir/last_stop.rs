@@ -77,3 +77,26 @@ pub(super) fn trust_page_cache(fs: &dyn FileSystem, dir: &Path, directory: Direc
 pub(super) fn distrust_page_cache(fs: &dyn FileSystem, dir: &Path) {
     drop(fs.remove(&dir.join(FILE)));
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fs::OsFileSystem;
+
+    #[test]
+    fn copy_of_a_directory_has_no_page_cache() {
+        let (original, copy) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (fs, directory) = (OsFileSystem, DirectoryId::from_bytes([1; 16]));
+        drop(fs.lock(&original.path().join(LOCK_FILE)).unwrap());
+        trust_page_cache(&fs, original.path(), directory);
+        for file in [LOCK_FILE, FILE] {
+            std::fs::copy(original.path().join(file), copy.path().join(file)).unwrap();
+        }
+        let last_stop = |dir: &Path| {
+            let _lock = fs.lock(&dir.join(LOCK_FILE)).unwrap();
+            find_last_stop(&fs, dir, directory, false)
+        };
+        assert_eq!(last_stop(original.path()), LastStop::Killed);
+        assert_eq!(last_stop(copy.path()), LastStop::Unclean);
+    }
+}

@@ -286,7 +286,7 @@ impl Model {
 }
 
 /// Forgets the recovering replicas and log ends that no election depends on any more.
-pub fn end_comparisons(image: &mut Image) {
+pub(crate) fn end_comparisons(image: &mut Image) {
     let others = Brokers::ALL.without(image.isr.or(image.eligible));
     let electable = image.recovering.without(others);
     if image.leader.is_some() || electable.is_empty() {

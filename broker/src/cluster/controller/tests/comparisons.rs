@@ -1,6 +1,7 @@
 //! Elections after all electable replicas have restarted, while one disk may have lost records.
 
 use super::*;
+use crate::cluster::voters::{VoterId, Voters};
 
 /// All three brokers have crashed together, and registered again.
 fn crashed(configs: &[(&str, &str)]) -> Cluster {
@@ -115,4 +116,14 @@ fn removal_of_the_absent_broker_ends_the_wait() {
     cluster.unfence(2, &[report(0, 100)]);
     cluster.submit(&ControllerRequest::RemoveBroker { broker: id(3), accept_loss: false }).unwrap();
     cluster.check(2, &[2], &[]);
+}
+
+#[test]
+fn epoch_that_never_began_is_damage_in_a_quorum() {
+    let mut cluster = crashed(&[]);
+    let voters = (1..=3).map(|broker| VoterId { broker: id(broker), number: 1 }).collect();
+    cluster.image.voters = Arc::new(Voters { groups: vec![voters], ..Voters::default() });
+    cluster.unfence(2, &[report(1 << 20, 100)]);
+    cluster.unfence(3, &[report(0, 200)]);
+    cluster.check(3, &[3], &[1]);
 }

@@ -1,0 +1,186 @@
+//! All brokers crash, and one disk has lost acknowledged records. None is lost, in whichever order the brokers return.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use thalweg_client::Admin;
+
+use crate::brokers::{BROKERS, Cluster, folder_of, in_sync, lead, until, voters};
+use crate::support::Ran;
+
+const TOPIC: &str = "events";
+
+/// The index of the broker whose disk fails. It leads before the crash.
+const VICTIM: usize = 0;
+
+/// Without checkpoints of recovery points and high watermarks, only the other logs reveal a loss.
+const NO_CHECKPOINTS: &str = "storage.checkpoint_interval_ms=10m";
+
+async fn start(settings: &[&str]) -> (Cluster, Admin) {
+    let cluster = Cluster::start(settings);
+    let admin = cluster.client().admin();
+    voters(&admin).await;
+    cluster.run(&["topic", "create", TOPIC, "-p", "1"]).good();
+    lead(&admin, &[TOPIC], VICTIM).await;
+    (cluster, admin)
+}
+
+fn produce(cluster: &mut Cluster, topic: &str, lines: &str) {
+    cluster.broker(VICTIM).run_with(&["produce", topic], lines.as_bytes()).good();
+}
+
+fn consume(cluster: &Cluster, topic: &str) -> String {
+    cluster.run(&["consume", topic, "--from", "beginning", "--timeout", "2m"]).good().stdout
+}
+
+/// Changes the bytes of the topic's segment on one disk.
+fn damage(cluster: &Cluster, place: usize, change: impl FnOnce(&mut Vec<u8>)) {
+    let segment = folder_of(cluster.data(place), TOPIC).join(format!("{:020}.log", 0));
+    let mut bytes = fs::read(&segment).unwrap();
+    change(&mut bytes);
+    fs::write(segment, bytes).unwrap();
+}
+
+fn flip_bit(bytes: &mut [u8]) {
+    bytes[bytes.len() - 3] ^= 1;
+}
+
+/// Removes the last batch, so that the log looks complete.
+fn remove_last_batch(bytes: &mut Vec<u8>) {
+    let end = |start: usize| {
+        let length = u32::from_be_bytes(bytes[start + 8..start + 12].try_into().unwrap());
+        start + 12 + usize::try_from(length).unwrap()
+    };
+    let mut last = 0;
+    while end(last) < bytes.len() {
+        last = end(last);
+    }
+    bytes.truncate(last);
+}
+
+/// Copies the disk of a broker at one moment.
+fn snapshot(cluster: &mut Cluster, place: usize, to: &Path) {
+    cluster.pause(place);
+    let copied = Command::new("cp").arg("-a").arg(cluster.data(place)).arg(to).status().unwrap();
+    cluster.resume(place);
+    assert!(copied.success());
+}
+
+fn restore(cluster: &Cluster, place: usize, from: &Path) {
+    fs::remove_dir_all(cluster.data(place)).unwrap();
+    fs::rename(from, cluster.data(place)).unwrap();
+}
+
+/// Waits for the line of a broker's log that contains `text`, and returns the arguments of the command that it prints.
+async fn printed_command(cluster: &Cluster, place: usize, text: &str) -> Vec<String> {
+    let line = || cluster.log(place).lines().find(|it| it.contains(text)).map(str::to_owned);
+    let line = until(text, line).await;
+    assert!(line.contains("ERROR"), "{line}");
+    let (_, command) = line.split_once("thalweg cluster elect").unwrap();
+    let (arguments, _) = command.split_once("--unclean").unwrap();
+    let command = format!("cluster elect {arguments} --unclean --yes");
+    command.split_whitespace().map(str::to_owned).collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn damaged_tail_is_restored_from_another_replica() {
+    let (mut cluster, admin) = start(&[NO_CHECKPOINTS]).await;
+    let changes: [fn(&mut Vec<u8>); 3] =
+        [|it| flip_bit(it), |it| it.truncate(it.len() - 10), remove_last_batch];
+    let mut expected = String::new();
+    for (round, change) in changes.into_iter().enumerate() {
+        lead(&admin, &[TOPIC], VICTIM).await;
+        for line in [format!("before {round}\n"), format!("last {round}\n")] {
+            produce(&mut cluster, TOPIC, &line);
+            expected += &line;
+        }
+        cluster.kill_all();
+        damage(&cluster, VICTIM, change);
+        // Two brokers are enough, whichever stays away.
+        let other = 1 + round % 2;
+        cluster.start_together(&[VICTIM, other]);
+        assert_eq!(consume(&cluster, TOPIC), expected, "round {round}");
+        cluster.start_one(BROKERS - other);
+    }
+    lead(&admin, &[TOPIC], VICTIM).await;
+    assert_eq!(consume(&cluster, TOPIC), expected);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn copy_from_this_start_catches_up_with_newer_topics() {
+    let (mut cluster, admin) = start(&[]).await;
+    let copy = cluster.folder().join("copy");
+    produce(&mut cluster, TOPIC, "copied\n");
+    snapshot(&mut cluster, VICTIM, &copy);
+    cluster.run(&["topic", "create", "newer", "-p", "1"]).good();
+    lead(&admin, &[TOPIC, "newer"], VICTIM).await;
+    produce(&mut cluster, TOPIC, "later\n");
+    produce(&mut cluster, "newer", "new\n");
+    cluster.kill_all();
+    restore(&cluster, VICTIM, &copy);
+    cluster.start_together(&[0, 1, 2]);
+    assert_eq!(consume(&cluster, TOPIC), "copied\nlater\n");
+    until("the newer topic is copied", || {
+        cluster.log(VICTIM).contains("copying the replicas that it lacks").then_some(())
+    })
+    .await;
+    lead(&admin, &[TOPIC, "newer"], VICTIM).await;
+    assert_eq!(consume(&cluster, TOPIC), "copied\nlater\n");
+    assert_eq!(consume(&cluster, "newer"), "new\n");
+}
+
+/// Only brokers 1 and 2 have the last record of each topic, and broker 2 stays away.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_an_intact_log_leads_without_comparison() {
+    let (mut cluster, admin) = start(&[NO_CHECKPOINTS]).await;
+    cluster.run(&["topic", "create", "intact", "-p", "1"]).good();
+    lead(&admin, &["intact"], VICTIM).await;
+    produce(&mut cluster, TOPIC, "first\n");
+    cluster.stop_one(2);
+    for topic in [TOPIC, "intact"] {
+        produce(&mut cluster, topic, "last\n");
+    }
+    cluster.kill(1);
+    cluster.kill(VICTIM);
+    damage(&cluster, VICTIM, |it| flip_bit(it));
+    cluster.start_together(&[VICTIM, 2]);
+    assert_eq!(consume(&cluster, "intact"), "last\n");
+    let command = printed_command(&cluster, VICTIM, "wait for a comparison").await;
+    assert_eq!(command[2], "events:0");
+    let elect = ["cluster", "elect", "events:0", "--leader", "1"];
+    cluster.run(&elect).failed(1, &["compare their logs", "--unclean"]);
+    cluster.start_one(1);
+    in_sync(&admin, TOPIC).await;
+    assert_eq!(consume(&cluster, TOPIC), "first\nlast\n");
+}
+
+/// The operator elects a replica that lacks a record, and takes that back when the complete one has returned.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn halted_replica_is_elected_by_the_printed_command() {
+    const COMPLETE: usize = 1;
+    let (mut cluster, admin) = start(&[NO_CHECKPOINTS]).await;
+    produce(&mut cluster, TOPIC, "first\n");
+    lead(&admin, &[TOPIC], COMPLETE).await;
+    cluster.stop_one(2);
+    produce(&mut cluster, TOPIC, "last\n");
+    // A clean stop stores the high watermark.
+    cluster.pause(VICTIM);
+    cluster.stop_one(COMPLETE);
+    cluster.kill(VICTIM);
+    damage(&cluster, VICTIM, remove_last_batch);
+    cluster.start_together(&[VICTIM, 2]);
+    let elect = ["cluster", "elect", "events:0", "--leader", "1", "--unclean", "--yes"];
+    // On a slow machine its log, which looks intact, may lead before the command.
+    let leads = |ran: Ran| ran.code == 0 || ran.stderr.contains("has a leader, broker 1");
+    until("broker 1 is elected", || leads(cluster.run(&elect)).then_some(())).await;
+    assert_eq!(consume(&cluster, TOPIC), "first\n");
+
+    cluster.start_one(COMPLETE);
+    let command = printed_command(&cluster, COMPLETE, "stopped replication").await;
+    cluster.run(&command.iter().map(String::as_str).collect::<Vec<_>>()).good();
+    in_sync(&admin, TOPIC).await;
+    assert_eq!(consume(&cluster, TOPIC), "first\nlast\n");
+    let (_, metrics) = cluster.broker(COMPLETE).get("/metrics");
+    assert!(metrics.contains("thalweg_contradicting_replicas_total 1\n"));
+}
