@@ -206,6 +206,9 @@ fn trouble_with_a_disk_moves_its_replicas() {
     cluster.check(1, &[1, 3], &[]);
     report(&mut cluster, 2, &[], &[]).unwrap();
     cluster.propose(&[1, 2, 3], &[]).unwrap();
+    cluster.check(2, &[1, 2], &[]);
+    report(&mut cluster, 3, &[], &[]).unwrap();
+    cluster.propose(&[1, 2, 3], &[]).unwrap();
     cluster.check(2, &[1, 2, 3], &[]);
     // A replica in an offline directory is treated like one on a fenced broker.
     report(&mut cluster, 2, &[2], &[]).unwrap();
