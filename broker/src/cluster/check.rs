@@ -25,7 +25,7 @@ const NAMED_MAX: usize = 3;
 /// From this number of brokers on, the controller chooses several voters.
 const QUORUM_BROKERS_MIN: usize = 3;
 
-/// What the metadata does not show yet, or cannot show.
+/// Facts that the metadata does not show yet, or cannot show.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Contact {
     /// Whether the controller has just confirmed that the image is current.
@@ -53,7 +53,7 @@ pub struct CheckResult {
     pub warnings: Vec<Finding>,
 }
 
-/// What is or would be wrong with a partition, the worst first.
+/// The lack that a partition has or would have, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Shortage {
     NoLeader,

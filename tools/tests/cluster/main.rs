@@ -4,6 +4,8 @@
 //!   each with a batch in flight: every line arrives once, and in order per key.
 //! - `chaos`: Faults of every kind hit the controller and leaders. A checker judges all that producers, consumers and a group
 //!   have seen.
+//! - `checking`: `cluster check` and `/can-stop` refuse a stop that the cluster cannot afford. `cluster status` and `top` name
+//!   dead and sick brokers without waiting for them.
 //! - `leaders`: Leaders are killed, paused and isolated under load. No acknowledged record is lost, duplicated or reordered, in
 //!   topics of each kind and with every codec; the copy of each broker is checked.
 //! - `controller`: The same as `leaders` when one controller after the other is killed or stopped.
@@ -37,6 +39,7 @@
 
 mod brokers;
 mod chaos;
+mod checking;
 mod commands;
 mod controller;
 mod copy;
