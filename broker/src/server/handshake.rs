@@ -23,11 +23,15 @@ use super::closed::Closed;
 use super::limits::Limits;
 use super::listener_context::{ClientService, ListenerContext};
 use crate::api::Failure;
+use crate::cluster::METADATA_VERSION;
 use crate::config::Protocol;
 use crate::frontend::kafka::first_client_id;
 use crate::frontend::native::{Decoded, decode, encode_failure, encode_handshake};
 use crate::frontend::{ConnectionCodec, Frontend, IncomingRequest, RequestKind};
 use crate::metrics::{ClientMetrics, KafkaRequests, OpenConnection};
+
+/// The start of the feature with which a broker tells other brokers the highest metadata version that it supports.
+pub(super) const METADATA_VERSION_FEATURE: &str = "metadata-version-";
 
 /// Longer client names are truncated, because they appear in logs.
 const NAME_CHARS_MAX: usize = 255;
@@ -153,6 +157,7 @@ impl Greeting {
         let Some(correlation) = self.handshake else { return Chunks::new() };
         let wire = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let is_broker = self.purpose.is_between_brokers();
+        let metadata_version = || format!("{METADATA_VERSION_FEATURE}{METADATA_VERSION}");
         let served = Api::ALL.iter().filter(|api| api.is_between_brokers() == is_broker);
         let response = HandshakeResponse {
             cluster: identity.cluster,
@@ -160,7 +165,7 @@ impl Greeting {
             broker_epoch: identity.broker_epoch,
             broker_version: env!("CARGO_PKG_VERSION").to_owned(),
             apis: served.map(|api| api.range()).collect(),
-            features: Vec::new(),
+            features: is_broker.then(metadata_version).into_iter().collect(),
             mechanisms,
             frame_bytes_max: wire(limits.frame_bytes_max),
             requests_in_flight_max: wire(limits.requests_in_flight_max),

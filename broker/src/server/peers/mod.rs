@@ -20,6 +20,7 @@ mod probe;
 mod resolver;
 mod secret;
 mod socket;
+mod supported;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -33,3 +34,4 @@ pub(super) use greeting::{REACH_MAX, ask_one, ask_others};
 pub(super) use links::{PeerLinks, PeerOptions};
 pub(super) use secret::ClusterSecret;
 pub use secret::SecretError;
+pub(super) use supported::metadata_version_of_all;

@@ -22,7 +22,7 @@ use crate::cluster::{
     RegisteredDirectory, Registration, Rules, StartRole, copy_metadata, first_producer_id,
     has_vote, join_cluster, register_voter, start_role, take_part_in_elections,
 };
-use crate::server::peers::PeerLinks;
+use crate::server::peers::{PeerLinks, metadata_version_of_all};
 
 /// The time to register with the broker's own metadata.
 const REGISTER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -273,6 +273,7 @@ impl Joining<'_> {
         let rules = Rules {
             producer_id_first: first_producer_id(clock.wall()),
             brokers_listed,
+            metadata_version_first: self.first_metadata_version(&log.image()),
             ..Rules::of(&self.listening.config)
         };
         let options = MetadataOptions {
@@ -328,6 +329,14 @@ impl Joining<'_> {
         let own_metadata = metadata.clone();
         let metadata = metadata.changed_through(Arc::clone(&controller));
         Ok(Running { metadata, own_metadata, service, controller })
+    }
+
+    /// The metadata version for a cluster that this broker forms. The other brokers of its `join` list must be able to join.
+    fn first_metadata_version(&self, image: &Image) -> u16 {
+        let config = &self.listening.config;
+        let listed = if image.is_empty() { config.join.as_slice() } else { &[] };
+        let supported = self.listening.control.block_on(metadata_version_of_all(listed));
+        supported.min(Rules::of(config).metadata_version_first)
     }
 
     fn online(&self) -> impl Iterator<Item = &Arc<LogDir>> {

@@ -1,0 +1,42 @@
+//! Finds the metadata versions that the brokers of the `join` list support, before they have a cluster to register with.
+//!
+//! A broker names its highest version as a feature in its response to the handshake. Earlier releases name none.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use thalweg_protocol::BrokerId;
+use thalweg_protocol::native::Purpose;
+use tokio::time::{Instant, timeout_at};
+
+use super::open::{Failed, FirstCalls};
+use super::resolver::resolve;
+use crate::cluster::{METADATA_VERSION, QUORUM_SINCE};
+use crate::config::Address;
+use crate::server::handshake::METADATA_VERSION_FEATURE;
+
+/// The time for the brokers to answer. They have just answered another call, so they rarely need more than a round trip.
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+
+/// The highest version that this broker and all listed brokers support. A broker that does not answer counts as one of an
+/// earlier release, because the version can be raised later, but never lowered.
+pub(in crate::server) async fn metadata_version_of_all(listed: &[Address]) -> u16 {
+    let deadline = Instant::now() + ANSWER_MAX;
+    let versions = join_all(listed.iter().map(|address| supported_at(address, deadline))).await;
+    versions.into_iter().map(|it| it.unwrap_or(QUORUM_SINCE)).fold(METADATA_VERSION, u16::min)
+}
+
+/// The lowest version among the brokers that answer at the addresses of one name.
+async fn supported_at(address: &Address, deadline: Instant) -> Option<u16> {
+    let addresses = resolve(&address.host, address.port, deadline).await.ok()?;
+    let answers = join_all(addresses.into_iter().map(|it| timeout_at(deadline, ask(it)))).await;
+    answers.into_iter().flatten().flatten().min()
+}
+
+async fn ask(address: SocketAddr) -> Result<u16, Failed> {
+    let mut call = FirstCalls::connect(address).await?;
+    let features = call.handshake(Purpose::Joining, BrokerId::NONE).await?.features;
+    let version = |feature: &String| feature.strip_prefix(METADATA_VERSION_FEATURE)?.parse().ok();
+    Ok(features.iter().find_map(version).unwrap_or(QUORUM_SINCE))
+}
