@@ -7,29 +7,30 @@ const LOG_HEAD_BYTES: usize = 24;
 /// identifies its last entry.
 const FORMAT_WITH_PLANS: u64 = 2;
 
-/// The names of record kinds, starting with number 1.
-const KINDS: [&str; 21] = [
-    "ClusterCreated",
-    "BrokerRegistered",
-    "BrokerFenceChanged",
-    "DirectoryRegistered",
-    "LeaderEpochsRaised",
-    "TopicCreated",
-    "PartitionsAdded",
-    "TopicConfigChanged",
-    "TopicDeleted",
-    "PartitionChanged",
-    "DirectoryAssigned",
-    "ProducerIdsReserved",
-    "MetadataVersionRaised",
-    "ControllerChanged",
-    "BrokerChanged",
-    "ClusterRecovered",
-    "TopicsGone",
-    "RequestsAnswered",
-    "VotersChanged",
-    "VotersChosen",
-    "BrokerRemoved",
+/// The numbers and names of record kinds.
+const KINDS: &[(u64, &str)] = &[
+    (1, "ClusterCreated"),
+    (2, "BrokerRegistered"),
+    (3, "BrokerFenceChanged"),
+    (4, "DirectoryRegistered"),
+    (5, "LeaderEpochsRaised"),
+    (6, "TopicCreated"),
+    (7, "PartitionsAdded"),
+    (8, "TopicConfigChanged"),
+    (9, "TopicDeleted"),
+    (10, "PartitionChanged"),
+    (11, "DirectoryAssigned"),
+    (12, "ProducerIdsReserved"),
+    (13, "MetadataVersionRaised"),
+    (14, "ControllerChanged"),
+    (15, "BrokerChanged"),
+    (16, "ClusterRecovered"),
+    (17, "TopicsGone"),
+    (18, "RequestsAnswered"),
+    (19, "VotersChanged"),
+    (20, "VotersChosen"),
+    (21, "BrokerRemoved"),
+    (24, "SicknessChanged"),
 ];
 
 /// One entry of the log, or a whole snapshot.
@@ -76,8 +77,7 @@ impl<'a> Cursor<'a> {
         for _ in 0..count {
             let (kind, version, length) = (self.number(2)?, self.number(2)?, self.count()?);
             self.take(length)?;
-            let place = usize::try_from(kind).ok()?.checked_sub(1);
-            let name = place.and_then(|place| KINDS.get(place));
+            let name = KINDS.iter().find(|(number, _)| *number == kind).map(|(_, name)| name);
             kinds.push(name.map_or_else(
                 || format!("unknown kind {kind} version {version}"),
                 |name| (*name).to_owned(),

@@ -1,9 +1,10 @@
 //! Golden files of each release: they can be opened with the same meaning, and this release writes the same bytes.
 //!
-//! `tests/golden/metadata/1` is from release 0.1.0, with format 1 and metadata version 1. Its `log` contains the
+//! `tests/golden/metadata/1` is from an early build, with format 1 and metadata version 1. Its `log` contains the
 //! entries of [`every_kind`] in one file; its `snapshot` is the folder after a snapshot of the first seven entries,
 //! followed by the other five. `tests/golden/metadata/2` has both with format 2, followed by the entries of
-//! [`later_kinds`]; in `tests/golden/metadata/3`, those of [`quorum_kinds`] follow, with metadata version 3.
+//! [`later_kinds`]; in `tests/golden/metadata/3`, those of [`quorum_kinds`] follow, with metadata version 3. In
+//! `tests/golden/metadata/4` those of [`operations_kinds`] follow, and the snapshot includes all entries.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +18,9 @@ use thalweg_broker::cluster::{
 use thalweg_protocol::TimestampMs;
 use thalweg_storage::fs::OsFileSystem;
 
-use super::sample::{BROKER, directory, every_kind, later_kinds, open_at, propose, quorum_kinds};
+use super::sample::{
+    BROKER, directory, every_kind, later_kinds, open_at, operations_kinds, propose, quorum_kinds,
+};
 
 const ENTRIES_BEFORE_SNAPSHOT: usize = 7;
 
@@ -95,7 +98,7 @@ fn format_1_is_continued() {
     check_same(temp.path(), "1/log");
 }
 
-/// The first start of this release continues the data of release 0.1.0, and can read its own entries again.
+/// The first start of this release continues the data of metadata version 1, and can read its own entries again.
 #[test]
 fn first_start_upgrades_the_records() {
     for name in ["1/log", "1/snapshot"] {
@@ -137,12 +140,29 @@ fn format_2_opens_and_is_written() {
     ] {
         let temp = tempfile::tempdir().unwrap();
         write(temp.path(), entries, snapshot);
-        if std::env::var_os("BLESS").is_some() {
-            for (file, bytes) in content(temp.path()) {
-                fs::write(golden(name).join(file), bytes).unwrap();
-            }
-        }
-        check_same(temp.path(), name);
-        check_read(name, entries);
+        check_golden(temp.path(), name, entries);
     }
+}
+
+/// `BLESS=1` updates the files. Use it only until a release has written this version.
+#[test]
+fn version_4_opens_and_is_written() {
+    let entries = [every_kind(), later_kinds(), quorum_kinds(), operations_kinds()].concat();
+    let temp = tempfile::tempdir().unwrap();
+    write(temp.path(), &entries, false);
+    check_golden(temp.path(), "4/log", &entries);
+    open_at(&OsFileSystem, temp.path(), NEVER).unwrap().snapshot().unwrap();
+    check_golden(temp.path(), "4/snapshot", &entries);
+}
+
+#[track_caller]
+fn check_golden(written: &Path, name: &str, entries: &[Vec<Record>]) {
+    if std::env::var_os("BLESS").is_some() {
+        fs::create_dir_all(golden(name)).unwrap();
+        for (file, bytes) in content(written) {
+            fs::write(golden(name).join(file), bytes).unwrap();
+        }
+    }
+    check_same(written, name);
+    check_read(name, entries);
 }

@@ -10,8 +10,8 @@ use thalweg_broker::cluster::{
     FileMetadataLogOptions, LeaderEpochsRaised, MetadataIndex, MetadataLog, MetadataLogError,
     MetadataVersionRaised, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded,
     ProducerIdsReserved, Proposal, Record, RemovedBroker, Replica, ReplicaEnd, RequestId,
-    RequestsAnswered, Term, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId,
-    Voters, VotersChanged, VotersChosen,
+    RequestsAnswered, Sickness, SicknessChanged, Term, TopicConfigChanged, TopicCreated,
+    TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged, VotersChosen,
 };
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
@@ -251,5 +251,39 @@ pub(crate) fn quorum_kinds() -> Vec<Vec<Record>> {
         vec![VotersChanged { voters }.into()],
         vec![VotersChosen { brokers: vec![BROKER, other] }.into()],
         vec![BrokerRemoved { removed }.into()],
+    ]
+}
+
+/// Entries to follow [`quorum_kinds`], with the records that metadata version 4 adds or changes.
+pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
+    let topic = topic_id(0xa4);
+    let replicas = || vec![Replica { broker: BROKER, directory: directory(0xd1) }];
+    let [first, second] =
+        [0, 1].map(|index| Partition::new(PartitionIndex::new(index), replicas()));
+    let leaderless = Partition {
+        leader: BrokerId::NONE,
+        leader_epoch: first.leader_epoch.next(),
+        partition_epoch: PartitionEpoch::new(7),
+        recovering: vec![BROKER],
+        ..first.clone()
+    };
+    let changed = PartitionChanged::between(topic, &first, &leaderless);
+    let created = TopicCreated {
+        topic,
+        name: TopicName::new("later").unwrap(),
+        internal: false,
+        configs: Configs::new(),
+        partitions: vec![Arc::new(first)],
+    };
+    let added = PartitionsAdded { topic, partitions: vec![Arc::new(second)] };
+    let sick = |sickness| {
+        Record::from(SicknessChanged { broker: BROKER, epoch: BrokerEpoch::new(2), sickness })
+    };
+    let reasons =
+        [None, Some(Sickness::Unreachable), Some(Sickness::SlowDisk), Some(Sickness::Flapping)];
+    vec![
+        vec![MetadataVersionRaised { version: 4 }.into()],
+        vec![created.into(), added.into(), changed.into()],
+        reasons.map(sick).into(),
     ]
 }
