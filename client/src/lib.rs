@@ -80,7 +80,7 @@ pub use thalweg_protocol::native::{
     FollowerProgress, GroupCoordinator, GroupKind, GroupState, GroupSubscription, LastCopy,
     ListedGroup, MissingShard, OffsetQuery, RebuildReplicasResponse as Rebuild,
     RemoveBrokerResponse as BrokerRemoval, ReplicatedPartition, ReplicatedTopic, StrayId,
-    StrayReplica, VotersResponse as Voters,
+    StrayReplica, UpgradeClusterResponse as ClusterUpgrade, VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,

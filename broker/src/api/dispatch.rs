@@ -11,7 +11,8 @@ use super::{
     Context, Failure, Response, Services, Started, compact_topics, delete_records,
     describe_cluster, describe_configs, describe_producers, describe_replicas, describe_topics,
     elect_leaders, fetch, groups, init_producer, leader_epoch, list_offsets, log_dirs, metadata,
-    peers, produce, rebuild_replicas, remove_broker, stray_replicas, topics, voters,
+    peers, produce, rebuild_replicas, remove_broker, stray_replicas, topics, upgrade_cluster,
+    voters,
 };
 
 /// A request, independent of the protocol.
@@ -25,6 +26,7 @@ pub(crate) enum Request {
     ElectLeaders(elect_leaders::Request),
     RebuildReplicas(rebuild_replicas::Request),
     RemoveBroker(remove_broker::Request),
+    UpgradeCluster(upgrade_cluster::Request),
     Voters(voters::Request),
     StrayReplicas(stray_replicas::Request),
     CreateTopics(topics::Create),
@@ -77,6 +79,9 @@ pub(super) fn begin_now(services: Arc<Services>, request: Request, context: Cont
         ),
         Request::RemoveBroker(request) => pending(
             remove_broker::answer(services, request, context).map_ok(Response::RemoveBroker),
+        ),
+        Request::UpgradeCluster(request) => pending(
+            upgrade_cluster::answer(services, request, context).map_ok(Response::UpgradeCluster),
         ),
         Request::Voters(request) => {
             pending(voters::answer(services, request, context).map_ok(Response::Voters))

@@ -36,6 +36,7 @@ mod services;
 pub(crate) mod stray_replicas;
 mod superseded;
 pub(crate) mod topics;
+pub(crate) mod upgrade_cluster;
 pub(crate) mod voters;
 
 pub(crate) use context::Context;

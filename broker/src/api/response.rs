@@ -9,7 +9,7 @@ use super::{
     Failure, Services, compact_topics, delete_records, describe_cluster, describe_configs,
     describe_producers, describe_replicas, describe_topics, elect_leaders, fetch, groups,
     init_producer, leader_epoch, list_offsets, log_dirs, metadata, peers, produce,
-    rebuild_replicas, remove_broker, stray_replicas, topics, voters,
+    rebuild_replicas, remove_broker, stray_replicas, topics, upgrade_cluster, voters,
 };
 use crate::cluster::CheckResult;
 
@@ -23,6 +23,7 @@ pub(crate) enum Response {
     ElectLeaders(elect_leaders::Elected),
     RebuildReplicas(rebuild_replicas::Rebuilding),
     RemoveBroker(remove_broker::Removal),
+    UpgradeCluster(upgrade_cluster::Upgrade),
     Voters(voters::Voters),
     StrayReplicas(stray_replicas::Response),
     CreateTopics(topics::Created),

@@ -1,8 +1,9 @@
-//! The voters of the cluster, and brokers that never come back.
+//! The voters of the cluster, its metadata version, and brokers that never come back.
 
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{
-    RemoveBrokerRequest, RemoveBrokerResponse, VotersRequest, VotersResponse,
+    RemoveBrokerRequest, RemoveBrokerResponse, UpgradeClusterRequest, UpgradeClusterResponse,
+    VotersRequest, VotersResponse,
 };
 
 use super::Admin;
@@ -51,6 +52,25 @@ impl Admin {
         self.router
             .ask_cluster("choose the voters", Target::Controller, &request, |it, _| Ok(it))
             .await
+    }
+
+    /// Raises the metadata version to the highest that the brokers support. All of them must run.
+    /// Afterwards no broker can be downgraded to a release without that version.
+    pub async fn upgrade_cluster(&self) -> Result<UpgradeClusterResponse, AdminError> {
+        self.upgrade(UpgradeClusterRequest { validate_only: false }).await
+    }
+
+    /// Checks that [`upgrade_cluster`](Self::upgrade_cluster) would succeed, and changes nothing.
+    pub async fn validate_upgrade(&self) -> Result<UpgradeClusterResponse, AdminError> {
+        self.upgrade(UpgradeClusterRequest { validate_only: true }).await
+    }
+
+    async fn upgrade(
+        &self,
+        request: UpgradeClusterRequest,
+    ) -> Result<UpgradeClusterResponse, AdminError> {
+        let operation = "raise the metadata version";
+        self.router.ask_cluster(operation, Target::Controller, &request, |it, _| Ok(it)).await
     }
 
     /// Removes a stopped broker that never comes back, and has other brokers take over its replicas.

@@ -191,6 +191,7 @@ impl Server {
             | Api::RebuildReplicas
             | Api::CheckCluster
             | Api::RemoveBroker
+            | Api::UpgradeCluster
             | Api::Voters
             | Api::ReplicaFetch
             | Api::ReplicaRead

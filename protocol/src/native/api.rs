@@ -74,6 +74,8 @@ apis! {
     CompactTopics = 14, "compact_topics", 0..=0;
     /// Checks that the cluster is healthy, or that a broker may be stopped.
     CheckCluster = 15, "check_cluster", 0..=0;
+    /// Raises the version of the metadata.
+    UpgradeCluster = 16, "upgrade_cluster", 0..=0;
     /// Appends record batches.
     Produce = 20, "produce", 0..=0;
     /// Reads record batches, waiting for new ones.

@@ -39,6 +39,7 @@ mod replica_fetch;
 mod replica_read;
 mod replica_synced;
 mod stray_replicas;
+mod upgrade_cluster;
 mod voters;
 mod wire;
 
@@ -127,5 +128,6 @@ pub use replica_synced::{
     ReplicaSyncedPartition, ReplicaSyncedRequest, ReplicaSyncedResponse, ReplicaSyncedTopic,
 };
 pub use stray_replicas::{StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
+pub use upgrade_cluster::{UpgradeClusterRequest, UpgradeClusterResponse};
 pub use voters::{DescribedVoter, VotersRequest, VotersResponse};
 pub use wire::{ApiError, Wire};

@@ -155,3 +155,10 @@ pub(crate) fn voters() -> (VotersRequest, VotersResponse) {
         VotersResponse { chosen: brokers(&[1, 2, 3]), voters },
     )
 }
+
+pub(crate) fn upgrade_cluster() -> (UpgradeClusterRequest, UpgradeClusterResponse) {
+    (
+        UpgradeClusterRequest { validate_only: true },
+        UpgradeClusterResponse { former_version: 3, version: 4 },
+    )
+}

@@ -101,6 +101,7 @@ fn replica_requests_match_vectors() {
     check(cluster_samples::stray_replicas());
     check(cluster_samples::rebuild_replicas());
     check(cluster_samples::remove_broker());
+    check(cluster_samples::upgrade_cluster());
     check(cluster_samples::voters());
 }
 

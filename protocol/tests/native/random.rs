@@ -227,6 +227,8 @@ messages! {
     RemoveBrokerRequest { broker, accept_loss }
     RemoveBrokerResponse { removed, replaced, not_replaced, last_copies }
     LastCopy { topic, partition, others }
+    UpgradeClusterRequest { validate_only }
+    UpgradeClusterResponse { former_version, version }
     VotersRequest { choose, accept_single }
     VotersResponse { chosen, voters }
     DescribedVoter { broker, role, host, port, state }

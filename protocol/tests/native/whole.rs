@@ -29,6 +29,7 @@ macro_rules! by_api {
             Api::DescribeTopics => $work::<thalweg_protocol::native::DescribeTopicsRequest>($($argument),*),
             Api::CompactTopics => $work::<thalweg_protocol::native::CompactTopicsRequest>($($argument),*),
             Api::CheckCluster => $work::<thalweg_protocol::native::CheckClusterRequest>($($argument),*),
+            Api::UpgradeCluster => $work::<thalweg_protocol::native::UpgradeClusterRequest>($($argument),*),
             Api::Produce => $work::<thalweg_protocol::native::ProduceRequest>($($argument),*),
             Api::Fetch => $work::<thalweg_protocol::native::FetchRequest>($($argument),*),
             Api::ListOffsets => $work::<thalweg_protocol::native::ListOffsetsRequest>($($argument),*),

@@ -9,6 +9,7 @@ use super::recover::RecoverArgs;
 use super::remove::RemoveArgs;
 use super::status::StatusArgs;
 use super::stray::StrayArgs;
+use super::upgrade::UpgradeArgs;
 use super::voters::VotersArgs;
 use crate::console::Console;
 use crate::failure::Failure;
@@ -29,7 +30,10 @@ pub(crate) enum ClusterCommand {
     Remove(RemoveArgs),
     /// Show or choose the voters: the brokers that keep the metadata together
     Voters(VotersArgs),
-    /// Show how recent the metadata of a stopped broker is, or continue with it alone if a majority of the voters is lost
+    /// Raise the metadata version once all brokers run a new release; no broker can be downgraded afterwards
+    Upgrade(UpgradeArgs),
+    /// Show how recent the metadata of a stopped broker is, or continue with it alone if a majority of the voters is lost, or
+    /// make a new cluster of a backup
     Recover(RecoverArgs),
     /// List or delete partition folders that the cluster does not know
     Stray(StrayArgs),
@@ -45,6 +49,7 @@ impl ClusterCommand {
                 Self::Rebuild(args) => args.run(console).await,
                 Self::Remove(args) => args.run(console).await,
                 Self::Voters(args) => args.run(console).await,
+                Self::Upgrade(args) => args.run(console).await,
                 Self::Recover(args) => args.run(console).await,
                 Self::Stray(args) => args.run(console).await,
             }

@@ -12,6 +12,7 @@ mod remove;
 mod status;
 mod stray;
 mod trouble;
+mod upgrade;
 mod voters;
 
 pub(crate) use command::ClusterCommand;

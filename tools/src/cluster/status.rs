@@ -12,6 +12,7 @@ use thalweg_client::{
 use super::clocks;
 use super::progress::{CatchUp, catch_up};
 use super::trouble::Trouble;
+use super::upgrade::Versions;
 use crate::broker_state::ShownState;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -93,6 +94,8 @@ struct Shown<'a> {
     partitions_under_replicated: u32,
     partitions_below_min_isr: u32,
     topics_with_one_replica: u32,
+    metadata_version: Option<u16>,
+    can_downgrade: Option<bool>,
     brokers: Vec<ShownBroker<'a>>,
     behind: &'a [CatchUp],
 }
@@ -146,6 +149,8 @@ impl<'a> Shown<'a> {
             partitions_under_replicated: cluster.partitions_under_replicated,
             partitions_below_min_isr: cluster.partitions_below_min_isr,
             topics_with_one_replica: cluster.topics_with_one_replica,
+            metadata_version: Versions::of(cluster).map(|it| it.cluster),
+            can_downgrade: Versions::of(cluster).map(Versions::can_downgrade),
             brokers: cluster.brokers.iter().map(|it| broker(it, survey)).collect(),
             behind,
         }
@@ -210,6 +215,9 @@ fn table(
     ))?;
     for line in trouble.leaderless() {
         console.line(&line)?;
+    }
+    if let Some(versions) = Versions::of(cluster) {
+        console.line(&versions.describe())?;
     }
     console.line("")?;
     let heads = ["#broker", "address", "state", "rack", "?release", "#leaders", "#replicas"];

@@ -17,7 +17,7 @@ use crate::api::{
 };
 use crate::api::{
     leader_epoch, list_offsets, metadata, peers, produce, rebuild_replicas, remove_broker,
-    stray_replicas, topics, voters,
+    stray_replicas, topics, upgrade_cluster, voters,
 };
 use crate::cluster::{NewTopic, TopicChange, TopicSelector};
 use crate::partition::OffsetQuery;
@@ -109,6 +109,7 @@ fn decode_body(api: Api, body: Reader) -> Result<Decoded, Failure> {
             Request::RebuildReplicas(rebuild_replicas::Request { broker })
         }
         Api::RemoveBroker => Request::RemoveBroker(from_remove_broker(whole(api, body)?)),
+        Api::UpgradeCluster => Request::UpgradeCluster(from_upgrade(&whole(api, body)?)),
         Api::Voters => Request::Voters(from_voters(whole(api, body)?)),
         Api::CreateTopics => Request::CreateTopics(from_create_topics(whole(api, body)?)),
         Api::DeleteTopics => Request::DeleteTopics(from_delete_topics(whole(api, body)?)),
@@ -171,6 +172,10 @@ fn from_elect_leaders(request: native::ElectLeadersRequest) -> elect_leaders::Re
 
 fn from_remove_broker(request: native::RemoveBrokerRequest) -> remove_broker::Request {
     remove_broker::Request { broker: request.broker, accept_loss: request.accept_loss }
+}
+
+const fn from_upgrade(request: &native::UpgradeClusterRequest) -> upgrade_cluster::Request {
+    upgrade_cluster::Request { validate_only: request.validate_only }
 }
 
 fn from_voters(request: native::VotersRequest) -> voters::Request {

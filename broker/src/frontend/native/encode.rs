@@ -10,7 +10,9 @@ mod topics;
 use thalweg_protocol::native::{self, RequestHeader};
 use thalweg_storage::Read;
 
-use self::cluster::{checked, cluster, elected, rebuilding, removal, replicas, strays, voters};
+use self::cluster::{
+    checked, cluster, elected, rebuilding, removal, replicas, strays, upgrade, voters,
+};
 use self::frames::frame;
 pub(crate) use self::frames::{encode_failure, encode_handshake};
 use self::records::{compacted, deleted, epoch_ends, fetched, listed, produced};
@@ -59,6 +61,7 @@ fn encode_response(header: &RequestHeader, response: Response) -> EncodedRespons
             change(Vec::new(), frame(header, &rebuilding(&response)))
         }
         Response::RemoveBroker(response) => change(Vec::new(), frame(header, &removal(response))),
+        Response::UpgradeCluster(done) => change(Vec::new(), frame(header, &upgrade(&done))),
         Response::Voters(response) => change(Vec::new(), frame(header, &voters(response))),
         Response::CreateTopics(response) => {
             change(error_codes(&response.topics), frame(header, &created(response)))

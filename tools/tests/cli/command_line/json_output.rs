@@ -184,6 +184,7 @@ fn page_names_every_printed_field() {
     check(&broker, "cluster check", &["cluster", "check", "--stop", "1"]);
     check(&broker, "cluster elect", &["cluster", "elect", "events:0"]);
     check(&broker, "cluster rebuild", &["cluster", "rebuild", "1"]);
+    check(&broker, "cluster upgrade", &["cluster", "upgrade"]);
     check(&broker, "cluster voters", &["cluster", "voters"]);
 
     let add = ["context", "add", "here", "--broker", &broker.address, "--output", "json"];

@@ -23,6 +23,7 @@ macro_rules! by_api {
             Metadata: MetadataRequest, DescribeCluster: DescribeClusterRequest,
             DescribeReplicas: DescribeReplicasRequest, ElectLeaders: ElectLeadersRequest,
             StrayReplicas: StrayReplicasRequest, RebuildReplicas: RebuildReplicasRequest,
+            UpgradeCluster: UpgradeClusterRequest,
             RemoveBroker: RemoveBrokerRequest, Voters: VotersRequest,
             CheckCluster: CheckClusterRequest,
             CreateTopics: CreateTopicsRequest, DeleteTopics: DeleteTopicsRequest,

@@ -8,7 +8,8 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use super::fields::{count, endpoint, split};
 use crate::api::describe_replicas::{self, LedPartition};
 use crate::api::{
-    describe_cluster, elect_leaders, rebuild_replicas, remove_broker, stray_replicas, voters,
+    describe_cluster, elect_leaders, rebuild_replicas, remove_broker, stray_replicas,
+    upgrade_cluster, voters,
 };
 use crate::cluster::{CheckResult, Finding};
 use crate::partition::FollowerStatus;
@@ -137,6 +138,10 @@ pub(super) fn removal(response: remove_broker::Removal) -> native::RemoveBrokerR
         not_replaced: response.removal.not_replaced,
         last_copies: response.last_copies.into_iter().map(last_copy).collect(),
     }
+}
+
+pub(super) const fn upgrade(done: &upgrade_cluster::Upgrade) -> native::UpgradeClusterResponse {
+    native::UpgradeClusterResponse { former_version: done.former_version, version: done.version }
 }
 
 pub(super) fn voters(response: voters::Voters) -> native::VotersResponse {

@@ -1,0 +1,41 @@
+//! Raises the metadata version at an operator's request.
+
+use std::sync::Arc;
+
+use super::{Context, Failure, Services};
+use crate::cluster::{ControllerRequest, METADATA_VERSION, MetadataError, check_upgrade};
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) validate_only: bool,
+}
+
+/// The metadata versions before and after the request.
+#[derive(Debug)]
+pub(crate) struct Upgrade {
+    pub(crate) former_version: u16,
+    pub(crate) version: u16,
+}
+
+pub(super) async fn answer(
+    services: Arc<Services>,
+    request: Request,
+    context: Context,
+) -> Result<Upgrade, Failure> {
+    let image = services.metadata.image();
+    let (former_version, version) = (image.metadata_version(), METADATA_VERSION);
+    if former_version < version {
+        check_upgrade(&image, version).map_err(MetadataError::from)?;
+        if !request.validate_only {
+            services
+                .metadata
+                .submit(ControllerRequest::Upgrade { version }, context.timeout)
+                .await?;
+            tracing::info!(
+                version,
+                "raised the metadata version on request: brokers cannot be downgraded any more"
+            );
+        }
+    }
+    Ok(Upgrade { former_version, version })
+}
