@@ -12,7 +12,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test verify lint fix sim sim-cluster sim-quorum chaos failover isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
+.PHONY: help demo demo-cluster run test verify lint fix sim sim-cluster sim-quorum chaos failover upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -53,6 +53,11 @@ chaos: ## every kind of fault on three brokers, and a checker for all that their
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
 	$(CARGO) test --package thalweg --all-features --test cluster -- --nocapture failover
+
+# OLD_THALWEG names a binary of the earlier release; without it, the first run builds that release from the history.
+upgrade-test: ## brokers of the earlier release and of this build in one cluster: upgrade and downgrade under load
+	old=$$(scripts/earlier-release.sh) && \
+		OLD_THALWEG=$$old $(CARGO) test --workspace --all-features --test cluster -- --include-ignored --nocapture upgrade::
 
 # From a thousand histories on an optimised build, which takes longer, pays.
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)

@@ -11,7 +11,7 @@ use tokio::time::{interval, timeout};
 
 use crate::network::{Direction, Network, Peer, Process};
 use crate::support::shim::Shim;
-use crate::support::{Broker, ClosedPort, DEADLINE, Ran, Turn, run, say, thalweg};
+use crate::support::{Broker, ClosedPort, DEADLINE, Ran, Turn, program, run, say, thalweg};
 
 pub const BROKERS: usize = 3;
 
@@ -31,6 +31,8 @@ pub struct Cluster {
     settings: Vec<String>,
     /// One for each broker, or none.
     shims: Vec<Shim>,
+    /// The binary with which each broker starts, if it is not the built binary.
+    programs: Vec<Option<PathBuf>>,
     /// Deleted with the brokers, unless a test fails.
     folder: Option<TempDir>,
     /// With several clusters at a time, two cores would be too slow for meaningful results.
@@ -40,43 +42,64 @@ pub struct Cluster {
 impl Cluster {
     /// Starts three brokers with these settings.
     pub fn start(settings: &[&str]) -> Self {
-        Self::start_logging(None, settings, Vec::new())
+        Self::start_logging(None, settings, Vec::new(), None)
+    }
+
+    /// Starts three brokers with the binary of another release.
+    pub fn start_release(program: &Path) -> Self {
+        Self::start_logging(None, &[], Vec::new(), Some(program))
     }
 
     /// Starts three brokers whose syncs and clocks a [`Shim`] controls, with their data in these folders or in temporary ones.
     pub fn start_with_shims(data: Option<&[PathBuf]>, settings: &[&str]) -> Self {
-        Self::start_logging(data, settings, (0..BROKERS).map(|_| Shim::build()).collect())
+        Self::start_logging(data, settings, (0..BROKERS).map(|_| Shim::build()).collect(), None)
     }
 
     /// Starts three brokers with their logs in a temporary folder.
-    fn start_logging(data: Option<&[PathBuf]>, settings: &[&str], shims: Vec<Shim>) -> Self {
+    fn start_logging(
+        data: Option<&[PathBuf]>,
+        settings: &[&str],
+        shims: Vec<Shim>,
+        program: Option<&Path>,
+    ) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let files = (0..BROKERS).map(|place| {
             let log = folder.path().join(format!("broker-{}", id(place)));
             (data.map_or(&log, |data| &data[place]).clone(), log)
         });
-        let mut cluster = Self::start_all(files.collect(), settings, shims);
+        let mut cluster = Self::start_all(files.collect(), settings, shims, program);
         cluster.folder = Some(folder);
         cluster
     }
 
     /// Starts three brokers with these data folders and log files.
     pub fn start_on(files: Vec<(PathBuf, PathBuf)>, settings: &[&str]) -> Self {
-        Self::start_all(files, settings, Vec::new())
+        Self::start_all(files, settings, Vec::new(), None)
     }
 
-    fn start_all(files: Vec<(PathBuf, PathBuf)>, settings: &[&str], shims: Vec<Shim>) -> Self {
+    fn start_all(
+        files: Vec<(PathBuf, PathBuf)>,
+        settings: &[&str],
+        shims: Vec<Shim>,
+        program: Option<&Path>,
+    ) -> Self {
         let mut cluster = Self {
             brokers: (0..BROKERS).map(|_| None).collect(),
             network: Network::new(BROKERS),
             files,
             settings: settings.iter().map(ToString::to_string).collect(),
             shims,
+            programs: vec![program.map(Path::to_owned); BROKERS],
             folder: None,
             _turn: Turn::take(),
         };
         (0..BROKERS).for_each(|place| cluster.start_one(place));
         cluster
+    }
+
+    /// Chooses the binary for the next starts of a broker; `None` is the built binary.
+    pub fn install(&mut self, place: usize, program: Option<&Path>) {
+        self.programs[place] = program.map(Path::to_owned);
     }
 
     /// Starts the broker with this index, for the first time or again.
@@ -104,17 +127,19 @@ impl Cluster {
     }
 
     /// The command for a broker that listens on `address`, behind its proxy.
-    fn serve(&self, place: usize, address: &str) -> Command {
+    pub fn serve(&self, place: usize, address: &str) -> Command {
         let listener = format!("listeners={address}?advertised={}", self.network.address(place));
-        let mut command = thalweg();
+        let mut command = self.programs[place].as_deref().map_or_else(thalweg, program);
         // A planted defect must make tests fail.
         command.envs(std::env::var("DEFECT").map(|defect| ("THALWEG_DEFECT", defect)));
         command.envs(self.shims.get(place).into_iter().flat_map(Shim::variables));
         command.args(["serve", "--output", "json", "--http", "127.0.0.1:0"]);
         command.args(["--set", "storage.free_bytes_min=1MiB", "--set", &listener]);
-        // Tests fail the same broker again and again.
-        command.args(["--set", "quarantine_ms=0"]);
-        command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
+        if self.programs[place].is_none() {
+            // Tests fail the same broker again and again. Another release may not know these settings.
+            command.args(["--set", "quarantine_ms=0"]);
+            command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
+        }
         if place != CONTROLLER {
             command.args(["--join", &self.network.address(CONTROLLER).to_string()]);
         }

@@ -28,7 +28,12 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The built binary, without environment variables that could change its behaviour.
 pub fn thalweg() -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_thalweg"));
+    program(Path::new(env!("CARGO_BIN_EXE_thalweg")))
+}
+
+/// Like [`thalweg`], for the binary of any release.
+pub fn program(path: &Path) -> Command {
+    let mut command = Command::new(path);
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("THALWEG_") {
             command.env_remove(name);
