@@ -50,7 +50,9 @@ fn smallest(rule: Rule) -> Scenario {
             Budget { power_losses: 1, kills: 1, proposals: 1, minimum_changes: 1, ..one }
         }
         Rule::AllUncleanAreCompared => Budget { power_losses: 3, ..one },
-        Rule::RestartedLogsAreCompared => Budget { kills: 3, lost_tails: 1, ..one },
+        Rule::RestartedLogsAreCompared | Rule::RecoveringStartsEpoch => {
+            Budget { kills: 3, lost_tails: 1, ..one }
+        }
         Rule::RoleNeedsRegistration => Budget { power_losses: 1, ..one },
         Rule::LagKeepsMinimum => Budget { proposals: 1, ..one },
         Rule::OtherEpochsAreIgnored => Budget { moves: 1, ..two },

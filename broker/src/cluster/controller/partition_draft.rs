@@ -118,6 +118,15 @@ impl<'a> PartitionDraft<'a> {
         }
     }
 
+    /// Starts a new epoch if the replica is recovering and eligible under a leader. With an earlier image, that leader would
+    /// count it as in sync, and commit records beyond the end that the replica has reported for the next election.
+    pub(super) fn keep_from_commits(&mut self, broker: BrokerId) {
+        let Partition { leader, eligible, recovering, .. } = &self.new;
+        if *leader != BrokerId::NONE && eligible.contains(&broker) && recovering.contains(&broker) {
+            self.begin_epoch();
+        }
+    }
+
     /// Handles the change of the topic from `replicated` to `synced`. Reports of the leader for the previous partition epoch
     /// do not count.
     pub(super) const fn await_sync(&mut self) {

@@ -230,6 +230,7 @@ fn restart(
             && (!draft.entry().awaits_sync || planted(Defect::TrustUnsyncedReplica))
     {
         draft.fence(broker);
+        draft.keep_from_commits(broker);
     } else {
         draft.stopped_uncleanly(broker);
     }

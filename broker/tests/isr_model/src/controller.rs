@@ -221,6 +221,14 @@ impl Model {
         } else if after.image.leader != Some(broker) || self.keeps(Rule::RegistrationStartsEpoch) {
             self.fence(after, Brokers::only(broker));
         }
+        let Image { leader, eligible, recovering, .. } = after.image;
+        if let Some(leader) = leader
+            && eligible.has(broker)
+            && recovering.has(broker)
+            && self.keeps(Rule::RecoveringStartsEpoch)
+        {
+            self.start_epoch(after, leader);
+        }
     }
 
     fn register_with_losses(&self, state: &mut State, broker: BrokerId) {

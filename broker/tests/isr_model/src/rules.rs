@@ -113,6 +113,11 @@ rules! {
     ///
     /// Otherwise all brokers crash, the disk of A loses a synced record, and A leads because it is the first to return.
     RestartedLogsAreCompared,
+    /// When a replica restarts and stays eligible, its leader continues in a new epoch.
+    ///
+    /// Otherwise C reports its end. A has not seen its restart, and commits another record with it. The disk of A loses that
+    /// record, and A leads again, because its log goes as far as the report of C.
+    RecoveringStartsEpoch,
     /// After a restart of a leader, the next leader starts a new epoch, even if it is the same broker.
     ///
     /// Otherwise A loses power and a record that B has, and appends another one in the same epoch at the same offset.

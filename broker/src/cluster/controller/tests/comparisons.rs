@@ -127,3 +127,13 @@ fn epoch_that_never_began_is_damage_in_a_quorum() {
     cluster.unfence(3, &[report(0, 200)]);
     cluster.check(3, &[3], &[1]);
 }
+
+#[test]
+fn recovering_replica_follows_in_a_new_epoch() {
+    let mut cluster = Cluster::with_partition(&[]);
+    cluster.register(registration(1));
+    assert_eq!(cluster.partition(0).leader_epoch, LeaderEpoch::FIRST, "1 is not electable");
+    cluster.register(registration(3));
+    cluster.check(2, &[2], &[3]);
+    assert_eq!(cluster.partition(0).leader_epoch, LeaderEpoch::FIRST.next());
+}
