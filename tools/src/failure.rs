@@ -83,6 +83,8 @@ impl From<io::Error> for Failure {
 const UNREACHABLE: &str =
     "is a broker running there? `thalweg serve` starts one; --broker HOST:PORT names another";
 
+const OTHER_RELEASE: &str = "`thalweg cluster status` shows the release of each broker";
+
 const NOT_READY: &str =
     "`thalweg cluster status` shows whether the controller and all leaders are there";
 
@@ -99,6 +101,7 @@ const fn silence(last: &CallError) -> &'static str {
         CallError::NoController { .. } => NO_CONTROLLER,
         CallError::NoMajority { .. } => NO_MAJORITY,
         CallError::Refused { .. } | CallError::NoLeader | CallError::NoCoordinator => NOT_READY,
+        CallError::Unsupported { .. } => OTHER_RELEASE,
         _ => UNREACHABLE,
     }
 }
