@@ -147,7 +147,8 @@ impl Liveness {
     /// Processes a usage report, if it comes from the registered start of its broker.
     pub fn reported(&mut self, usage: &Usage) {
         if self.session(usage.broker, usage.incarnation).is_some() {
-            self.quarantine.synced(usage.broker, usage.sync_median, self.counted);
+            let is_heard = |broker| self.sessions.get(&broker).is_some_and(Session::is_heard);
+            self.quarantine.reported(usage, is_heard, self.counted);
         }
     }
 

@@ -84,7 +84,8 @@ pub use membership::{
     BrokerStatus, ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions,
     DirectoryTrouble, Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions,
     OtherController, Presence, Reports, choose_voters, copy_metadata, find_other_controller,
-    hand_over_control, join_cluster, register_voter, take_part_in_elections, watch_brokers,
+    find_unreachable, hand_over_control, join_cluster, register_voter, take_part_in_elections,
+    watch_brokers,
 };
 pub use metadata_error::MetadataError;
 pub use metadata_log::{

@@ -96,6 +96,8 @@ pub struct Usage {
     pub incarnation: u64,
     /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
     pub sync_median: Option<Duration>,
+    /// The brokers to which it has just failed to open a connection.
+    pub unreachable: Vec<BrokerId>,
 }
 
 /// The controller's view of a broker that sent a heartbeat.

@@ -27,7 +27,7 @@ impl Sickness {
         }
     }
 
-    /// What an operator should look at.
+    /// The advice for an operator.
     pub const fn advice(self) -> &'static str {
         match self {
             Self::Unreachable => "check its firewall and its advertised address",

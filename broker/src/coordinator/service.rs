@@ -208,7 +208,10 @@ impl Coordinator {
         let topic = image.topic_named(OFFSETS_TOPIC);
         let shard = shard_of(group, topic.map_or(1, |topic| topic.partitions.len()));
         let leader = topic.and_then(|topic| topic.partition(shard)).map(|entry| entry.leader);
-        Ok((shard, leader.unwrap_or(BrokerId::NONE)))
+        let doubted = self.shared.options.table.doubts().get();
+        let is_disclaimed =
+            topic.is_some_and(|it| doubted.is_disclaimed(TopicPartition::new(it.id, shard)));
+        Ok((shard, leader.filter(|_| !is_disclaimed).unwrap_or(BrokerId::NONE)))
     }
 
     /// The figures of all groups that are led here, and whether they are complete: shards that are loading or busy are

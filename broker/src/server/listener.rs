@@ -1,7 +1,8 @@
 //! Accepts connections, reads their handshakes, and moves each one to the runtime for its purpose.
 //!
 //! Accepts as soon as the broker listens, so that other brokers can probe it. Clients wait until the broker has started.
-//! Accepts on the runtime for control, so that a broker whose disk blocks all other threads still answers probes and votes.
+//! Accepts on the runtime for control, so that a broker of a cluster still answers probes and votes after it has noticed that a
+//! disk blocks all other threads.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use thalweg_client::{Admin, BrokerId};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic, FetchedPartition};
+use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
 use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
 use thalweg_protocol::kafka::metadata::MetadataRequest;
@@ -228,6 +229,8 @@ async fn isolated_leader_sends_kafka_clients_away() {
     let at_end = fetch(broker, committed.high_watermark.get()).await;
     assert_eq!(at_end.error_code, ErrorCode::NOT_LEADER_OR_FOLLOWER);
     assert_eq!(ask(broker, 3, &beat).await.error_code, ErrorCode::NOT_COORDINATOR);
+    let find = FindCoordinatorRequest { key: "readers".to_owned(), ..Default::default() };
+    assert_ne!(ask(broker, 3, &find).await.error_code, ErrorCode::NONE);
     assert_eq!(broker.get("/readyz").0, 200, "it cannot tell a cut from a lost majority");
 }
 

@@ -2,14 +2,14 @@
 //!
 //! | sign | sickness |
 //! |---|---|
-//! | three probes in a row fail although it sends heartbeats, while at least half of the live brokers answer | unreachable |
+//! | it sends heartbeats, but three probes in a row of the controller fail, or two of each of two brokers | unreachable |
 //! | its median sync is above 200 ms and ten times that of the others, for 4 s | slow disk |
-//! | its second outage within ten minutes: it was fenced without a clean stop, or reported a troubled directory | flapping |
+//! | its second outage within ten minutes: it was fenced without a clean stop, or it alone had a troubled directory | flapping |
 //!
 //! Quarantine outlasts the last sign. That time doubles with each relapse within an hour.
 //!
-//! Invariants: at most a third of the brokers, or one, are in quarantine. A broker without a present sign is released
-//! while the cluster needs it because others have failed.
+//! Invariants: at most a third of the brokers, or one, are in quarantine. No broker counts as unreachable if most do. A
+//! broker without a present sign is released while others have failed, unless most brokers are in service.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,10 +17,18 @@ use std::time::Duration;
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 
 use crate::cluster::image::{Broker, Image};
+use crate::cluster::peers::Usage;
 use crate::cluster::sickness::Sickness;
 
 /// The number of failed probes in a row after which a broker is unreachable.
 const FAILED_PROBES_MAX: u32 = 3;
+
+/// The number of brokers, and of reports in a row from each, that make a broker unreachable. A single broker may have a
+/// fault of its own.
+const COMPLAINTS_MAX: usize = 2;
+
+/// Trouble with directories that begins on two brokers within this time has a common cause, such as shared storage.
+const COMMON_WITHIN: Duration = Duration::from_secs(5);
 
 /// Faster syncs are never slow, whatever the other disks do.
 const SLOW_SYNC: Duration = Duration::from_millis(200);
@@ -54,12 +62,17 @@ pub(super) struct Quarantine {
 /// The health of one broker, across its starts.
 #[derive(Debug, Default)]
 struct History {
-    /// The epoch of its registration, while it is in service.
-    serving: Option<BrokerEpoch>,
+    /// The epoch of its registration, while it is neither fenced nor stopping.
+    running: Option<BrokerEpoch>,
+    has_trouble: bool,
+    /// When the last trouble with its directories began.
+    trouble_began: Option<Duration>,
     last_outage: Option<Duration>,
     /// Whether an outage has followed another since the last decision.
     has_flapped: bool,
     failed_probes: u32,
+    /// For each other broker, the number of its reports in a row that name this broker as unreachable.
+    complaints: BTreeMap<BrokerId, usize>,
     /// Its median sync, and the time of that report.
     syncs: Option<(Duration, Duration)>,
     slow_since: Option<Duration>,
@@ -97,7 +110,26 @@ impl Quarantine {
                 let term = |sickness| Term { sickness, duration, until: now + duration };
                 History { last: broker.sickness.map(term), ..History::default() }
             });
-            history.follow(broker, has_trouble(broker.id), now);
+            history.follow(broker, now);
+            history.complaints.retain(|by, _| image.broker(*by).is_some_and(|it| !it.fenced));
+            self.follow_trouble(broker.id, has_trouble(broker.id), now);
+        }
+    }
+
+    /// Counts trouble with directories as an outage when it ends, because only then is it known whether others shared it.
+    fn follow_trouble(&mut self, broker: BrokerId, has_trouble: bool, now: Duration) {
+        let Some(history) = self.histories.get_mut(&broker) else { return };
+        let had_trouble = std::mem::replace(&mut history.has_trouble, has_trouble);
+        if has_trouble && !had_trouble {
+            history.trouble_began = Some(now);
+        }
+        let Some(began) = history.trouble_began.filter(|_| had_trouble && !has_trouble) else {
+            return;
+        };
+        let shares =
+            |it: &&History| it.trouble_began.is_some_and(|theirs| theirs + COMMON_WITHIN >= began);
+        if self.histories.values().filter(shares).count() == 1 {
+            self.histories.entry(broker).and_modify(|history| history.count_outage(now));
         }
     }
 
@@ -109,10 +141,21 @@ impl Quarantine {
         }
     }
 
-    /// Notes the median of a broker's recent syncs; `None` if there were too few.
-    pub(super) fn synced(&mut self, broker: BrokerId, median: Option<Duration>, now: Duration) {
-        if let Some(history) = self.histories.get_mut(&broker) {
-            history.syncs = median.map(|median| (median, now));
+    /// Notes a broker's sync times, and the brokers that it cannot connect to although they are `heard` by the controller.
+    pub(super) fn reported(
+        &mut self,
+        usage: &Usage,
+        is_heard: impl Fn(BrokerId) -> bool,
+        now: Duration,
+    ) {
+        for (broker, history) in &mut self.histories {
+            if *broker == usage.broker {
+                history.syncs = usage.sync_median.map(|median| (median, now));
+            } else if usage.unreachable.contains(broker) && is_heard(*broker) {
+                *history.complaints.entry(usage.broker).or_default() += 1;
+            } else {
+                history.complaints.remove(&usage.broker);
+            }
         }
     }
 
@@ -128,11 +171,13 @@ impl Quarantine {
         let sick_max = (image.brokers().len() / 3).max(1);
         let mut chosen = BTreeMap::new();
         for (is_past, sickness, broker) in sick {
-            let is_absent = |(other, history): &(&BrokerId, &History)| {
-                **other != broker && history.serving.is_none() && !chosen.contains_key(*other)
+            let serves = |(other, history): &(&BrokerId, &History)| {
+                **other != broker && history.is_serving() && !chosen.contains_key(*other)
             };
-            let absent = if is_past { self.histories.iter().filter(is_absent).count() } else { 0 };
-            if chosen.len() + absent < sick_max {
+            let (serving, all) =
+                (self.histories.iter().filter(serves).count(), self.histories.len());
+            let is_needed = serving + chosen.len() + 1 < all && 2 * serving <= all;
+            if chosen.len() < sick_max && !(is_past && is_needed) {
                 chosen.insert(broker, sickness);
             }
         }
@@ -163,21 +208,31 @@ impl Quarantine {
 }
 
 impl History {
-    fn follow(&mut self, broker: &Broker, has_trouble: bool, now: Duration) {
-        let is_serving = !broker.fenced && !broker.stopping && !has_trouble;
-        let serving = is_serving.then_some(broker.epoch);
-        if self.serving.is_some() && self.serving != serving && !broker.stopping {
-            self.has_flapped |= self.last_outage.is_some_and(|last| now < last + OUTAGES_WITHIN);
-            self.last_outage = Some(now);
+    fn follow(&mut self, broker: &Broker, now: Duration) {
+        let running = (!broker.fenced && !broker.stopping).then_some(broker.epoch);
+        if self.running.is_some() && self.running != running && !broker.stopping {
+            self.count_outage(now);
         }
-        self.serving = serving;
+        self.running = running;
         if broker.fenced {
-            self.failed_probes = 0;
+            // The same outage must not count again when the trouble ends with this start.
+            (self.failed_probes, self.trouble_began) = (0, None);
+            self.complaints.clear();
         }
     }
 
-    const fn is_unreachable(&self) -> bool {
-        self.failed_probes >= FAILED_PROBES_MAX
+    fn count_outage(&mut self, now: Duration) {
+        self.has_flapped |= self.last_outage.is_some_and(|last| now < last + OUTAGES_WITHIN);
+        self.last_outage = Some(now);
+    }
+
+    const fn is_serving(&self) -> bool {
+        self.running.is_some() && !self.has_trouble
+    }
+
+    fn is_unreachable(&self) -> bool {
+        let complaining = self.complaints.values().filter(|count| **count >= COMPLAINTS_MAX);
+        self.failed_probes >= FAILED_PROBES_MAX || complaining.count() >= COMPLAINTS_MAX
     }
 
     fn median(&self, now: Duration) -> Option<Duration> {

@@ -164,6 +164,11 @@ impl ControllerService {
             || self.quorum().is_in_charge() && !self.quorum().has_leader()
     }
 
+    /// Whether this broker is writing metadata to its disk at this moment.
+    pub fn is_storing(&self) -> bool {
+        self.quorum().is_storing()
+    }
+
     /// Ends this broker's part in the quorum, before it stops.
     pub async fn leave_quorum(&self) {
         self.quorum().stop().await;

@@ -1,10 +1,13 @@
-//! Asks the other brokers whether the cluster has a controller, on a broker whose heartbeats get no response.
+//! Asks the other brokers whether they accept connections, and whether they have a controller.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
+use thalweg_protocol::BrokerId;
 
 use super::controller::ControllerService;
 use crate::cluster::image::Broker;
@@ -13,7 +16,7 @@ use crate::cluster::peers::{ClusterCall, ClusterReply, Probed};
 /// The time for a broker to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What is known about a controller that this broker does not reach.
+/// Whether there is a controller that this broker does not reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OtherController {
     /// Another broker reaches a controller, so this broker is cut off.
@@ -24,7 +27,19 @@ pub enum OtherController {
     Unknown,
 }
 
-/// Asks all other brokers at the same time.
+/// The brokers that are not fenced, and to which this broker cannot open a new connection.
+pub async fn find_unreachable(service: &ControllerService) -> Vec<BrokerId> {
+    let image = service.image();
+    let others = image.live_brokers().filter(|broker| broker.id != service.broker());
+    let probe = async |broker: Arc<Broker>| {
+        let found = service.probe(&broker).await;
+        (!found.contains(&Probed::Incarnation(broker.incarnation))).then_some(broker.id)
+    };
+    let probes: Vec<_> = others.cloned().map(probe).collect();
+    join_all(probes).await.into_iter().flatten().collect()
+}
+
+/// Asks all other brokers for their controller, on a broker whose heartbeats get no response.
 pub async fn find_other_controller(service: &ControllerService) -> OtherController {
     let image = service.image();
     let others = image.brokers().filter(|broker| broker.id != service.broker());
@@ -48,7 +63,7 @@ pub async fn find_other_controller(service: &ControllerService) -> OtherControll
     if may_exist { OtherController::Unknown } else { OtherController::Impossible }
 }
 
-/// What one broker shows. `Impossible` means that it supports no controller.
+/// Asks one broker. `Impossible` means that it supports no controller.
 async fn ask(service: &ControllerService, broker: &Broker) -> OtherController {
     let call =
         service.calls().call_broker(broker.id, ClusterCall::DescribeController, ANSWER_TIMEOUT);

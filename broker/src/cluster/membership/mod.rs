@@ -22,7 +22,7 @@ pub use controller::{ControllerRoute, ControllerService, ControllerServiceOption
 pub use copying::copy_metadata;
 pub use downtime::Downtimes;
 pub use heartbeats::{BrokerStatus, DirectoryTrouble, Heartbeats, HeartbeatsOptions};
-pub use inquiry::{OtherController, find_other_controller};
+pub use inquiry::{OtherController, find_other_controller, find_unreachable};
 pub use joining::{JoinError, JoinOptions, join_cluster, register_voter};
 pub use presence::{Presence, Reports};
 pub use voting::{choose_voters, hand_over_control, take_part_in_elections};

@@ -88,6 +88,7 @@ impl ClusterCall {
                 usage.broker.encode(&mut writer);
                 writer.u64(usage.incarnation);
                 usage.sync_median.map(milliseconds).encode(&mut writer);
+                usage.unreachable.encode(&mut writer);
             }
         }
         writer.into_bytes()
@@ -138,6 +139,7 @@ impl ClusterCall {
                 incarnation: reader.u64("incarnation")?,
                 sync_median: Option::<u32>::decode(&mut reader, "median sync")?
                     .map(|ms| Duration::from_millis(ms.into())),
+                unreachable: Vec::decode(&mut reader, "unreachable brokers")?,
             }),
             found => return Err(DecodeError::Value { what, found: i64::from(found) }),
         };
@@ -346,6 +348,7 @@ mod tests {
                 broker: BrokerId::new(3),
                 incarnation: 7,
                 sync_median: Some(Duration::from_millis(250)),
+                unreachable: vec![BrokerId::new(2)],
             }),
             ClusterCall::CheckDirectory {
                 broker: BrokerId::new(3),

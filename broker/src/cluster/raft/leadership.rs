@@ -38,8 +38,9 @@ pub(super) struct Leadership {
     tells_until: Monotonic,
     /// The time at which each other voter last accepted this one as its leader or candidate.
     followed: BTreeMap<VoterId, Monotonic>,
-    /// The time that each other voter last took for an answer that needs a sync.
-    stored_in: BTreeMap<VoterId, Duration>,
+    /// The times that each other voter took for its last two answers that needed a sync. The shorter counts, so that one
+    /// outlier does not excuse a hang hours later.
+    stored_in: BTreeMap<VoterId, (Duration, Duration)>,
     /// The last message of another leader, unless it has resigned or may have been replaced since.
     last_message: Option<Monotonic>,
     /// The value of `last_message` at this voter's last election.
@@ -87,7 +88,8 @@ impl Leadership {
     /// A successor needs a majority of quicker voters. Without them, each leader would step down at its first write.
     pub(super) fn review_disk(&mut self, writing_for: Duration, voters: &Voters) -> bool {
         let all = voters.all();
-        let mut times: Vec<_> = all.iter().filter_map(|voter| self.stored_in.get(voter)).collect();
+        let times = all.iter().filter_map(|voter| self.stored_in.get(voter));
+        let mut times: Vec<_> = times.map(|(earlier, last)| earlier.min(last)).collect();
         times.sort_unstable();
         let others = times.get(all.len() / 2).or(times.last()).map_or(Duration::ZERO, |it| **it);
         let hangs = all.len() > 1 && writing_for > WRITE_MAX.max(others * SLOWER_MAX);
@@ -97,7 +99,10 @@ impl Leadership {
     /// Notes that `voter` has accepted a request. `stored_in` is the time of an answer that needed a sync.
     pub(super) fn followed(&mut self, voter: VoterId, now: Monotonic, stored_in: Option<Duration>) {
         self.followed.insert(voter, now);
-        self.stored_in.extend(stored_in.map(|time| (voter, time)));
+        if let Some(time) = stored_in {
+            let times = self.stored_in.entry(voter).or_insert((time, time));
+            *times = (times.1, time);
+        }
     }
 
     /// Whether a majority has accepted the voter `own` recently.
@@ -189,6 +194,15 @@ mod tests {
             assert!(leadership.may_lead());
         }
         assert!(!Leadership::default().review_disk(ms(60_000), &voters(1)), "nobody else can lead");
+    }
+
+    #[test]
+    fn single_slow_answer_excuses_no_hang() {
+        let mut leadership = Leadership::default();
+        for (voter, time) in [(2, 5), (3, 5), (3, 4_000)] {
+            leadership.followed(VoterId::from(voter), at(0), Some(ms(time)));
+        }
+        assert!(leadership.review_disk(ms(2_001), &voters(3)));
     }
 
     #[test]

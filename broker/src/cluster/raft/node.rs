@@ -16,7 +16,7 @@ use super::network::{Network, VoterLink};
 use super::node_state::NodeState;
 use super::state_machine::{CommittedEntries, CopyWrites};
 use super::types::{StorageError, Types, Vote, voters};
-use crate::base::Clock;
+use crate::base::{Clock, Monotonic};
 use crate::cluster::voters::{VoterId, Voters};
 
 /// The interval of the leader's messages to the other voters, and of checks whether it still leads.
@@ -124,8 +124,7 @@ impl Node {
         let (now, voters, leads) = (self.state.now(), self.voters(), self.leads());
         let last_led = self.state.elections().last_message();
         self.state.leadership().review_pause(now, last_led);
-        let log = self.state.log(|log| log.writing_for(now)).unwrap_or_default();
-        let writing_for = log.max(self.copy_writes.running_for(now));
+        let writing_for = self.writing_for(now);
         let hangs = self.state.leadership().review_disk(writing_for, &voters);
         if hangs && leads {
             tracing::warn!(
@@ -134,6 +133,12 @@ impl Node {
             );
             self.pause(HANG_PAUSE, leads);
         }
+    }
+
+    /// For how long the oldest write of Raft's log or of a committed entry has been running.
+    pub(super) fn writing_for(&self, now: Monotonic) -> Duration {
+        let log = self.state.log(|log| log.writing_for(now)).unwrap_or_default();
+        log.max(self.copy_writes.running_for(now))
     }
 
     /// The voters that Raft counts: those in the last entry that names any, even if it is not committed yet.

@@ -260,6 +260,12 @@ impl Quorum {
         self.node().is_some_and(|node| !node.state.elections().is_silent(node.state.now()))
     }
 
+    /// Whether this broker is writing metadata to its disk at this moment.
+    pub fn is_storing(&self) -> bool {
+        let is_writing = |node: Arc<Node>| !node.writing_for(node.state.now()).is_zero();
+        self.shared.options.copy.try_lock().is_err() || self.node().is_some_and(is_writing)
+    }
+
     /// Stops leading for good, and tells the other voters. This broker still votes.
     pub async fn resign(&self) {
         let Some(node) = self.node() else { return };

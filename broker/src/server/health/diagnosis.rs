@@ -41,7 +41,7 @@ const CLOSE_SOON_WITHIN: Duration = Duration::from_secs(20);
 /// The interval afterwards. It is above the 10 s within which librdkafka delays each reconnection more than the last.
 const CLOSE_RARELY: Duration = Duration::from_secs(12);
 
-/// What the broker observes about itself.
+/// The broker's observations about itself.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Symptoms {
     /// The time since the image was last known to be complete; `None` on a broker that is alone.
@@ -50,7 +50,7 @@ pub(super) struct Symptoms {
     pub(super) hang: Option<(String, Duration)>,
     /// Whether no thread is free to serve clients.
     pub(super) is_blocked: bool,
-    /// The time for which the image has not changed although the controller has further entries.
+    /// The time for which the image has not changed although the disk is busy with the controller's further entries.
     pub(super) behind_for: Duration,
     /// `None` while the controller answers.
     pub(super) other_controller: Option<OtherController>,
@@ -83,7 +83,7 @@ pub(super) enum Doubt {
     All,
 }
 
-/// What to do until the next step.
+/// The decision, which holds until the next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Treatment {
     pub(super) ailment: Option<Ailment>,
@@ -132,7 +132,9 @@ impl Diagnosis {
         } else {
             Doubt::None
         };
-        let misleads = is_outdated && (may_be_replaced || symptoms.has_doubts);
+        let may_be_isolated = symptoms.other_controller == Some(OtherController::Unknown);
+        let misleads =
+            is_outdated && (may_be_isolated || symptoms.is_stuck() || symptoms.has_doubts);
         let is_urgent = symptoms.has_doubts && image_age < CLOSE_SOON_WITHIN;
         let interval = if is_urgent { CLOSE_SOON } else { CLOSE_RARELY };
         let closes_again = self.closes_again(misleads.then_some(interval), now);
@@ -195,7 +197,7 @@ impl fmt::Display for Ailment {
             ),
             Self::StuckMetadata => f.write_str(
                 "the controller's changes have not been stored for seconds; check whether the disk of the first log \
-                 directory hangs or is full, and the link to the controller",
+                 directory hangs or is full",
             ),
             Self::CutOff => f.write_str(
                 "cut off from the controller, which other brokers reach; check the network between the two",

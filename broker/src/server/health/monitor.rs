@@ -23,6 +23,9 @@ use crate::server::client_gate::ClientGate;
 /// The interval between two checks on a broker that is alone, and between two inquiries about the controller.
 const SLOW_INTERVAL: Duration = Duration::from_secs(1);
 
+/// The time in which a controller that answers removes trouble from the image, once the broker no longer reports it.
+const WITHDRAWAL_MAX: Duration = Duration::from_secs(5);
+
 /// The part of the readiness.
 const HEALTH: &str = "health";
 
@@ -84,11 +87,11 @@ pub(in crate::server) struct Monitor {
     pub(in crate::server) session_max: Duration,
 }
 
-/// What the symptoms need of earlier checks.
+/// The results of earlier checks.
 struct Memory {
     /// When the image was last known to be complete.
     confirmed: Monotonic,
-    /// The image's index, and since when the controller has had further entries.
+    /// The image's index, and since when the disk has been busy with the controller's further entries.
     behind: Option<(MetadataIndex, Monotonic)>,
     /// When the broker last had a troubled directory by its own observation.
     troubled: Monotonic,
@@ -135,9 +138,10 @@ impl Monitor {
         let is_alone = image.brokers().len() == 1;
         let confirmed = if is_alone { Some(now) } else { self.heartbeats.confirmed() };
         memory.confirmed = memory.confirmed.max(confirmed.unwrap_or_default());
+        // A broker that waits for a slow link is behind, too, but not sick.
+        let is_behind = self.heartbeats.is_behind() && self.service.is_storing();
         let unchanged = memory.behind.filter(|(index, _)| *index == image.index());
-        memory.behind =
-            self.heartbeats.is_behind().then(|| unchanged.unwrap_or((image.index(), now)));
+        memory.behind = is_behind.then(|| unchanged.unwrap_or((image.index(), now)));
         Symptoms {
             image_age: (!is_alone).then(|| now.since(memory.confirmed)),
             hang: self.vitals.hang(),
@@ -159,7 +163,7 @@ impl Monitor {
             memory.troubled = now;
         }
         let is_imposed =
-            !known.troubled.is_empty() && now.since(memory.troubled) >= self.session_max;
+            !known.troubled.is_empty() && memory.confirmed.since(memory.troubled) >= WITHDRAWAL_MAX;
         is_imposed.then_some(Ailment::Quarantine(None))
     }
 

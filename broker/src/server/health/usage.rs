@@ -1,4 +1,4 @@
-//! Reports this broker's sync times to the controller, and compares the clocks of the two.
+//! Reports this broker's sync times and the brokers that it cannot reach to the controller, and compares the clocks of the two.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,12 +7,13 @@ use thalweg_protocol::{BrokerId, TimestampMs};
 
 use crate::base::{Clock, Readiness};
 use crate::cluster::{
-    ClusterCall, ClusterReply, ControllerLink, Image, MetadataHandle, OPERATIONS_SINCE, Usage,
+    ClusterCall, ClusterReply, ControllerLink, ControllerService, Image, MetadataHandle,
+    OPERATIONS_SINCE, Usage, find_unreachable,
 };
 use crate::metrics::HealthMetrics;
 use crate::partition::Table;
 
-/// The pause between two reports, and the timeout of each.
+/// The interval of the reports, and the timeout of each.
 const INTERVAL: Duration = Duration::from_secs(2);
 
 /// The difference between two clocks from which it is reported.
@@ -25,6 +26,7 @@ pub(in crate::server) struct UsageReporter {
     pub(in crate::server) incarnation: u64,
     pub(in crate::server) table: Arc<Table>,
     pub(in crate::server) metadata: MetadataHandle,
+    pub(in crate::server) service: Arc<ControllerService>,
     pub(in crate::server) controller: Arc<dyn ControllerLink>,
     pub(in crate::server) readiness: Readiness,
     pub(in crate::server) metrics: Arc<HealthMetrics>,
@@ -40,19 +42,26 @@ impl UsageReporter {
         };
         let mut clocks_differ = false;
         while newest.wait_for(is_wanted).await.is_ok() {
+            let pause = tokio::time::sleep(INTERVAL);
             if let Some(difference) = self.report().await {
                 let controller = self.metadata.image().controller();
                 clocks_differ = self.show_clock(difference, controller, clocks_differ);
             }
-            tokio::time::sleep(INTERVAL).await;
+            pause.await;
         }
     }
 
     /// Returns the least difference between this broker's clock and the controller's.
     async fn report(&self) -> Option<Duration> {
+        let unreachable = find_unreachable(&self.service).await;
         let directories = self.table.directories().iter();
         let sync_median = directories.filter_map(|it| it.flusher().sync_median()).max();
-        let usage = Usage { broker: self.table.me(), incarnation: self.incarnation, sync_median };
+        let usage = Usage {
+            broker: self.table.me(),
+            incarnation: self.incarnation,
+            sync_median,
+            unreachable,
+        };
         let sent = self.clock.wall();
         match self.controller.call(ClusterCall::ReportUsage(usage), INTERVAL).await {
             Ok(ClusterReply::Time(theirs)) => Some(difference(sent, theirs, self.clock.wall())),

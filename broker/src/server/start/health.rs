@@ -38,6 +38,7 @@ impl Parts {
             incarnation: listening.brokers.incarnation(),
             table: Arc::clone(table),
             metadata: membership.metadata.clone(),
+            service: Arc::clone(&membership.service),
             controller: Arc::clone(&membership.controller),
             readiness: listening.readiness.clone(),
             metrics: Arc::clone(&listening.metrics.health),

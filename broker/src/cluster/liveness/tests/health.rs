@@ -52,9 +52,40 @@ impl World {
             for (broker, median) in (1..).zip(medians_ms) {
                 let (incarnation, sync_median) =
                     (self.known(broker).incarnation, median.map(Duration::from_millis));
-                self.liveness.reported(&Usage { broker: id(broker), incarnation, sync_median });
+                let usage =
+                    Usage { broker: id(broker), incarnation, sync_median, unreachable: Vec::new() };
+                self.liveness.reported(&usage);
             }
             self.pass(2, &ALL);
+        }
+    }
+
+    /// Four seconds in which the brokers in `by` cannot connect to `target`.
+    fn complain(&mut self, by: &[i32], target: i32, heard: &[i32]) {
+        for _ in 0..2 {
+            self.pass(1, heard);
+            for broker in by {
+                let (incarnation, unreachable) =
+                    (self.known(*broker).incarnation, vec![id(target)]);
+                let usage =
+                    Usage { broker: id(*broker), incarnation, sync_median: None, unreachable };
+                self.liveness.reported(&usage);
+            }
+            self.pass(1, heard);
+        }
+    }
+
+    /// The disks of these brokers hang for a second, twice.
+    fn stall_twice(&mut self, brokers: &[i32]) {
+        let others: Vec<i32> = ALL.into_iter().filter(|it| !brokers.contains(it)).collect();
+        for _ in 0..2 {
+            for broker in brokers {
+                let beat = heartbeat(*broker, self.known(*broker).incarnation);
+                let hangs = Heartbeat { troubled: vec![directory(id(*broker))], ..beat };
+                self.liveness.heartbeat(&self.image, hangs);
+            }
+            self.pass(1, &others);
+            self.pass(10, &ALL);
         }
     }
 
@@ -157,13 +188,41 @@ fn clean_stops_are_no_sign() {
 #[test]
 fn disk_that_hangs_again_and_again_is_a_sign() {
     let mut world = World::with_voters(3);
-    for _ in 0..2 {
-        let hangs = Heartbeat { troubled: vec![directory(id(3))], ..heartbeat(3, 3) };
-        world.liveness.heartbeat(&world.image, hangs);
-        world.pass(1, &[1, 2]);
-        world.pass(1, &ALL);
-    }
+    world.stall_twice(&[3]);
     assert_eq!(world.sick(), [(3, Sickness::Flapping)]);
+}
+
+#[test]
+fn stalls_of_shared_storage_are_no_sign() {
+    let mut world = World::with_voters(3);
+    world.stall_twice(&ALL);
+    assert_eq!(world.sick(), []);
+}
+
+/// A firewall may spare the controller's connections, or those that are open already.
+#[test]
+fn broker_that_two_peers_cannot_reach_is_sick() {
+    let all = [1, 2, 3, 4];
+    for target in [1, 4] {
+        let mut world = World::with_voters(4);
+        world.complain(&[2], target, &all);
+        assert_eq!(world.sick(), []);
+        world.complain(&[2, 3], target, &all);
+        assert_eq!(world.sick(), [(target, Sickness::Unreachable)]);
+        assert_eq!(world.liveness.reason_to_resign(&world.image).is_some(), target == 1);
+    }
+}
+
+#[test]
+fn quarantine_goes_on_while_most_brokers_serve() {
+    let mut world = World::with_voters(5);
+    for _ in 0..2 {
+        world.pass(3, &[1, 2, 3, 4]);
+        world.crash(4);
+    }
+    world.pass(1, &[1, 2, 3, 4]);
+    assert!(world.known(5).fenced);
+    assert_eq!(world.sick(), [(4, Sickness::Flapping)]);
 }
 
 #[test]

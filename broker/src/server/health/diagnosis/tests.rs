@@ -77,3 +77,8 @@ fn long_hang_and_blocked_port_close_connections_once() {
     assert_eq!(closings(|_| quarantined(Sickness::Flapping)), [0; 0]);
     assert_eq!(closings(|at| Symptoms { image_age: None, ..hanging(at) }), [0; 0], "it is alone");
 }
+
+#[test]
+fn slow_link_to_the_controller_closes_nothing() {
+    assert_eq!(closings(|at| Symptoms { image_age: Some(SECOND * at), ..healthy() }), [0; 0]);
+}
