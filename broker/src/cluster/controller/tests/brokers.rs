@@ -212,7 +212,7 @@ fn trouble_with_a_disk_moves_its_replicas() {
     cluster.check(2, &[1, 2, 3], &[]);
     // A replica in an offline directory is treated like one on a fenced broker.
     report(&mut cluster, 2, &[2], &[]).unwrap();
-    cluster.check(1, &[1, 3], &[]);
+    cluster.check(3, &[1, 3], &[]);
 }
 
 /// An image as written by release 0.1.0.
