@@ -121,7 +121,7 @@ impl Check<'_> {
             ("broker-sick", format!("is sick: {sickness}"))
         } else if self.contact.silent.contains(&broker.id) {
             ("broker-silent", format!("does not answer at {}", broker.addresses()))
-        } else if !broker.offline.is_empty() {
+        } else if self.has_offline_replica(broker) {
             ("directory-offline", "has a log directory that is missing or unusable".to_owned())
         } else if self.contact.without_vote.contains(&broker.id) {
             ("voter-rebuilding", "does not vote until it has copied the metadata".to_owned())
@@ -129,6 +129,12 @@ impl Check<'_> {
             return None;
         };
         Some(Finding::new(code, format!("broker {} {state}", broker.id)))
+    }
+
+    /// A lost disk stays registered, but no longer matters once its replicas were copied to another disk.
+    fn has_offline_replica(&self, broker: &Broker) -> bool {
+        let mut replicas = self.image.partitions().filter_map(|(_, it)| it.replica(broker.id));
+        !broker.offline.is_empty() && replicas.any(|it| broker.offline.contains(&it.directory))
     }
 
     fn remains(&self, broker: BrokerId) -> bool {

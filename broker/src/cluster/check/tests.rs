@@ -166,6 +166,13 @@ fn replica_on_an_offline_disk_does_not_count() {
 }
 
 #[test]
+fn lost_disk_without_replicas_is_no_problem() {
+    let mut cluster = Cluster::of_three();
+    cluster.broker(3).offline = vec![directory(9)];
+    assert_eq!(cluster.problems(None), [""; 0]);
+}
+
+#[test]
 fn voter_with_a_new_disk_does_not_count() {
     let mut cluster = Cluster::of_three();
     cluster.contact.without_vote = ids(&[3]);
