@@ -22,6 +22,9 @@ pub fn listed_brokers(entries: Vec<JoinEntry>) -> Vec<(String, ListedBroker)> {
             Ok(mut found) => {
                 if has_unused_addresses(&found, is_only_entry) {
                     found.retain(|(_, broker)| !is_absent(broker));
+                } else if !is_only_entry && found.iter().all(|(_, broker)| is_absent(broker)) {
+                    // The addresses of a broker that is down must not count as several brokers.
+                    found.truncate(1);
                 }
                 listed.extend(found.into_iter().map(|(at, broker)| (at.to_string(), broker)));
             }

@@ -155,6 +155,8 @@ fn addresses_of_a_name_become_brokers() {
     };
     let half_started = || name(&[("127.0.0.1:1", Itself), ("127.0.0.2:1", absent())]);
     check(vec![half_started()], "127.0.0.1:1,127.0.0.2:1", 2);
+    let down = name(&[("[::1]:2", absent()), ("127.0.0.1:2", absent())]);
+    check(vec![half_started(), down], "127.0.0.1:1,[::1]:2", 2);
     let unresolved = ("late:1".to_owned(), Err("no address".to_owned()));
     check(vec![half_started(), unresolved], "127.0.0.1:1,late:1", 2);
     check(vec![name(&[("[::1]:1", absent()), ("127.0.0.1:1", Itself)])], "127.0.0.1:1", 1);

@@ -24,6 +24,13 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 pub(in crate::server) async fn metadata_version_of_all(listed: &[Address]) -> u16 {
     let deadline = Instant::now() + ANSWER_MAX;
     let versions = join_all(listed.iter().map(|address| supported_at(address, deadline))).await;
+    for (address, _) in listed.iter().zip(&versions).filter(|(_, version)| version.is_none()) {
+        tracing::warn!(
+            %address,
+            "a broker has not named its metadata version, so the cluster starts with version {QUORUM_SINCE}; \
+             `thalweg cluster upgrade` raises it"
+        );
+    }
     versions.into_iter().map(|it| it.unwrap_or(QUORUM_SINCE)).fold(METADATA_VERSION, u16::min)
 }
 
