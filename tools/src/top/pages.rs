@@ -31,11 +31,6 @@ impl Column {
     pub(super) const fn is_number(self) -> bool {
         self.width > 0
     }
-
-    /// The share of the remaining space. A shortened address is useless, but most states are short.
-    pub(super) fn share(self) -> u16 {
-        if self.head == "address" { 3 } else { 1 }
-    }
 }
 
 /// One table. The first part of each row identifies it.
@@ -43,6 +38,13 @@ impl Column {
 pub(super) struct Page {
     pub(super) columns: Vec<Column>,
     pub(super) rows: Vec<(String, Vec<Cell>)>,
+}
+
+impl Page {
+    /// Whether its texts are useless when they are shortened, as those about brokers are. The last columns are omitted instead.
+    pub(super) fn keeps_texts_whole(&self) -> bool {
+        self.columns.iter().any(|column| column.head == "address")
+    }
 }
 
 fn page(columns: &[(&'static str, u16)]) -> Page {
@@ -86,8 +88,9 @@ fn behind(ms: i64) -> Cell {
 
 /// Brokers with their disks and connections.
 pub(super) fn brokers(figures: &Figures) -> Page {
+    let digits = figures.brokers.iter().map(|it| number(it.id).text.len()).max().unwrap_or(0);
     let mut page = page(&[
-        ("id", 4),
+        ("id", u16::try_from(digits).unwrap_or(u16::MAX).max(2)),
         ("address", 0),
         ("state", 0),
         ("rec/s", 7),

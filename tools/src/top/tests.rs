@@ -60,7 +60,7 @@ fn dead_broker_is_shown_as_down() {
     let mut model = Model::new();
     model.apply(RoundResult::Sample(Box::new(sample)));
     model.press(Key::Char('4'));
-    let shown = screen(&model, 1, 100, 12).join("\n");
+    let shown = screen(&model, 1, 80, 12).join("\n");
     assert!(shown.contains("broker 2 is down for 6 min"), "{shown}");
     assert_eq!(shown.matches("down for 6 min").count(), 2, "{shown}");
     assert_eq!(shown.matches("online").count(), 1, "{shown}");
@@ -80,7 +80,7 @@ fn connections_are_shown_by_protocol() {
     model.apply(RoundResult::Sample(Box::new(sample)));
     model.press(Key::Char('4'));
     let shown = screen(&model, 1, 80, 12).join("\n");
-    for part in ["10.0.0.21:59092", "NATIVE/KAFKA", "12/3"] {
+    for part in ["10.0.0.21:59092", "online", "NATIVE/KAFKA", "12/3"] {
         assert!(shown.contains(part), "{part} is missing:\n{shown}");
     }
 }

@@ -19,6 +19,9 @@ const SPACING: u16 = 2;
 /// The minimum width of a name: a shorter part would not identify it.
 const NAME_WIDTH_MIN: u16 = 10;
 
+/// Longer addresses and states are shortened after all.
+const WHOLE_WIDTH_MAX: u16 = 24;
+
 /// Lines about brokers above the figures. The page of the brokers shows all states.
 const BROKER_WARNINGS_MAX: usize = 3;
 
@@ -122,8 +125,9 @@ fn route_line(model: &Model) -> Line<'static> {
 
 fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &mut Frame<'_>) {
     let shown = fitting(page, area.width);
-    let widths = page.columns.iter().take(shown).map(|it| match it.width {
-        0 => Constraint::Fill(it.share()),
+    let widths = page.columns.iter().take(shown).enumerate().map(|(at, it)| match it.width {
+        0 if page.keeps_texts_whole() => Constraint::Min(width_min(page, at, *it)),
+        0 => Constraint::Fill(1),
         width => Constraint::Length(width),
     });
     let areas = Layout::horizontal(widths.clone()).spacing(SPACING).split(area);
@@ -152,13 +156,26 @@ fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &
 /// The number of columns that fit. In a narrow window the last ones are omitted, so that the others stay readable.
 fn fitting(page: &Page, width: u16) -> usize {
     let mut left = width;
-    let fits = |column: &&Column| {
-        let needed = if column.width == 0 { NAME_WIDTH_MIN } else { column.width };
+    let fits = |(at, column): &(usize, &Column)| {
+        let needed = width_min(page, *at, **column);
         let has_room = left >= needed;
         left = left.saturating_sub(needed + SPACING);
         has_room
     };
-    page.columns.iter().take_while(fits).count().max(1)
+    page.columns.iter().enumerate().take_while(fits).count().max(1)
+}
+
+/// The least width of the column with the index `at`.
+fn width_min(page: &Page, at: usize, column: Column) -> u16 {
+    if column.width > 0 {
+        return column.width;
+    }
+    if !page.keeps_texts_whole() {
+        return NAME_WIDTH_MIN;
+    }
+    let cells = page.rows.iter().filter_map(|(_, cells)| cells.get(at));
+    let longest = cells.map(|cell| cell.text.chars().count()).fold(column.head.len(), usize::max);
+    u16::try_from(longest).unwrap_or(u16::MAX).min(WHOLE_WIDTH_MAX)
 }
 
 fn aligned(text: &str, is_number: bool, room: usize) -> Cell<'static> {
