@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
+use tokio::task::block_in_place;
 
 use crate::origin;
 
@@ -294,7 +295,8 @@ impl Line {
 
     fn is_shut_out(&self, state: &State) -> bool {
         let broker = Peer::Broker(self.port.place);
-        !state.shut_out.is_empty() && state.shut_out.contains(&(self.caller(state), broker))
+        let is_blocked = state.shut_out.iter().any(|(_, port)| *port == broker);
+        is_blocked && state.shut_out.contains(&(self.caller(state), broker))
     }
 
     /// The side that opened the connection. Looked up on demand, because the process of a starting broker is not known yet.
@@ -302,7 +304,8 @@ impl Line {
         let place = self.caller.place.get_or_init(|| {
             let processes: Vec<u32> = state.brokers.iter().flatten().map(|it| it.id).collect();
             let (from, to) = (self.caller.from.port(), self.port.address.port());
-            let caller = origin::process(from, to, &processes)?;
+            // The lookup can take 100 ms, and must not hold up the connections between healthy brokers.
+            let caller = block_in_place(|| origin::process(from, to, &processes))?;
             state.brokers.iter().position(|it| it.is_some_and(|it| it.id == caller))
         });
         place.map_or(Peer::Client, Peer::Broker)
