@@ -20,7 +20,6 @@ mod registration;
 mod removal;
 mod replicas;
 mod rules;
-mod succession;
 #[cfg(test)]
 mod tests;
 mod topic_requests;
@@ -54,10 +53,9 @@ pub(super) use brokers::{
 pub(super) use isr::change_isr;
 pub(super) use plan::Plan;
 pub(super) use producer_ids::reserve;
-pub(super) use registration::{is_older_copy, register};
+pub(super) use registration::{is_older_copy, predecessor, register};
 pub(super) use removal::remove_broker;
 pub(super) use replicas::{elect, rebuild, replace_lost};
-pub(super) use succession::predecessor;
 pub(super) use topics::{alter, create, delete};
 pub(super) use trouble::report_sickness;
 pub(super) use versions::upgrade;

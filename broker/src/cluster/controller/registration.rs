@@ -1,11 +1,13 @@
 //! Registers starting brokers: each start gets a new epoch, and its replicas remain electable or not.
 
+use std::sync::Arc;
+
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId};
 use thalweg_storage::defects::{Defect, planted};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Refusal, Rules, configs, election, producer_ids, succession, versions};
+use super::{Refusal, Rules, configs, election, producer_ids, recovery, versions};
 use crate::cluster::field::fields;
 use crate::cluster::image::{Broker, Endpoint, Image, Topic};
 use crate::cluster::record::{BrokerRegistered, ClusterCreated, LeaderEpochsRaised, Record};
@@ -120,13 +122,40 @@ fn broker_id(image: &Image, asked: &Registration) -> Result<BrokerId, Refusal> {
     if asked_for != BrokerId::NONE {
         return Ok(asked_for);
     }
-    if let Some(dead) = succession::predecessor(image, asked).filter(|known| known.fenced) {
+    if let Some(dead) = predecessor(image, asked).filter(|known| known.fenced) {
         return Ok(dead.id);
     }
     // Do not reuse the number of a removed broker, so that logs and messages remain unambiguous.
     let removed = image.removed_brokers().iter().map(|one| one.id);
     let last = image.brokers().map(|one| one.id).chain(removed).max();
     Ok(last.map_or(FIRST_BROKER, |last| BrokerId::new(last.get().saturating_add(1))))
+}
+
+/// The registered broker with exactly the addresses of a blank one, which has neither an id nor a known log directory. It may
+/// still run. Once it is dead, the blank broker gets its id: otherwise it would keep replicas and a vote that nobody serves.
+///
+/// A broker that was lost before a recovery has no successor. Its partitions wait for its logs until an operator removes it, which
+/// is possible only while no process has its id.
+pub(in crate::cluster) fn predecessor<'a>(
+    image: &'a Image,
+    asked: &Registration,
+) -> Option<&'a Arc<Broker>> {
+    let owns_directory =
+        |known: &Arc<Broker>| asked.directories.iter().any(|it| known.directories.contains(&it.id));
+    let has_id = asked.broker != BrokerId::NONE;
+    if has_id || asked.endpoints.is_empty() || image.brokers().any(owns_directory) {
+        return None;
+    }
+    let has_same_addresses = |known: &&Arc<Broker>| {
+        includes(&known.endpoints, &asked.endpoints) && includes(&asked.endpoints, &known.endpoints)
+    };
+    let last = image.brokers().filter(has_same_addresses).max_by_key(|known| known.epoch);
+    last.filter(|known| !recovery::predates_recovery(image, known))
+}
+
+fn includes(all: &[Endpoint], some: &[Endpoint]) -> bool {
+    some.iter()
+        .all(|one| all.iter().any(|other| (&one.host, one.port) == (&other.host, other.port)))
 }
 
 fn check(image: &Image, broker: BrokerId, asked: &Registration) -> Result<(), Refusal> {

@@ -6,23 +6,23 @@
 //!
 //! Announced addresses are only candidates: the handshake checks which broker answers there.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::future::ready;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use thalweg_protocol::native::Purpose;
-use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
+use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::greeting::call_once;
 use super::links::{PeerLinks, at};
 use super::resolver::resolve;
 use crate::cluster::{
-    Broker, CallHandler, ClusterCall, ClusterReply, Endpoint, Failure, Image, OPERATIONS_SINCE,
+    Broker, CallHandler, ClusterCall, ClusterReply, Endpoint, Failure, OPERATIONS_SINCE,
 };
 use crate::config::Address;
 
@@ -34,31 +34,6 @@ const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// A call and its reply name brokers with their addresses.
 type Addresses = Vec<(BrokerId, Vec<Endpoint>)>;
-
-/// The addresses that brokers of the metadata have announced since their last registration.
-#[derive(Debug, Default)]
-pub(super) struct Announced(Mutex<BTreeMap<BrokerId, (BrokerEpoch, Vec<Endpoint>)>>);
-
-impl Announced {
-    /// The registered addresses of a broker, then those that it has announced since.
-    pub(super) fn endpoints(&self, broker: &Broker) -> Vec<Endpoint> {
-        let announced = self.lock();
-        let current = announced.get(&broker.id).filter(|(epoch, _)| *epoch == broker.epoch);
-        let current = current.into_iter().flat_map(|(_, endpoints)| endpoints);
-        let new = current.filter(|endpoint| !broker.endpoints.contains(endpoint));
-        broker.endpoints.iter().chain(new).cloned().collect()
-    }
-
-    fn note(&self, image: &Image, broker: BrokerId, endpoints: Vec<Endpoint>) {
-        let mut announced = self.lock();
-        announced.retain(|known, _| image.broker(*known).is_some());
-        announced.extend(image.broker(broker).map(|known| (broker, (known.epoch, endpoints))));
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<BrokerId, (BrokerEpoch, Vec<Endpoint>)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 /// This broker's part in the announcements.
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, watch};
 use tokio::time::Instant;
 
-use super::announcements::Announced;
+use super::announced::Announced;
 use super::connection::PeerConnection;
 use super::hello::PeerIdentity;
 use super::link::Link;

@@ -5,6 +5,7 @@
 
 mod accept;
 mod access;
+mod announced;
 mod announcements;
 mod authentication;
 mod blank;
