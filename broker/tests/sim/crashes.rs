@@ -14,8 +14,8 @@ use crate::machine::{Machine, broker_of};
 use crate::messages::Node;
 use crate::world::World;
 
-/// The position in a batch from which on the checksum covers it, including the checksum itself.
-const CHECKED_FROM: usize = 17;
+/// The position of the leader epoch in a batch. No checksum covers it.
+const EPOCH: Range<usize> = 12..16;
 
 /// How the processes end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,11 +26,13 @@ enum End {
     Close,
 }
 
-/// What happens to the disk.
+/// The fault of the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Damage {
     /// One bit is wrong in a batch above the recovery point.
     FlippedBit,
+    /// One bit raises the leader epoch of a batch above the recovery point, but not of the last batch of its epoch.
+    RaisedEpoch,
     /// The last segment ends within a batch.
     TornTail,
     /// The last segment ends after an earlier batch.
@@ -40,8 +42,8 @@ pub enum Damage {
 }
 
 impl Damage {
-    pub const ALL: [Self; 4] =
-        [Self::FlippedBit, Self::TornTail, Self::LostBatches, Self::RecentCopy];
+    pub const ALL: [Self; 5] =
+        [Self::FlippedBit, Self::RaisedEpoch, Self::TornTail, Self::LostBatches, Self::RecentCopy];
 }
 
 impl World {
@@ -127,14 +129,24 @@ impl World {
         let disk = self.machines[index].disk.clone();
         let Some((path, bytes)) = last_segment(&disk, at) else { return };
         let mut batches = batches(&bytes);
-        if damage == Damage::FlippedBit {
+        let epoch = |start: usize| bytes.get(start + EPOCH.start..start + EPOCH.end);
+        if damage == Damage::RaisedEpoch {
+            batches.pop();
+            batches.retain(|(_, batch)| epoch(batch.start) == epoch(batch.end));
+        }
+        if matches!(damage, Damage::FlippedBit | Damage::RaisedEpoch) {
             batches.retain(|(base_offset, _)| *base_offset >= checked_from);
         }
         let reach = self.rng.choice([1, 3, 30]).unwrap();
         let first = batches.len().saturating_sub(reach);
         let Some((_, batch)) = self.rng.choice(&batches[first..]) else { return };
-        let within = self.rng.usize(batch.start + CHECKED_FROM..batch.end);
-        if damage == Damage::FlippedBit {
+        let places = (1..batch.len()).filter(|place| !EPOCH.contains(place));
+        let within = batch.start + self.rng.choice(places.collect::<Vec<_>>()).unwrap();
+        if damage == Damage::RaisedEpoch {
+            let lowest = batch.start + EPOCH.end - 1;
+            let Some(bit) = (0..8).find(|bit| bytes[lowest] >> bit & 1 == 0) else { return };
+            disk.flip_bit(&path, lowest, bit).unwrap();
+        } else if damage == Damage::FlippedBit {
             disk.flip_bit(&path, within, self.rng.u8(..8)).unwrap();
         } else {
             let length = if damage == Damage::TornTail { within } else { batch.start };
@@ -166,7 +178,7 @@ fn batches(segment: &[u8]) -> Vec<(i64, Range<usize>)> {
         let base_offset = i64::from_be_bytes(head[..8].try_into().unwrap());
         let length = u32::from_be_bytes(head[8..].try_into().unwrap());
         let end = start + head.len() + usize::try_from(length).unwrap();
-        if end <= start + CHECKED_FROM || end > segment.len() {
+        if end <= start + EPOCH.end || end > segment.len() {
             break;
         }
         batches.push((base_offset, start..end));

@@ -234,6 +234,7 @@ fn recover(
     let known_below = known.as_ref().map(|known| known.epochs.clone());
     let map_bytes = u64::from(options.segment_bytes);
     let mut walk = Recovery::new(partition_dir, files, known_below, checkpointed, map_bytes);
+    walk.stored_epochs = known.as_ref().map(|known| known.in_file.clone()).unwrap_or_default();
     walk.run()?;
     let Recovery { mut segments, log_end, epochs, report, resumes, .. } = walk;
     // Nobody has noted the deletion of the segments before the first one, so a power loss could restore them.

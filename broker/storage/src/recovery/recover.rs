@@ -68,6 +68,8 @@ pub(crate) struct Recovery<'a> {
     pub(crate) log_end: Offset,
     /// The epochs below the recovery point from their file; `None` without a file.
     known_epochs: Option<EpochTable>,
+    /// All epochs of the file, also above the recovery point. It has those of all synced batches.
+    pub(crate) stored_epochs: EpochTable,
     /// The log continues in a new segment at its end.
     pub(crate) resumes: bool,
     pub(crate) report: RecoveryReport,
@@ -114,6 +116,7 @@ impl<'a> Recovery<'a> {
             epochs: known_epochs.clone().unwrap_or_default(),
             segments: Vec::new(),
             known_epochs,
+            stored_epochs: EpochTable::new(),
             resumes: false,
             report: RecoveryReport::default(),
         }
@@ -212,6 +215,9 @@ impl<'a> Recovery<'a> {
             {
                 return Ok(false);
             }
+            if self.has_damaged_epoch(at, found)? {
+                return Ok(false);
+            }
             // An empty batch may begin below the log start, where its epoch was trimmed.
             let is_known = self.epochs.latest() == Some(header.leader_epoch)
                 && header.base_offset < self.log_start;
@@ -229,6 +235,18 @@ impl<'a> Recovery<'a> {
         }
         at.builder.add(&at.segment, found);
         Ok(true)
+    }
+
+    /// Whether the batch begins an epoch that the epoch file lacks, and the next batch has an earlier one. If only that next
+    /// batch were truncated, this log would seem to go further than complete ones.
+    fn has_damaged_epoch(&self, at: &Progress<'_>, found: &LocatedBatch) -> io::Result<bool> {
+        let epoch = found.header.leader_epoch;
+        let stored = self.stored_epochs.epoch_at(found.header.base_offset);
+        if self.epochs.latest() == Some(epoch) || stored == Some(epoch) {
+            return Ok(false);
+        }
+        let next = Walk::new(at.file, found.end(), at.bytes, at.walk.expected()).step()?;
+        Ok(matches!(next, WalkStep::Batch(next) if next.header.leader_epoch < epoch))
     }
 
     /// No checksum covers the leader epoch, so compare it with the epoch file.
