@@ -83,7 +83,7 @@ const DEFECTS: [Shown<Defect>; 33] = [
     (Defect::CountBeforeComparison, Some(Theme::Elections), Some(20)),
     (Defect::CountOldFetch, Some(Theme::Joining), Some(37)),
     (Defect::CountOldSync, Some(Theme::Elections), Some(13)),
-    (Defect::ElectWithoutComparison, Some(Theme::DamagedDisks), Some(0)),
+    (Defect::ElectWithoutComparison, Some(Theme::DamagedDisks), Some(2)),
     (Defect::ForgetAbsentReplicas, Some(Theme::Absence), Some(7)),
     (Defect::ForgetProducerState, None, Some(1)),
     (Defect::ForgetProposalOnImage, Some(Theme::Joining), None),
@@ -104,7 +104,7 @@ const DEFECTS: [Shown<Defect>; 33] = [
     (Defect::SkipSync, None, Some(2)),
     (Defect::TrustCachedTail, Some(Theme::Restarts), Some(9)),
     (Defect::TruncateToHighWatermark, None, Some(7)),
-    (Defect::TrustUncomparedLog, Some(Theme::DamagedDisks), Some(0)),
+    (Defect::TrustUncomparedLog, Some(Theme::DamagedDisks), None),
     (Defect::TrustUnsyncedReplica, Some(Theme::Alterations), Some(8)),
 ];
 
