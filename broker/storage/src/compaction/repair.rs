@@ -24,7 +24,7 @@ use super::output::Output;
 use super::request::WithLog;
 use super::swap::{FileChain, exchange};
 use crate::error::LogError;
-use crate::fs::File;
+use crate::fs::{File, Salvaging};
 use crate::log::LogOptions;
 use crate::read::{LogReader, is_as_written, is_good};
 use crate::segment::{BadRange, Damage, Segment, Walk, WalkStep};
@@ -68,13 +68,13 @@ pub fn repair(
         return Err(RepairError::NoSpace { bytes: segment.visible() });
     }
     let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
-    let file = segment.file().map_err(failed)?;
+    let file = Salvaging::of(segment.file().map_err(failed)?);
     let path = partition_dir.path.join(REPAIR_FILE);
     let output = Output::create(&*partition_dir.fs, &path, options.index_interval_bytes);
     let mut copy = SegmentCopy {
         reader,
         segment: &segment,
-        file: &*file,
+        file: &file,
         end_offset,
         output: output.map_err(failed)?,
         restored: 0,
@@ -243,12 +243,14 @@ impl SegmentCopy<'_> {
             return Ok(());
         }
         self.missing.push(range);
+        // Fail on an I/O error: it may pass, and then these bytes are the only copy.
+        let file = self.segment.file()?;
         let (mut position, mut buffer) = (bytes.start, Vec::new());
         while position < bytes.end {
             let length = (bytes.end - position).min(PIECE_BYTES);
             buffer.clear();
             buffer.resize(usize::try_from(length).map_err(io::Error::other)?, 0);
-            self.file.read_at(position, &mut buffer)?;
+            file.read_at(position, &mut buffer)?;
             self.output.push_damaged(&buffer)?;
             position += length;
         }

@@ -8,6 +8,7 @@ mod file_system;
 mod mmap;
 mod os;
 mod resident;
+mod salvaging;
 #[cfg(any(test, feature = "testing"))]
 pub mod sim;
 
@@ -15,6 +16,7 @@ pub(crate) use file_system::is_full;
 pub use file_system::{File, FileSystem, Map, Space};
 pub use os::OsFileSystem;
 pub(crate) use resident::{Resident, would_block};
+pub(crate) use salvaging::{Salvaging, is_unreadable};
 
 #[cfg(test)]
 mod suite;

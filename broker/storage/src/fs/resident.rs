@@ -20,8 +20,8 @@ impl Resident {
     }
 
     /// The same file for reads that may block.
-    pub(crate) fn blocking(&self) -> &dyn File {
-        &*self.file
+    pub(crate) fn into_blocking(self) -> Arc<dyn File> {
+        self.file
     }
 }
 

@@ -15,10 +15,10 @@ use thalweg_protocol::batch::{BatchHeader, without_records};
 
 use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
-use super::verify::{first_damage, has_right_epoch, is_good};
+use super::verify::{first_damage, first_damage_in_file, has_right_epoch, is_good};
 use crate::defects::{Defect, planted};
 use crate::error::ReadError;
-use crate::fs::{File, Resident, would_block};
+use crate::fs::{self, File, Resident, Salvaging, would_block};
 use crate::segment::{BadRange, Damage, LocatedBatch, Lookup, Segment, Walk, WalkStep};
 use crate::state::EpochTable;
 
@@ -277,11 +277,13 @@ impl SegmentRead<'_> {
         };
         let resident = Resident::of(file);
         match self.read(&resident) {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+            Err(error)
+                if error.kind() == io::ErrorKind::WouldBlock || fs::is_unreadable(&error) =>
+            {
                 self.segment.end_freshness();
                 match self.blocking {
-                    Blocking::Allowed => self.read(resident.blocking()),
-                    Blocking::Forbidden => Err(error),
+                    Blocking::Allowed => self.read(&Salvaging::of(resident.into_blocking())),
+                    Blocking::Forbidden => Err(would_block()),
                 }
             }
             other => other,
@@ -354,7 +356,11 @@ impl SegmentRead<'_> {
         // Spare followers that keep up the system calls: their bytes were just written.
         let is_newest = is_fresh && self.bounds.is_replica && last.end() == self.visible;
         if was_cold {
-            map.populate(at, bytes.len())?;
+            if let Err(error) = map.populate(at, bytes.len()) {
+                // The bytes must not be touched: an unreadable page of a map raises a signal.
+                let damage = first_damage_in_file(file, first, last.end(), self.epochs)?;
+                return self.read_around(file, damage.ok_or(error)?);
+            }
         } else if !is_newest && !map.is_resident(at, bytes.len()) {
             return Err(would_block());
         }

@@ -9,7 +9,7 @@ use super::read::{Bounds, Read};
 use super::reader::LogReader;
 use super::verify::is_good;
 use crate::error::ReadError;
-use crate::fs::File;
+use crate::fs::{File, Salvaging};
 use crate::segment::{Damage, LocatedBatch, Lookup, Segment};
 
 /// A bound above all offsets.
@@ -62,6 +62,8 @@ impl LogReader {
     /// The checksum of the batch that ends at `end`. Two replicas with equal epochs compare it to detect different
     /// bytes. `None` if no batch ends there or compaction changed it. Reads the log itself, so that the comparison
     /// works after a restart. May block on the disk.
+    ///
+    /// A large batch is not verified. If the checksums differ, ask [`is_damaged_at`](Self::is_damaged_at) on both sides.
     pub fn checksum_before(&self, end: Offset) -> Result<Option<u32>, ReadError> {
         if end <= self.log_start() || end > self.log_end() {
             return Ok(None);
@@ -83,6 +85,12 @@ impl LogReader {
             self.verify(segment, file, found, end_offset)
         };
         self.look_up(offset, verify).map(|_is_good| ())
+    }
+
+    /// Like [`check_batch`](Self::check_batch), and returns whether `offset` is in a damaged range.
+    pub fn is_damaged_at(&self, offset: Offset) -> Result<bool, ReadError> {
+        self.check_batch(offset)?;
+        Ok(self.bad_ranges().iter().any(|range| range.contains(offset)))
     }
 
     /// Whether the batch is good. Records it otherwise.
@@ -117,10 +125,10 @@ impl LogReader {
         let Some(place) = segments.place_of(offset) else { return Ok(None) };
         let Some(segment) = segments.get(place) else { return Ok(None) };
         let find = || -> io::Result<_> {
-            let file = segment.file_to_read()?;
+            let file = Salvaging::of(segment.file_to_read()?);
             let end_offset = segments.end_of(place, log_end);
-            Ok(match segment.find(&*file, offset, segment.visible(), end_offset)? {
-                Lookup::Batch(found, _) => Some(look(segment, &*file, &found, end_offset)?),
+            Ok(match segment.find(&file, offset, segment.visible(), end_offset)? {
+                Lookup::Batch(found, _) => Some(look(segment, &file, &found, end_offset)?),
                 Lookup::End | Lookup::Bad(_) => None,
             })
         };

@@ -14,7 +14,7 @@ use thalweg_protocol::Offset;
 use super::reader::LogReader;
 use super::verify::is_good;
 use crate::error::ReadError;
-use crate::fs::File;
+use crate::fs::{File, Salvaging};
 use crate::segment::{BadRange, Damage, LocatedBatch, Segment, Walk, WalkStep};
 use crate::state::EpochTable;
 
@@ -81,10 +81,10 @@ impl LogReader {
         let epochs = self.shared.epochs.load();
         let check = || {
             // Opened outside the table of open files, whose slots are for readers and writers.
-            let file = segment.slot().file_uncounted()?;
+            let file = Salvaging::of(segment.slot().file_uncounted()?);
             let done = ScrubResult::default();
             let piece =
-                Piece { segment, file: &*file, end_offset, synced_end, epochs: &epochs, done };
+                Piece { segment, file: &file, end_offset, synced_end, epochs: &epochs, done };
             piece.check(at, bytes_max)
         };
         let mut done = match check() {

@@ -13,7 +13,7 @@ use std::io;
 use thalweg_protocol::batch::{BatchHeader, verify_checksum};
 
 use crate::fs::File;
-use crate::segment::{Damage, LocatedBatch, continues, is_intact};
+use crate::segment::{Damage, LocatedBatch, Walk, WalkStep, continues, is_intact};
 use crate::state::EpochTable;
 
 /// Whether the batch has the leader epoch of its offset.
@@ -52,4 +52,23 @@ pub(super) fn first_damage(
         rest = rest.get(header.total_bytes()..).unwrap_or_default();
     }
     None
+}
+
+/// Like [`first_damage`], but reads the batches from `file`, up to the byte `end`.
+pub(super) fn first_damage_in_file(
+    file: &dyn File,
+    first: &LocatedBatch,
+    end: u64,
+    epochs: &EpochTable,
+) -> io::Result<Option<Damage>> {
+    let mut walk = Walk::new(file, first.position, end, first.header.base_offset);
+    let mut buffer = Vec::new();
+    loop {
+        let next = Damage { from: walk.expected(), position: walk.position() };
+        match walk.step()? {
+            WalkStep::Batch(found) if is_good(file, &found, epochs, &mut buffer)? => {}
+            WalkStep::Batch(_) | WalkStep::Bad => return Ok(Some(next)),
+            WalkStep::End => return Ok(None),
+        }
+    }
 }

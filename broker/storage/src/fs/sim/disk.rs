@@ -1,6 +1,7 @@
 //! The simulated disk, and methods to plan its faults. `operations.rs` makes it a file system.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -143,6 +144,14 @@ impl SimDisk {
             return Err(error(io::ErrorKind::UnexpectedEof, path));
         }
         state.stats.bits_flipped += 1;
+        Ok(())
+    }
+
+    /// Has reads of these bytes of a file fail with an I/O error, as in a bad sector, until the next crash.
+    pub fn make_unreadable(&self, path: &Path, bytes: Range<usize>) -> io::Result<()> {
+        let mut state = self.state();
+        let node = state.find(path)?;
+        state.plan.unreadable.push((node, bytes));
         Ok(())
     }
 

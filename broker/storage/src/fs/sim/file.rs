@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard};
 
 use bytes::Bytes;
+use rustix::io::Errno;
 
 use super::super::file_system::{File, Map};
 use super::super::resident::would_block;
@@ -95,7 +96,15 @@ impl Open {
         Ok(())
     }
 
+    fn check_readable(&self, position: usize, bytes: usize) -> io::Result<()> {
+        if self.disk.state().plan.is_unreadable(self.node, position, bytes) {
+            return Err(Errno::IO.into());
+        }
+        Ok(())
+    }
+
     fn read(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
+        self.check_readable(in_memory(position)?, buffer.len())?;
         let mut state = self.running()?;
         let live = state.content(self.node)?.live();
         let start = in_memory(position)?.min(live.len());
@@ -253,10 +262,12 @@ impl Map for SimMap {
     fn is_resident(&self, position: usize, bytes: usize) -> bool {
         self.assert_within(position, bytes);
         self.is_warm.load(Ordering::Relaxed)
+            && self.file.open.check_readable(position, bytes).is_ok()
     }
 
     fn populate(&self, position: usize, bytes: usize) -> io::Result<()> {
         self.file.open.wait_if_cold()?;
+        self.file.open.check_readable(position, bytes)?;
         self.copy(position, bytes)?;
         self.is_warm.store(true, Ordering::Relaxed);
         Ok(())

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
+
+use super::folder::NodeId;
 
 /// Runs during a call, while the disk is not locked.
 pub(super) type Hook = Arc<dyn Fn() + Send + Sync>;
@@ -17,9 +20,18 @@ pub(super) struct Plan {
     pub(super) failing_removals: u64,
     pub(super) refuses_next_length: bool,
     pub(super) cannot_map: bool,
+    /// Bytes of files that cannot be read.
+    pub(super) unreadable: Vec<(NodeId, Range<usize>)>,
     pub(super) during_sync: Option<Hook>,
     pub(super) during_write: Option<Hook>,
     pub(super) during_cold_read: Option<Hook>,
+}
+
+impl Plan {
+    pub(super) fn is_unreadable(&self, file: NodeId, position: usize, bytes: usize) -> bool {
+        let overlaps = |bad: &Range<usize>| bad.start.max(position) < bad.end.min(position + bytes);
+        self.unreadable.iter().any(|(node, bad)| *node == file && overlaps(bad))
+    }
 }
 
 impl fmt::Debug for Plan {

@@ -115,3 +115,45 @@ fn power_failure_during_repair_loses_nothing() {
         }
     }
 }
+
+/// A log in one segment of 40 batches with `records` records each.
+fn long(records: i32) -> Fixture {
+    let mut it = Fixture::with(LogOptions::default());
+    (0..40).for_each(|_| _ = it.append(records));
+    it.reader().sync().unwrap();
+    it
+}
+
+/// With small batches the sector has headers, with large ones only records.
+#[test]
+fn unreadable_sector_is_found_and_repaired() {
+    for (records, is_scrubbed) in [(5, false), (5, true), (500, false), (500, true)] {
+        let (mut it, other) = (long(records), long(records));
+        let (reader, written) = (it.reader(), other.read(0).unwrap());
+        it.disk.make_unreadable(&it.path(0, FileKind::Log), 8_192..8_704).unwrap();
+        if is_scrubbed {
+            assert_eq!(reader.scrub(None, u64::MAX).unwrap().bytes, reader.bytes_on_disk());
+        } else {
+            assert!(
+                reader
+                    .read_nonblocking(offset(0), usize::MAX, reader.log_end(), true)
+                    .unwrap()
+                    .is_none()
+            );
+            assert!(written.starts_with(&it.read(0).unwrap_or_default()));
+        }
+        let [bad] = reader.bad_ranges()[..] else { panic!("{:?}", reader.bad_ranges()) };
+        assert!(matches!(it.read(bad.from.get()), Err(ReadError::Corrupt { .. })));
+        assert!(written.ends_with(&it.read(bad.next_good.get()).unwrap()));
+        assert!(repair_from(&mut it, &other).unwrap() > 0);
+        assert!(reader.bad_ranges().is_empty() && it.read(0).unwrap() == written);
+    }
+}
+
+#[test]
+fn unreadable_disk_is_an_error_and_no_damage() {
+    let it = long(500);
+    it.disk.make_unreadable(&it.path(0, FileKind::Log), 0..usize::MAX).unwrap();
+    assert!(matches!(it.read(0), Err(ReadError::Io { .. })));
+    assert_eq!(it.reader().bad_ranges(), []);
+}
