@@ -4,7 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, MutexGuard, PoisonError};
 
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{BadRange, FindRecords, Read, ReadError, RepairError, repair};
 
 use super::error::PartitionError;
@@ -12,6 +12,7 @@ use super::following::{FollowerState, LeaderOffsets};
 use super::history::{DamagedRange, ReplicaPosition};
 use super::partition::Partition;
 use super::repair_state::RepairState;
+use crate::base::Monotonic;
 
 impl Partition {
     /// The ranges of this log that are known to be damaged, in the order of their offsets.
@@ -81,6 +82,11 @@ impl Partition {
         !std::mem::replace(&mut self.repair_state().may_join, true)
     }
 
+    /// Ends the wait for the repair if the ISR is below its minimum, because writes fail meanwhile. Returns whether it did.
+    pub fn join_if_needed(&self, in_sync: usize, in_sync_min: usize) -> bool {
+        in_sync < in_sync_min && self.awaits_repair() && self.stop_awaiting_repair()
+    }
+
     /// Call this when no damage is left.
     pub fn end_repair(&self) {
         *self.repair_state() = RepairState::default();
@@ -107,6 +113,18 @@ impl Partition {
         let tombstones_kept_from = self.tombstones_kept_from();
         let leaders = LeaderOffsets { high_watermark, tombstones_kept_from };
         (next > from).then_some(DamagedRange { epoch, next, followers, leaders })
+    }
+
+    /// The follower that goes furthest, if this leader commits nothing because no follower can copy past the damaged `range`.
+    ///
+    /// A commit needs several replicas, so the follower has every committed record. That is known only once every follower's
+    /// history was compared in this epoch.
+    pub fn follower_stopped_by(&self, range: BadRange, now: Monotonic) -> Option<BrokerId> {
+        let replica = self.replica.lock().ok()?;
+        let leader = replica.leader().filter(|leader| !leader.has_enough_in_sync())?;
+        let ends = leader.followers(now).into_iter().map(|it| Some((it.log_end?, it.broker)));
+        let (log_end, broker) = ends.collect::<Option<Vec<_>>>()?.into_iter().max()?;
+        (range.contains(log_end) && log_end >= self.high_watermark()).then_some(broker)
     }
 
     /// Reads committed records from `from` on for another replica in the leader epoch `epoch`; `None` if this replica lacks

@@ -150,7 +150,14 @@ impl Partition {
 
     /// Stops following in this epoch, because the leader has other bytes at the same offsets and epochs. Truncates nothing,
     /// so that both logs can be compared.
+    ///
+    /// Fails with [`PartitionError::Repairing`] if this replica's last batch is damaged, which explains the difference. The
+    /// next position then has no checksum. May block on the disk.
     pub fn halt(&self, epoch: LeaderEpoch) -> Result<(), PartitionError> {
+        let offset = self.reader.log_end().plus(-1);
+        if matches!(self.reader.is_damaged_at(offset), Ok(true)) {
+            return Err(PartitionError::Repairing { name: self.to_string(), offset });
+        }
         let _log = self.lock_log()?;
         self.check_follows(epoch)?;
         self.step(&Input::Halt, |_| {})

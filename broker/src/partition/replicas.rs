@@ -131,12 +131,13 @@ impl Partition {
     }
 
     /// Whether the follower's last batch differs from the batch that ends at the same offset in this log. Returns false if
-    /// either log was compacted there, because then the batches cannot be compared.
+    /// either log was compacted there, or this batch is damaged, because then the batches cannot be compared.
     fn contradicts(&self, position: &ReplicaPosition) -> Result<bool, PartitionError> {
         let Some(theirs) = position.last_checksum else { return Ok(false) };
-        let ours = self.reader.checksum_before(position.log_end);
-        let ours = ours.map_err(|error| PartitionError::Read { name: self.to_string(), error })?;
-        Ok(ours.is_some_and(|ours| ours != theirs))
+        let failed = |error| PartitionError::Read { name: self.to_string(), error };
+        let ours = self.reader.checksum_before(position.log_end).map_err(failed)?;
+        Ok(ours.is_some_and(|ours| ours != theirs)
+            && !self.reader.is_damaged_at(position.log_end.plus(-1)).map_err(failed)?)
     }
 
     /// Reads records up to the log end, for a follower whose history was compared at this position. May block on the disk.

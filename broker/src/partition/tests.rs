@@ -403,6 +403,30 @@ fn follower_with_other_bytes_stops_and_keeps_them() {
     assert_eq!(follower.log_end(), 1);
 }
 
+/// A comparison does not verify a large batch until the checksums differ.
+#[test]
+fn damaged_checksum_of_a_large_batch_halts_nobody() {
+    for is_leader_damaged in [true, false] {
+        let (leader, follower) = pair(Durability::Synced);
+        drop(leader.append_value(0, &vec![7; 100_000]).unwrap());
+        follower.fetch(&leader);
+        let damaged = if is_leader_damaged { &leader } else { &follower };
+        let segment = damaged.partition.reader().folder().join(format!("{:020}.log", 0));
+        damaged.disk.flip_bit(&segment, 18, 0).unwrap();
+        leader.lead(2, &[1, 2]);
+        follower.follow(&leader, 2);
+        if !is_leader_damaged {
+            let position = follower.partition.position();
+            let check = leader.partition.follower_fetched(follower.me, &position, leader.now());
+            assert_eq!(check.unwrap(), HistoryCheck::Contradicts, "vacuous");
+            let halted = follower.partition.halt(position.leader_epoch);
+            assert!(matches!(halted, Err(PartitionError::Repairing { .. })), "{halted:?}");
+        }
+        assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+        assert!(damaged.partition.is_damaged());
+    }
+}
+
 #[test]
 fn follower_below_log_start_starts_over_if_not_electable() {
     let (leader, follower) =

@@ -173,6 +173,10 @@ impl Fetcher {
                 "this replica and its leader have different bytes at the same offsets",
             );
         }
+        if halts && matches!(done, Err(PartitionError::Repairing { .. })) {
+            // The difference was damage of this replica, so the histories are compared again.
+            return self.state.follow(partition.at(), partition.position());
+        }
         self.executed(partition, done);
     }
 

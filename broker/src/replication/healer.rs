@@ -109,6 +109,7 @@ impl Healer {
 
     fn look_at_damaged(&mut self, partition: Arc<Partition>, ranges: usize, now: Monotonic) {
         partition.report_new_damage();
+        self.join_if_needed(&partition);
         let case = self.cases.entry(partition.at()).or_default();
         if case.is_running || self.running.len() >= RUNNING_MAX {
             return;
@@ -124,6 +125,16 @@ impl Healer {
         let attempt =
             Attempt::new(Arc::clone(&self.repairer), Arc::clone(&partition), logs_failure);
         self.running.push(async move { (partition, attempt.run().await) }.boxed());
+    }
+
+    /// Does not wait for an attempt to end: repairs rewrite one segment at a time, so that may take hours.
+    fn join_if_needed(&self, partition: &Partition) {
+        let (image, at) = (self.repairer.metadata.image(), partition.at());
+        if let Some((topic, entry)) = image.topic(at.topic).zip(image.partition(at))
+            && partition.join_if_needed(entry.isr.len(), topic.insync_replicas_min())
+        {
+            self.reports.repair_changed(at);
+        }
     }
 
     fn look_at_intact(&mut self, partition: Arc<Partition>, now: Monotonic) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::Address;
 use thalweg_client::{
-    BrokerId, Client, CommitOffset, ConsumeError, DescribedPartition, LeaderChoice, NewTopic,
+    Acks, BrokerId, Client, CommitOffset, ConsumeError, DescribedPartition, LeaderChoice, NewTopic,
     Offset, Record, StartAt,
 };
 
@@ -240,4 +240,36 @@ async fn differently_compacted_replica_is_copied_again() {
     start(&mut cluster, 2, Finder::Scrub);
     until(|| is_compacted(&cluster, 2)).await;
     in_sync(&client, TOPIC, 2).await;
+}
+
+/// Only the leader has the damaged record, so no follower can copy past it and join the ISR.
+#[tokio::test]
+async fn damage_that_no_follower_has_copied_is_dropped() {
+    let (mut cluster, client) = filled(3).await;
+    elect(&client, TOPIC, 1).await;
+    assert!(cluster.stop_broker(2) && cluster.stop_broker(3));
+    let send = async |acks, text: &str| {
+        let producer = client.producer().acks(acks).compression(thalweg_client::Compression::None);
+        let producer = within(producer.build()).await.unwrap();
+        within(producer.send(Record::to(TOPIC).value(text)).await.unwrap()).await.unwrap();
+    };
+    for text in ["uncommitted-1", "uncommitted-2", "uncommitted-3"] {
+        send(Acks::Leader, text).await;
+    }
+    restart_damaged(&mut cluster, 1, TOPIC, &["uncommitted-2"], Finder::Scrub);
+    until_found(&cluster, 1).await;
+    start(&mut cluster, 2, Finder::Reader);
+    let waiting = in_sync(&client, TOPIC, 1).await;
+    assert_eq!(number(waiting.leader), 1, "broker 3 may have the record");
+    start(&mut cluster, 3, Finder::Reader);
+    in_sync(&client, TOPIC, 3).await;
+    send(Acks::All, "later").await;
+    assert_reads_all(&client).await;
+    for broker in 2..=3 {
+        let has = |text| position(&cluster, broker, TOPIC, text).is_some();
+        assert!(has("uncommitted-1") && !has("uncommitted-3") && has("later"), "broker {broker}");
+    }
+    // A truncation begins a new segment, and shortens the old file only later.
+    let next = segment(&cluster, 1, TOPIC).with_file_name(format!("{:020}.log", RECORDS + 1));
+    assert!(std::fs::read(next).unwrap().windows(5).any(|found| found == b"later"));
 }

@@ -6,7 +6,8 @@
 //! | one may have them, and cannot tell | stays | readers wait |
 //! | none has them | stays | readers are told where they can continue |
 //!
-//! A leader also hands over if the damaged records are not committed: no follower can copy past them.
+//! A leader also hands over if the damaged records are not committed: no follower can copy past them. If the ISR has no other
+//! member, the follower that goes furthest is elected, and the leader then truncates its log to that follower's.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,8 +42,12 @@ pub(super) struct Repairer {
 impl Repairer {
     /// Has the controller elect an in-sync replica; with [`BrokerId::NONE`], the preferred one.
     pub(super) async fn elect(&self, partition: &Partition, leader: BrokerId) {
+        self.request_election(partition, leader, false).await;
+    }
+
+    async fn request_election(&self, partition: &Partition, leader: BrokerId, unclean: bool) {
         let partitions = vec![partition.at()];
-        let request = ControllerRequest::Elect { partitions, leader, unclean: false };
+        let request = ControllerRequest::Elect { partitions, leader, unclean };
         if let Err(error) = self.metadata.submit(request, ELECTION_MAX).await {
             tracing::debug!(%partition, %error, "no election for a damaged or repaired replica");
         }
@@ -140,7 +145,7 @@ impl Attempt {
                 }
             };
             if !is_committed {
-                self.hand_over(None).await;
+                self.hand_over_uncommitted(range).await;
             }
             self.log_failure(range, &failure);
         }
@@ -159,6 +164,22 @@ impl Attempt {
             tracing::warn!(%partition, %broker, "handing the leadership over, because this replica is damaged");
         }
         repairer.elect(partition, broker).await;
+    }
+
+    /// Has a replica lead that lacks the uncommitted records of `range`, or has them intact.
+    ///
+    /// Followers must not mark them as lost and continue: this leader would acknowledge their retries as duplicates.
+    async fn hand_over_uncommitted(&mut self, range: BadRange) {
+        let (repairer, partition) = (&self.repairer, &self.partition);
+        let stopped = partition.follower_stopped_by(range, repairer.options.clock.now());
+        let Some(broker) = stopped.filter(|_| repairer.successors(partition).is_empty()) else {
+            return self.hand_over(None).await;
+        };
+        let (from, log_end) = (range.from, partition.reader().log_end());
+        tracing::error!(%partition, %broker, %from, %log_end, "no follower can copy past damaged records that were never committed; electing the furthest follower, which drops them and all later records");
+        self.attempted.has_handed_over = true;
+        // The follower is outside the ISR, so the controller cannot know that it has all committed records.
+        repairer.request_election(partition, broker, true).await;
     }
 
     /// Repairs the segment that contains `range`, whose records `source` has. Returns false if that has failed.

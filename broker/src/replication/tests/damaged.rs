@@ -126,6 +126,17 @@ fn damaged_replica_outside_the_isr_awaits_its_repair() {
 }
 
 #[test]
+fn damaged_replica_joins_if_writes_need_it() {
+    let pair = Pair::new();
+    damage(&pair.follower, 2);
+    let replica = pair.follower.replica(partition(0));
+    replica.set_joining(true);
+    assert!(!replica.join_if_needed(2, 2) && replica.awaits_repair());
+    assert!(replica.join_if_needed(1, 2) && !replica.awaits_repair());
+    assert!(!replica.join_if_needed(1, 2), "the fetcher is told once");
+}
+
+#[test]
 fn follower_that_asks_for_a_copy_starts_over() {
     let mut pair = Pair::new();
     damage(&pair.follower, 2);
