@@ -12,7 +12,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test verify lint fix sim sim-cluster sim-quorum chaos failover upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
+.PHONY: help demo demo-cluster run test verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -53,6 +53,10 @@ chaos: ## every kind of fault on three brokers, and a checker for all that their
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
 	$(CARGO) test --package thalweg --all-features --test cluster -- --nocapture failover
+
+# With N below 20 the bounded lists of past changes are not full yet, so the test has to allow growth.
+memory: ## the heap of three brokers must stop growing while 4,000 topics are created and deleted
+	N=$(or $(N),20) $(CARGO) test --package thalweg-broker --all-features --test memory -- --nocapture
 
 # OLD_THALWEG names a binary of the earlier release; without it, the first run builds that release from the history.
 upgrade-test: ## brokers of the earlier release and of this build in one cluster: upgrade and downgrade under load
