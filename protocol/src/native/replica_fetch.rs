@@ -60,7 +60,7 @@ message! {
         pub synced_end: Offset,
         /// Tombstones below this offset may have been removed, according to the follower.
         pub removed_tombstones_end: Offset,
-        /// Whether its log has known damaged ranges; set in the first fetch of an epoch.
+        /// Whether it asks for a new copy of the log, because its own is damaged.
         pub is_damaged: bool,
     }
 

@@ -1,4 +1,5 @@
-//! Copies committed records from one follower to another, where they are damaged on the leader's disk.
+//! Copies committed records from one replica to another, where they are damaged on the requesting
+//! broker's disk or on the leader's.
 
 use bytes::Bytes;
 
@@ -7,10 +8,10 @@ use super::{Api, Request};
 use crate::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 message! {
-    /// Requests committed records from another follower.
+    /// Requests committed records from another replica.
     #[derive(Copy)]
     pub struct ReplicaReadRequest {
-        /// The requesting follower.
+        /// The requesting replica.
         pub broker: BrokerId,
         /// Its epoch.
         pub broker_epoch: BrokerEpoch,
@@ -18,7 +19,7 @@ message! {
         pub topic: TopicId,
         /// The partition.
         pub partition: PartitionIndex,
-        /// The epoch in which both brokers follow.
+        /// The epoch in which both brokers lead or follow.
         pub leader_epoch: LeaderEpoch,
         /// The first offset that it needs.
         pub from: Offset,

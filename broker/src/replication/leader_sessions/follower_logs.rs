@@ -160,7 +160,7 @@ impl FollowerLogs {
         }
         if let Some(log) = self.logs.get_mut(&at) {
             if log.is_sent && log.position.log_end == position.log_end {
-                // The follower did not accept the last records. Reads do not verify checksums, so verify the batch now:
+                // The follower did not accept the last records. Fresh records are not verified, so verify the batch now:
                 // if it is damaged, the next read reports it. Ignore errors, because then the batch cannot be read
                 // either.
                 drop(partition.reader().check_batch(position.log_end));
