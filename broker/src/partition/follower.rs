@@ -148,6 +148,16 @@ impl Partition {
         Ok(self.position())
     }
 
+    /// The divergence that drops this whole log, if an operator has chosen the leader's bytes: its epoch began with an unclean
+    /// election, and this replica has not joined the ISR since.
+    pub fn overruled(self: &Arc<Self>, epoch: LeaderEpoch) -> Option<Divergence> {
+        let replica = self.replica.lock().ok()?;
+        let follower = replica.follower().filter(|it| it.following().unclean_epoch == epoch)?;
+        let leaders = EpochEnd { epoch: follower.log().last_epoch, end: self.reader.log_start() };
+        let divergence = Divergence { partition: Arc::clone(self), epoch, leaders };
+        (follower.may_follow_loss() && self.is_joining()).then_some(divergence)
+    }
+
     /// Stops following in this epoch, because the leader has other bytes at the same offsets and epochs. Truncates nothing,
     /// so that both logs can be compared.
     ///

@@ -103,6 +103,13 @@ impl Fetcher {
                         FollowerStep::Truncate(epoch, leaders) => {
                             diverged.push(Divergence { partition, epoch, leaders });
                         }
+                        FollowerStep::Halt(epoch) => match partition.overruled(epoch) {
+                            Some(divergence) => {
+                                self.state.follow(at, partition.position());
+                                diverged.push(divergence);
+                            }
+                            None => self.execute(&partition, FollowerStep::Halt(epoch)).await,
+                        },
                         FollowerStep::Repair(epoch, range) => {
                             self.repairs.add(Repair { partition, epoch, range }, &self.options);
                         }

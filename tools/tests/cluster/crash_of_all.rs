@@ -184,3 +184,26 @@ async fn halted_replica_is_elected_by_the_printed_command() {
     let (_, metrics) = cluster.broker(COMPLETE).get("/metrics");
     assert!(metrics.contains("thalweg_contradicting_replicas_total 1\n"));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn others_follow_an_elected_replica_with_other_bytes() {
+    const DIFFERENT: usize = 2;
+    let mut cluster = Cluster::start(&[]);
+    let admin = cluster.client().admin();
+    voters(&admin).await;
+    for (topic, line) in [(TOPIC, "old\n"), ("source", "new\n")] {
+        cluster.run(&["topic", "create", topic, "-p", "1"]).good();
+        in_sync(&admin, topic).await;
+        produce(&mut cluster, topic, line);
+    }
+    cluster.stop_one(DIFFERENT);
+    let source = folder_of(cluster.data(DIFFERENT), "source").join(format!("{:020}.log", 0));
+    damage(&cluster, DIFFERENT, |bytes| *bytes = fs::read(source).unwrap());
+    cluster.start_one(DIFFERENT);
+    let command = printed_command(&cluster, DIFFERENT, "different bytes").await;
+    let command: Vec<&str> = command.iter().map(String::as_str).collect();
+    // The replica may halt before its broker is unfenced.
+    until("the command succeeds", || (cluster.run(&command).code == 0).then_some(())).await;
+    lead(&admin, &[TOPIC], VICTIM).await;
+    assert_eq!(consume(&cluster, TOPIC), "new\n");
+}
