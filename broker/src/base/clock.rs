@@ -5,8 +5,9 @@
 
 use std::fmt::{self, Debug};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use rustix::time::{ClockId, clock_gettime};
 use thalweg_protocol::TimestampMs;
 
 /// A monotonic time, counted from a start that differs between processes.
@@ -61,15 +62,19 @@ pub trait Clock: Debug + Send + Sync + 'static {
 /// The system's clocks.
 #[derive(Clone, Copy, Debug)]
 pub struct SystemClock {
-    started: Instant,
+    started: Duration,
 }
 
 impl SystemClock {
     /// Creates a clock whose monotonic time starts now.
-    #[expect(clippy::disallowed_methods, reason = "the package's one clock file")]
     pub fn new() -> Self {
-        Self { started: Instant::now() }
+        Self { started: since_boot() }
     }
+}
+
+/// Includes the time in which the machine was suspended, unlike `Instant`. Otherwise a resumed leader would trust its lease.
+fn since_boot() -> Duration {
+    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
 }
 
 impl Default for SystemClock {
@@ -80,7 +85,7 @@ impl Default for SystemClock {
 
 impl Clock for SystemClock {
     fn now(&self) -> Monotonic {
-        Monotonic(self.started.elapsed())
+        Monotonic(since_boot().saturating_sub(self.started))
     }
 
     #[expect(clippy::disallowed_methods, reason = "the package's one clock file")]
