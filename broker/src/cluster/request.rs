@@ -209,6 +209,7 @@ variants! {
 
 impl ControllerRequest {
     /// Plans the request: returns the records that change `image`, and the response for when they are committed.
+    #[expect(clippy::too_many_lines, reason = "a flat table with one arm for each request")]
     pub fn plan(
         &self,
         image: &Image,

@@ -103,7 +103,15 @@ impl Broker {
         let table = Table::new(membership.broker, directories).with_placement(placement);
         let table = Arc::new(table);
         show_figures(&table, &membership.metadata, metrics);
-        let parts = Parts { listening, membership, links, table, threads };
+        Self::run(Parts { listening, membership, links, table, threads }, stored, workers)
+    }
+
+    /// Starts the components of a registered broker, and serves clients.
+    fn run(
+        parts: Parts,
+        stored: Arc<Image>,
+        workers: DirectoryWorkers,
+    ) -> Result<Self, StartError> {
         let vitals = parts.vitals();
         let lease = parts.join_cluster(Arc::clone(&vitals));
         show_controller(&lease, &parts.listening.metrics);

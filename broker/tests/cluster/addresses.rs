@@ -35,7 +35,7 @@ async fn move_all(cluster: &mut Cluster, order: &[u16]) {
     cluster.start_brokers(order);
     let client = cluster.client();
     in_sync(&client, 3).await;
-    assert_eq!(read(&client, 10).await, Vec::from_iter(0..10));
+    assert_eq!(read(&client, 10).await, (0..10).collect::<Vec<_>>());
 }
 
 /// The first broker has the longest metadata log, so no other voter can be elected, and it knows no address that works.
@@ -108,7 +108,7 @@ async fn blank_broker_takes_the_place_of_the_dead_one() {
     let consumer = client.consumer().topic(&single, StartAt::Earliest).build();
     let record = within(within(consumer).await.unwrap().next()).await.unwrap().unwrap();
     assert_eq!(record.value.unwrap(), "only".as_bytes());
-    assert_eq!(read(&client, 20).await, Vec::from_iter(0..20));
+    assert_eq!(read(&client, 20).await, (0..20).collect::<Vec<_>>());
 }
 
 #[tokio::test]

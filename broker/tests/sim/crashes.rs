@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::TopicPartition;
+use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::Crash;
 
@@ -89,7 +89,7 @@ impl World {
             self.totals.count_damage(damage);
         } else {
             for at in self.partitions.clone() {
-                let checked_from = dir.recovery_point(at).map_or(0, |point| point.get());
+                let checked_from = dir.recovery_point(at).map_or(0, Offset::get);
                 self.damage_log(index, at, damage, checked_from);
             }
         }

@@ -62,6 +62,7 @@ pub struct Setup {
     pub driver_defect: Option<DriverDefect>,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about one history")]
 pub struct World {
     pub now: Duration,
     pub rng: Rng,

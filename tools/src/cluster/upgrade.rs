@@ -28,7 +28,7 @@ pub(crate) struct UpgradeArgs {
 
 /// The result as JSON.
 #[derive(Serialize)]
-struct Raised {
+struct UpgradeReport {
     former_metadata_version: u16,
     metadata_version: u16,
     raised: bool,
@@ -49,7 +49,7 @@ impl UpgradeArgs {
             admin.upgrade_cluster().await?;
         }
         if console.is_json() {
-            let raised = Raised {
+            let raised = UpgradeReport {
                 former_metadata_version: former,
                 metadata_version: version,
                 raised: raises,

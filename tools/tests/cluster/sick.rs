@@ -238,7 +238,9 @@ async fn isolated_leader_sends_kafka_clients_away() {
 async fn last_broker_still_names_itself_as_leader() {
     let mut cluster = Cluster::start(&[]);
     let (_, survivor, mut connection) = connected_leader(&mut cluster).await;
-    others(survivor).into_iter().for_each(|other| cluster.kill(other));
+    for other in others(survivor) {
+        cluster.kill(other);
+    }
     write_is_turned_away(&mut connection).await;
     let broker = cluster.broker(survivor);
     let named = async { while named_leader(broker).await != id(survivor) {} };

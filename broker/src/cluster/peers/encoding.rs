@@ -150,6 +150,7 @@ impl ClusterCall {
 
 impl ClusterReply {
     /// Encodes the reply as the body of a response.
+    #[expect(clippy::too_many_lines, reason = "a flat table with one arm for each reply")]
     pub fn encode(&self) -> Bytes {
         let mut writer = Writer::new();
         writer.u16(VERSION);

@@ -78,6 +78,7 @@ pub(crate) fn decode(header: &RequestHeader, body: Reader) -> Result<Decoded, Fa
     decode_body(api, body)
 }
 
+#[expect(clippy::too_many_lines, reason = "a flat table with one arm for each request")]
 fn decode_body(api: Api, body: Reader) -> Result<Decoded, Failure> {
     let request = match api {
         Api::Handshake => return whole(api, body).map(Decoded::Handshake),

@@ -41,7 +41,9 @@ impl World {
     fn block(&mut self, blocked: &[i32], heard: &[i32]) {
         self.pass(1, heard);
         for _ in 0..3 {
-            blocked.iter().for_each(|broker| self.probe(*broker, false));
+            for broker in blocked {
+                self.probe(*broker, false);
+            }
             self.pass(1, heard);
         }
     }
