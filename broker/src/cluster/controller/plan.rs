@@ -29,7 +29,8 @@ impl Plan {
         let mut version = self.image.metadata_version();
         for record in &records {
             version = record.version_after(version);
-            if record.since() > version {
+            // An empty image has the version 0, and takes the records of the first version.
+            if record.since() > version.max(1) {
                 return Err(Refusal::NotUpgraded { found: version, needed: record.since() });
             }
         }
