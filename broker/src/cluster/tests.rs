@@ -12,7 +12,7 @@ use thalweg_protocol::codec::{Reader, Writer};
 use thalweg_protocol::{BrokerId, DirectoryId, PartitionIndex, TopicId, TopicPartition};
 
 use self::requests::Requests;
-use super::controller::{CreatedReplica, NewTopic, Refusal, Rules, TopicChange};
+use super::controller::{CreatedReplica, NewTopic, Refusal, Rules, TopicChange, is_healthy};
 use super::delta::Delta;
 use super::image::{Image, Partition};
 use super::record::{AssignedReplica, METADATA_VERSION, PartitionChanged, Record};
@@ -127,8 +127,14 @@ fn check_step(old: &Image, new: &Image) {
             let may_lead = before.isr.contains(&leader) || before.eligible.contains(&leader);
             let is_unclean = after.unclean_epoch == after.leader_epoch;
             // Only these replicas are sure to have every committed record. The exception is an ISR change that moves
-            // leadership immediately.
-            let has_joined = after.isr.contains(&before.leader) && after.isr.contains(&leader);
+            // leadership immediately. The former leader stays in the ISR then, unless it runs but is troubled.
+            let is_shed = after.replica(before.leader).is_some_and(|former| {
+                new.broker(former.broker)
+                    .is_some_and(|it| !it.fenced && !it.offline.contains(&former.directory))
+                    && !is_healthy(new, former)
+            });
+            let has_joined =
+                (after.isr.contains(&before.leader) || is_shed) && after.isr.contains(&leader);
             assert!(leader == BrokerId::NONE || may_lead || is_unclean || has_joined);
         }
         if before.isr != after.isr || before.eligible != after.eligible {
@@ -205,7 +211,7 @@ fn delta_for_each_broker() {
     };
     assert_eq!(
         [1, 2, 3].map(|one| counts(&without, &with, one)),
-        [(0, 4, 0), (2, 2, 0), (2, 2, 0)]
+        [(1, 3, 0), (2, 2, 0), (1, 3, 0)]
     );
     assert_eq!([1, 2, 3].map(|one| counts(&with, &without, one)), [(0, 0, 4); 3]);
     let fewer = TopicChange {

@@ -1,5 +1,7 @@
 //! Changes of the ISR: valid proposals, and the result of each.
 
+use thalweg_storage::defects::{Defect, plant};
+
 use super::*;
 
 #[test]
@@ -71,6 +73,22 @@ fn rejection_raises_the_partition_epoch() {
     check_rejected(&mut cluster, fenced);
     cluster.unfence(3, &[]);
     cluster.propose(&[1, 2, 3], &[]).unwrap();
+}
+
+#[test]
+fn planted_acceptance_of_an_old_incarnation_is_caught() {
+    let is_accepted = || {
+        let mut cluster = Cluster::with_partition(&[]);
+        cluster.propose(&[1, 2], &[]).unwrap();
+        let mut restarted = cluster.proposal(&[1, 2, 3]);
+        cluster.register(registration(3));
+        cluster.unfence(3, &[]);
+        restarted.partition_epoch = cluster.partition(0).partition_epoch;
+        cluster.change_isr(id(2), restarted).is_ok()
+    };
+    assert!(!is_accepted());
+    let _planted = plant(Defect::AcceptOldIncarnation);
+    assert!(is_accepted());
 }
 
 #[test]
