@@ -263,5 +263,6 @@ fn missing(wanted: Offset, next: Offset) -> String {
 }
 
 fn named(partitions: &[GroupPartition]) -> String {
-    partitions.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    let names = partitions.iter().map(|it| format!("{}:{}", it.topic, it.partition));
+    names.collect::<Vec<_>>().join(", ")
 }

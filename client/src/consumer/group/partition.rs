@@ -13,8 +13,9 @@ pub struct GroupPartition {
     pub partition: PartitionIndex,
 }
 
+/// `<topic>/<partition>`. Programs may store this text, so it never changes.
 impl fmt::Display for GroupPartition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.topic, self.partition)
+        write!(f, "{}/{}", self.topic, self.partition)
     }
 }
