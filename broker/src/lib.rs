@@ -4,19 +4,19 @@
 //! runs it, its command line and its log output are in the package `thalweg`. Never prints, never exits the process, never
 //! reads the command line.
 //!
+//! The lower layers are packages of their own, which this package exports as modules.
 //! `ARCHITECTURE.md` has the paths of requests by file name.
 
 mod api;
-pub mod base;
-pub mod cluster;
-pub mod config;
 pub mod coordinator;
 mod frontend;
-pub mod metrics;
-pub mod partition;
 pub mod replication;
 mod server;
-mod transport;
+
+use thalweg_base::transport;
+pub use thalweg_base::{self as base, config, metrics};
+pub use thalweg_cluster as cluster;
+pub use thalweg_partition as partition;
 
 pub use server::{
     Broker, CopiedMetadata, NewCluster, RecoverError, SecretError, StartError, StoppedBroker,

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{Batch, BatchBuilder, BatchError, Compression, NO_HEADERS};
 
-use super::group::{Groups, Record, RecordError};
+use thalweg_groups::{Groups, Record, RecordError};
 
 /// The maximum size of a batch in a shard. A single record may exceed it.
 const BATCH_BYTES_MAX: usize = 256 * 1_024;

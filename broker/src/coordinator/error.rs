@@ -2,8 +2,8 @@
 
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
 
-use super::group::GroupError;
 use crate::cluster::MetadataError;
+use thalweg_groups::GroupError;
 
 /// Why a request failed.
 #[derive(Clone, Debug, thiserror::Error)]

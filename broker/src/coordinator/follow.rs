@@ -9,12 +9,12 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::group::Request;
 use super::job::Job;
 use super::queued::Queued;
 use super::shard::Shard;
 use super::shard_options::ShardOptions;
 use crate::cluster::{Image, OFFSETS_TOPIC};
+use thalweg_groups::Request;
 
 /// The shards that are led here, and what their workers need.
 #[derive(Debug)]

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use thalweg_storage::defects::{Defect, planted};
 
-use super::group::SESSION_CHECK;
 use crate::base::Monotonic;
+use thalweg_groups::SESSION_CHECK;
 
 /// If a check is late by more than this, the broker is assumed to have been suspended.
 const LATE: Duration = Duration::from_secs(1);

@@ -2,8 +2,8 @@
 
 use tokio::sync::oneshot;
 
-use super::group::{GroupFigures, Request};
 use super::writer::Reply;
+use thalweg_groups::{GroupFigures, Request};
 
 /// An entry in a shard's queue.
 #[derive(Debug)]

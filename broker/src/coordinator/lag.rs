@@ -14,12 +14,12 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicPartitio
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
-use super::group::{DescribedGroup, GroupFigures, GroupState};
 use super::log_ends::{AskLogEnds, LogEnds};
 use crate::base::Clock;
 use crate::cluster::MetadataHandle;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
 use crate::partition::{Partition, Table};
+use thalweg_groups::{DescribedGroup, GroupFigures, GroupState};
 
 /// The number of bytes read from a partition at a time.
 const READ_BYTES: usize = 64 * 1024;

@@ -7,8 +7,8 @@ use thalweg_protocol::batch::BatchReader;
 use thalweg_storage::ReadError;
 
 use super::batches::{ReplayError, replay};
-use super::group::{GroupOptions, Groups};
 use crate::partition::{Partition, Reader};
+use thalweg_groups::{GroupOptions, Groups};
 
 /// The number of bytes read at a time.
 const READ_BYTES: usize = 1024 * 1024;

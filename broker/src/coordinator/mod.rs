@@ -12,7 +12,6 @@ mod batches;
 mod counts;
 mod error;
 mod follow;
-mod group;
 mod heartbeat_watermark;
 mod job;
 mod lag;
@@ -29,6 +28,6 @@ mod topics;
 mod writer;
 
 pub use error::CoordinatorError;
-pub use group::*;
 pub use log_ends::{AskLogEnds, LogEnds};
-pub use service::{Coordinator, CoordinatorOptions, Listing, shard_of};
+pub use service::{Coordinator, CoordinatorOptions, Listing};
+pub use thalweg_groups::*;

@@ -7,8 +7,8 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::error::CoordinatorError;
-use super::group::Answer;
 use super::shard::no_answer;
+use thalweg_groups::Answer;
 
 /// The longest time for which a request waits until its shard is loaded. Most shards are loaded within a second. Clients
 /// may send other requests on the same connection, whose responses would have to wait, too.

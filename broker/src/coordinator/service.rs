@@ -4,7 +4,6 @@ use std::future::Future;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use thalweg_protocol::murmur2::partition_for_key;
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
@@ -13,10 +12,6 @@ use tokio::sync::{Semaphore, oneshot};
 use super::counts::Totals;
 use super::error::CoordinatorError;
 use super::follow::{ShardHandle, Shared, follow};
-use super::group::{
-    Answer, DescribedGroup, GroupFigures, GroupOptions, GroupState, ListedGroup, Request,
-    check_group,
-};
 use super::job::Job;
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
@@ -28,6 +23,10 @@ use crate::cluster::{MetadataError, MetadataHandle, NewTopic, OFFSETS_TOPIC};
 use crate::config::BrokerConfig;
 use crate::metrics::{CoordinatorMetrics, GroupSeries};
 use crate::partition::{Table, refusal_of_all};
+use thalweg_groups::{
+    Answer, DescribedGroup, GroupFigures, GroupOptions, GroupState, ListedGroup, Request,
+    check_group, shard_of,
+};
 
 /// The maximum number of shards that are loaded concurrently.
 const LOADS_MAX: usize = 4;
@@ -79,12 +78,6 @@ enum NotQueued {
     /// `__consumer_offsets` does not exist yet.
     NoTopic(Box<Request>),
     Refused(CoordinatorError),
-}
-
-/// The shard of a group: the hash of its name modulo the number of shards, which never changes.
-pub fn shard_of(group: &str, shards: usize) -> PartitionIndex {
-    let count = i32::try_from(shards).unwrap_or(i32::MAX).max(1);
-    partition_for_key(group.as_bytes(), count)
 }
 
 impl Coordinator {

@@ -12,7 +12,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::batches::batches;
 use super::counts::ShardCounts;
-use super::group::{Answer, GroupError, Groups, PendingId, Request, Round, SESSION_CHECK};
 use super::heartbeat_watermark::HeartbeatWatermark;
 use super::job::Job;
 use super::load::Loaded;
@@ -21,6 +20,7 @@ use super::writer::{Answered, ROUNDS_MAX, Reply, WriteFailure, Writer, Written};
 use crate::base::run_blocking;
 use crate::cluster::MetadataIndex;
 use crate::partition::Partition;
+use thalweg_groups::{Answer, GroupError, Groups, PendingId, Request, Round, SESSION_CHECK};
 
 /// The maximum number of requests in one round.
 const ROUND_MAX: usize = 1_024;
@@ -248,8 +248,8 @@ fn outlives_timeout(request: &Request) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::group::{ClientInfo, Heartbeat};
     use super::*;
+    use thalweg_groups::{ClientInfo, Heartbeat};
 
     fn heartbeat(epoch: MemberEpoch) -> Request {
         Request::Heartbeat(Heartbeat {

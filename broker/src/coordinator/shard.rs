@@ -21,7 +21,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::counts::ShardCounts;
 use super::error::CoordinatorError;
-use super::group::{Answer, Groups};
 use super::job::Job;
 use super::load::{self, LoadError, Loaded};
 use super::load_failure::LoadFailure;
@@ -30,6 +29,7 @@ use super::serving::{Ended, Serving};
 use super::shard_options::ShardOptions;
 use super::writer::WriteFailure;
 use crate::partition::{Partition, PartitionError};
+use thalweg_groups::{Answer, Groups};
 
 /// The size of a shard's queue. When it is full, requests are refused.
 pub(super) const QUEUE_MAX: usize = 8_192;

@@ -7,12 +7,12 @@ use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 
 use super::counts::{ShardCounts, Totals};
-use super::group::{GroupContext, GroupOptions};
 use super::topics::ImageTopics;
 use crate::base::{Clock, Readiness, Tasks};
 use crate::cluster::MetadataHandle;
 use crate::metrics::CoordinatorMetrics;
 use crate::partition::Table;
+use thalweg_groups::{GroupContext, GroupOptions};
 
 /// The dependencies and settings of a shard.
 #[derive(Clone, Debug)]

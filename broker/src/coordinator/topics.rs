@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use thalweg_protocol::{Offset, TopicId, TopicPartition};
 
-use super::group::{TopicFacts, Topics};
 use crate::cluster::{Image, Topic};
 use crate::partition::Table;
+use thalweg_groups::{TopicFacts, Topics};
 
 /// One image, and the partitions of this broker.
 #[derive(Clone, Debug)]

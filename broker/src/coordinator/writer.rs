@@ -15,9 +15,9 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::error::CoordinatorError;
-use super::group::Answer;
 use crate::base::{Clock, Tasks};
 use crate::partition::{Commit, Outcome, Partition};
+use thalweg_groups::Answer;
 
 /// The channel for the response to one request.
 pub(super) type Reply = oneshot::Sender<Result<Answer, CoordinatorError>>;

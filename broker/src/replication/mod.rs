@@ -41,3 +41,4 @@ pub use lost_replicas::{lost_replicas, replicas_on_former_disks};
 pub use messages::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced, SyncedEnd,
 };
+pub(crate) use placement::MetadataPlacement;

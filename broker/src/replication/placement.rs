@@ -5,9 +5,12 @@ use thalweg_protocol::TopicPartition;
 use crate::cluster::MetadataHandle;
 use crate::partition::{Elsewhere, Placement};
 
-impl Placement for MetadataHandle {
+#[derive(Debug)]
+pub(crate) struct MetadataPlacement(pub(crate) MetadataHandle);
+
+impl Placement for MetadataPlacement {
     fn find(&self, at: TopicPartition) -> Option<Elsewhere> {
-        let image = self.image();
+        let image = self.0.image();
         let (topic, entry) = (image.topic(at.topic)?, image.partition(at)?);
         let name = format!("{}:{}", topic.name, at.partition);
         Some(Elsewhere { name, leader: entry.leader, epoch: entry.leader_epoch })

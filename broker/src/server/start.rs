@@ -35,6 +35,7 @@ use crate::base::{Readiness, Tasks};
 use crate::cluster::{ClusterChecker, Image};
 use crate::config::BrokerConfig;
 use crate::partition::{Compactor, Decompressor, DecompressorWorker, Maintenance, Scrub, Table};
+use crate::replication::MetadataPlacement;
 
 use directories::{DirectoryWorkers, open_directories, run_directories, watch_directories};
 pub use error::StartError;
@@ -99,7 +100,7 @@ impl Broker {
         let threads = supervised_threads(metrics, readiness);
         let (directories, workers) = run_directories(&dirs, config, clock, metrics, &threads)?;
         watch_directories(&directories, config, readiness);
-        let placement = Arc::new(membership.metadata.clone());
+        let placement = Arc::new(MetadataPlacement(membership.metadata.clone()));
         let table = Table::new(membership.broker, directories).with_placement(placement);
         let table = Arc::new(table);
         show_figures(&table, &membership.metadata, metrics);

@@ -18,7 +18,7 @@ pub(crate) mod primitives {
     }
 }
 
-#[path = "../../../src/partition/announced.rs"]
+#[path = "../../../partition/src/disk/announced.rs"]
 mod announced;
 #[path = "../../../storage/src/sync/log_ends.rs"]
 mod ends;

@@ -6,7 +6,7 @@ pub(crate) mod primitives {
     pub(crate) use std::sync::PoisonError;
 }
 
-#[path = "../../../src/partition/announced.rs"]
+#[path = "../../../partition/src/disk/announced.rs"]
 mod announced;
 #[path = "../../../storage/src/sync/log_ends.rs"]
 mod ends;

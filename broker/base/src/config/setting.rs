@@ -1,0 +1,349 @@
+//! Reading, checking and printing of single settings.
+//!
+//! Owns the macro [`settings`], which declares a setting as one field with its description, type, default and range.
+
+use super::error::Origin;
+use super::nearest::nearest;
+use crate::{ByteSize, Millis};
+
+/// A value as it was written, before the type of its setting is known.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Raw {
+    /// From the environment or the command line, where everything is text.
+    Loose(String),
+    /// A string in the file.
+    Text(String),
+    /// An integer in the file.
+    Integer(i64),
+    /// A boolean in the file.
+    Bool(bool),
+    /// A list in the file.
+    List(Vec<Raw>),
+    /// A table in the file, with the line of each key.
+    Table(Vec<(String, usize, Raw)>),
+    /// A type that no setting has, such as a date, as it was written.
+    Other(String),
+}
+
+impl Raw {
+    /// The text, from any source.
+    pub(super) fn text(&self) -> Option<&str> {
+        match self {
+            Self::Loose(text) | Self::Text(text) => Some(text.trim()),
+            _ => None,
+        }
+    }
+
+    /// The integer. The file must contain it without quotes.
+    pub(super) fn integer(&self) -> Option<i64> {
+        match self {
+            Self::Integer(number) => Some(*number),
+            Self::Loose(text) => text.trim().parse().ok(),
+            _ => None,
+        }
+    }
+
+    /// The boolean. The file must contain it without quotes.
+    pub(super) fn bool(&self) -> Option<bool> {
+        match self {
+            Self::Bool(value) => Some(*value),
+            Self::Loose(text) => text.trim().to_ascii_lowercase().parse().ok(),
+            _ => None,
+        }
+    }
+
+    /// The list. Text is split at commas, and may also be written as in the file: `["a", "b"]`.
+    pub(super) fn list(&self) -> Option<Vec<Self>> {
+        match self {
+            Self::List(items) => Some(items.clone()),
+            Self::Loose(text) => {
+                let text = text.trim();
+                let listed = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+                let quotes: &[char] = if listed.is_some() { &['"', '\''] } else { &[] };
+                let items = listed.unwrap_or(text).split(',');
+                let items = items.map(|item| item.trim().trim_matches(quotes));
+                let items = items.filter(|item| !item.is_empty());
+                Some(items.map(|item| Self::Loose(item.to_owned())).collect())
+            }
+            _ => None,
+        }
+    }
+
+    /// The value for messages.
+    pub(super) fn format_value(&self) -> String {
+        match self {
+            Self::Loose(text) | Self::Text(text) => format!("{text:?}"),
+            Self::Integer(number) => number.to_string(),
+            Self::Bool(value) => value.to_string(),
+            Self::List(items) => {
+                let items: Vec<String> = items.iter().map(Self::format_value).collect();
+                format!("[{}]", items.join(", "))
+            }
+            Self::Table(_) => "a table".to_owned(),
+            Self::Other(text) => text.clone(),
+        }
+    }
+}
+
+/// The allowed values of a setting. Ranges are checked here, everything else by the type.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Allowed {
+    /// An integer.
+    Count(u64, u64),
+    /// A number of bytes, with or without a unit.
+    Size(ByteSize, ByteSize),
+    /// A time, with or without a unit.
+    Time(Millis, Millis),
+    /// One of these words.
+    OneOf(&'static [&'static str]),
+    /// A description of a format that the type checks.
+    Form(&'static str),
+}
+
+impl Allowed {
+    /// The allowed values in words, for messages and the sample file.
+    pub(super) fn words(&self) -> String {
+        match self {
+            Self::Count(min, max) => format!("a whole number from {min} to {max}"),
+            Self::Size(min, max) => format!("a size from {min} to {max} (such as 65536 or 64KiB)"),
+            Self::Time(min, max) => format!("a time from {min} to {max} (such as 1500 or 1500ms)"),
+            Self::OneOf(words) => {
+                let quoted: Vec<String> = words.iter().map(|word| format!("{word:?}")).collect();
+                quoted.join(" or ")
+            }
+            Self::Form(words) => (*words).to_owned(),
+        }
+    }
+
+    fn holds(&self, number: u64) -> bool {
+        match self {
+            Self::Count(min, max) => (*min..=*max).contains(&number),
+            Self::Size(min, max) => (min.bytes()..=max.bytes()).contains(&number),
+            Self::Time(min, max) => (min.ms()..=max.ms()).contains(&number),
+            Self::OneOf(_) | Self::Form(_) => true,
+        }
+    }
+}
+
+/// A type of settings.
+pub(super) trait Value: Sized {
+    /// The keys of its tables, if it is a list that may contain tables.
+    const FIELDS: &'static [&'static str] = &[];
+
+    /// Reads a value; `None` if it has another type.
+    fn read(raw: &Raw) -> Option<Self>;
+
+    /// The value as TOML; empty if it is not set.
+    fn format_value(&self) -> String;
+
+    /// The number to compare with the range.
+    fn number(&self) -> Option<u64> {
+        None
+    }
+}
+
+/// The declaration of one setting.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Key {
+    /// The section; empty for the top level.
+    pub(super) section: &'static str,
+    /// The name within the section.
+    pub(super) name: &'static str,
+    /// The lines of its description.
+    pub(super) doc: &'static [&'static str],
+    pub(super) allowed: Allowed,
+}
+
+impl Key {
+    /// Section and name.
+    pub(super) fn path(&self) -> String {
+        if self.section.is_empty() {
+            self.name.to_owned()
+        } else {
+            format!("{}.{}", self.section, self.name)
+        }
+    }
+}
+
+/// Why a value was refused.
+#[derive(Debug)]
+pub(super) enum Refused {
+    /// No setting has this name.
+    Unknown,
+    /// The value is not allowed. Contains the allowed values.
+    Value(String),
+    /// A key within the value is unknown. Contains the key, its line, and the most similar known key.
+    Within { key: String, line: usize, nearest: Option<String> },
+}
+
+/// A group of settings, implemented by [`settings`].
+pub(super) trait Section {
+    /// Its settings, in the order of the sample file.
+    fn keys() -> Vec<Key>;
+
+    /// Sets the value of a setting.
+    fn set(&mut self, name: &str, raw: &Raw) -> Result<(), Refused>;
+
+    /// The value of a setting as TOML; empty if it is not set.
+    fn format_value(&self, name: &str) -> Option<String>;
+}
+
+/// Reads and checks one value.
+pub(super) fn read<V: Value>(raw: &Raw, allowed: &Allowed) -> Result<V, Refused> {
+    if let Raw::List(items) = raw {
+        for item in items {
+            within(item, V::FIELDS)?;
+        }
+    }
+    V::read(raw)
+        .filter(|value| value.number().is_none_or(|number| allowed.holds(number)))
+        .ok_or_else(|| Refused::Value(allowed.words()))
+}
+
+/// Checks the keys of a table in a list, to report a misspelt one separately.
+fn within(item: &Raw, known: &[&str]) -> Result<(), Refused> {
+    let Raw::Table(fields) = item else { return Ok(()) };
+    for (name, line, _) in fields {
+        if !known.contains(&name.as_str()) {
+            let nearest = nearest(name, known.iter().copied()).map(str::to_owned);
+            return Err(Refused::Within { key: name.clone(), line: *line, nearest });
+        }
+    }
+    Ok(())
+}
+
+/// A value with its source.
+#[derive(Clone, Debug)]
+pub(super) struct SourceSetting {
+    /// The setting's full name, as it was written.
+    pub(super) key: String,
+    pub(super) raw: Raw,
+    pub(super) origin: Origin,
+}
+
+/// Declares a group of settings, each as a field with description, type, default and allowed values.
+macro_rules! settings {
+    (
+        $(#[$meta:meta])*
+        pub struct $name:ident in $section:literal {
+            $(
+                $(#[doc = $doc:literal])+
+                $field:ident: $type:ty = $default:expr, $allowed:expr;
+            )*
+        }
+        $(with { $( $(#[$inner_meta:meta])* $inner:ident: $inner_type:ty, )* })?
+    ) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug, PartialEq)]
+        pub struct $name {
+            $( $(#[doc = $doc])+ pub $field: $type, )*
+            $($( $(#[$inner_meta])* pub $inner: $inner_type, )*)?
+        }
+
+        impl Default for $name {
+            fn default() -> Self {
+                Self {
+                    $( $field: $default, )*
+                    $($( $inner: Default::default(), )*)?
+                }
+            }
+        }
+
+        impl $crate::config::setting::Section for $name {
+            fn keys() -> Vec<$crate::config::setting::Key> {
+                vec![$(
+                    $crate::config::setting::Key {
+                        section: $section,
+                        name: stringify!($field),
+                        doc: &[$($doc),+],
+                        allowed: $allowed,
+                    },
+                )*]
+            }
+
+            fn set(
+                &mut self,
+                name: &str,
+                raw: &$crate::config::setting::Raw,
+            ) -> Result<(), $crate::config::setting::Refused> {
+                match name {
+                    $(
+                        stringify!($field) => {
+                            self.$field = $crate::config::setting::read(raw, &$allowed)?;
+                        }
+                    )*
+                    _ => return Err($crate::config::setting::Refused::Unknown),
+                }
+                Ok(())
+            }
+
+            fn format_value(&self, name: &str) -> Option<String> {
+                match name {
+                    $(
+                        stringify!($field) => {
+                            Some($crate::config::setting::Value::format_value(&self.$field))
+                        }
+                    )*
+                    _ => None,
+                }
+            }
+        }
+    };
+}
+pub(super) use settings;
+
+impl Value for ByteSize {
+    fn read(raw: &Raw) -> Option<Self> {
+        match raw {
+            Raw::Integer(bytes) => u64::try_from(*bytes).ok().map(Self::new),
+            other => other.text()?.parse().ok(),
+        }
+    }
+
+    fn format_value(&self) -> String {
+        format!("{:?}", self.to_string())
+    }
+
+    fn number(&self) -> Option<u64> {
+        Some(self.bytes())
+    }
+}
+
+impl Value for Millis {
+    fn read(raw: &Raw) -> Option<Self> {
+        match raw {
+            Raw::Integer(ms) => u64::try_from(*ms).ok().map(Self::new),
+            other => other.text()?.parse().ok(),
+        }
+    }
+
+    fn format_value(&self) -> String {
+        format!("{:?}", self.to_string())
+    }
+
+    fn number(&self) -> Option<u64> {
+        Some(self.ms())
+    }
+}
+
+/// Integers without a sign that fit into 64 bits.
+macro_rules! whole_numbers {
+    ($($type:ty),*) => {
+        $(
+            impl Value for $type {
+                fn read(raw: &Raw) -> Option<Self> {
+                    Self::try_from(raw.integer()?).ok()
+                }
+
+                fn format_value(&self) -> String {
+                    self.to_string()
+                }
+
+                fn number(&self) -> Option<u64> {
+                    u64::try_from(*self).ok()
+                }
+            }
+        )*
+    };
+}
+whole_numbers!(u16, u32, usize, i32);

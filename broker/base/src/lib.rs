@@ -1,0 +1,26 @@
+//! The basics that all parts of a broker share: clocks, CPU time of processes, readiness, supervised tasks, parallel and
+//! blocking work, and sizes and times as text. Above these lie the settings ([`config`]), [`metrics`] and sockets
+//! ([`transport`]).
+//!
+//! Owns all access to the system time in a broker.
+
+mod blocking;
+mod clock;
+pub mod config;
+pub mod metrics;
+mod operations;
+mod parallel;
+mod process;
+mod readiness;
+mod tasks;
+pub mod transport;
+mod units;
+
+pub use blocking::run_blocking;
+pub use clock::{Clock, ManualClock, Monotonic, SystemClock};
+pub use operations::{Operation, Operations};
+pub use parallel::parallel_for_each;
+pub use process::{own_cpu, process_cpu};
+pub use readiness::Readiness;
+pub use tasks::{TaskFailure, Tasks};
+pub use units::{ByteSize, Millis, UnitError};

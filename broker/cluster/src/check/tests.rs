@@ -1,0 +1,209 @@
+//! Checks of a cluster with one partition, after each kind of trouble.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerEpoch, ClusterId, DirectoryId, PartitionIndex, TopicId, TopicName};
+
+use super::*;
+use crate::metadata::image::{Configs, MIN_INSYNC_REPLICAS};
+use crate::metadata::record::{BrokerRegistered, ClusterCreated, QUORUM_SINCE, TopicCreated};
+use crate::metadata::voters::{VoterId, Voters};
+
+const NOTHING: [&str; 0] = [];
+
+struct Cluster {
+    image: Image,
+    contact: Contact,
+}
+
+fn ids(brokers: &[u8]) -> Vec<BrokerId> {
+    brokers.iter().copied().map(id).collect()
+}
+
+fn id(broker: u8) -> BrokerId {
+    BrokerId::new(broker.into())
+}
+
+const fn directory(broker: u8) -> DirectoryId {
+    DirectoryId::from_bytes([broker; 16])
+}
+
+impl Cluster {
+    /// Healthy brokers 1, 2, …, of which the first three vote, and a partition on `replicas`.
+    fn new(brokers: u8, replicas: &[u8], minimum: usize) -> Self {
+        let mut image = Image::default();
+        let (cluster, controller) = (ClusterId::from_bytes([7; 16]), id(1));
+        let created = ClusterCreated { cluster, metadata_version: QUORUM_SINCE, controller };
+        image.replay(&created.into()).unwrap();
+        for broker in 1..=brokers {
+            image.replay(&registered(broker).into()).unwrap();
+        }
+        let replica = |broker: &u8| Replica { broker: id(*broker), directory: directory(*broker) };
+        let partition =
+            Partition::new(PartitionIndex::new(0), replicas.iter().map(replica).collect());
+        let topic = TopicCreated {
+            topic: TopicId::from_bytes([1; 16]),
+            name: TopicName::new("t").unwrap(),
+            internal: false,
+            configs: Configs::from([(MIN_INSYNC_REPLICAS.to_owned(), minimum.to_string())]),
+            partitions: vec![Arc::new(partition)],
+        };
+        image.replay(&topic.into()).unwrap();
+        let mut cluster =
+            Self { image, contact: Contact { is_current: true, ..Contact::default() } };
+        if brokers >= 3 {
+            cluster.set_voters(&[&[1, 2, 3]]);
+        }
+        cluster
+    }
+
+    fn of_three() -> Self {
+        Self::new(3, &[1, 2, 3], 2)
+    }
+
+    fn set_voters(&mut self, groups: &[&[u8]]) {
+        let voter = |broker: &u8| VoterId { broker: id(*broker), number: 1 };
+        let groups = groups.iter().map(|group| group.iter().map(voter).collect()).collect();
+        self.image.voters = Arc::new(Voters { groups, ..Voters::default() });
+    }
+
+    fn broker(&mut self, broker: u8) -> &mut Broker {
+        Arc::make_mut(Arc::make_mut(&mut self.image.brokers).get_mut(&id(broker)).unwrap())
+    }
+
+    fn partition(&mut self) -> &mut Partition {
+        let topic = Arc::make_mut(&mut self.image.topics).values_mut().next().unwrap();
+        Arc::make_mut(&mut Arc::make_mut(topic).partitions[0])
+    }
+
+    fn problems(&self, stop: Option<u8>) -> Vec<&'static str> {
+        let result = check(&self.image, &self.contact, stop.map(id));
+        result.problems.iter().map(|it| it.code).collect()
+    }
+
+    fn warnings(&self, stop: u8) -> Vec<&'static str> {
+        let result = check(&self.image, &self.contact, Some(id(stop)));
+        assert_eq!(result.problems, []);
+        result.warnings.iter().map(|it| it.code).collect()
+    }
+}
+
+fn registered(broker: u8) -> BrokerRegistered {
+    BrokerRegistered {
+        broker: id(broker),
+        epoch: BrokerEpoch::new(broker.into()),
+        endpoints: Vec::new(),
+        rack: None,
+        release: String::new(),
+        directories: vec![directory(broker)],
+        fenced: false,
+        incarnation: broker.into(),
+        metadata_version_max: QUORUM_SINCE,
+        marks: Vec::new(),
+        offline: Vec::new(),
+        troubled: Vec::new(),
+        stopping: false,
+        older_copies: Vec::new(),
+    }
+}
+
+#[test]
+fn healthy_cluster_spares_any_broker() {
+    let cluster = Cluster::of_three();
+    assert_eq!(cluster.problems(None), NOTHING);
+    for broker in 1..=3 {
+        assert_eq!(cluster.warnings(broker), NOTHING);
+    }
+    assert_eq!(cluster.problems(Some(4)), ["unknown-broker"]);
+}
+
+#[test]
+fn outdated_metadata_never_passes() {
+    let mut cluster = Cluster::of_three();
+    cluster.contact.is_current = false;
+    assert_eq!(cluster.problems(None), ["no-controller"]);
+    assert_eq!(cluster.problems(Some(2)), ["no-controller"]);
+}
+
+#[test]
+fn unwell_broker_counts_neither_as_replica_nor_as_voter() {
+    type Trouble = fn(&mut Cluster);
+    let troubles: [(&str, Trouble); 4] = [
+        ("broker-down", |it| it.broker(3).fenced = true),
+        ("broker-stopping", |it| it.broker(3).stopping = true),
+        ("broker-sick", |it| it.broker(3).troubled = vec![directory(3)]),
+        ("broker-silent", |it| it.contact.silent = ids(&[3])),
+    ];
+    for (code, trouble) in troubles {
+        let mut cluster = Cluster::of_three();
+        trouble(&mut cluster);
+        assert_eq!(cluster.problems(None), [code]);
+        assert_eq!(cluster.problems(Some(2)), ["no-majority", "below-min-isr", code]);
+        assert_eq!(cluster.problems(Some(3)), NOTHING, "{code}: the broker itself may stop");
+    }
+}
+
+#[test]
+fn replica_that_still_copies_does_not_count() {
+    let mut cluster = Cluster::of_three();
+    cluster.partition().recovering = ids(&[3]);
+    assert_eq!(cluster.problems(Some(2)), ["below-min-isr"]);
+    cluster.partition().isr = ids(&[1, 2]);
+    assert_eq!(cluster.problems(Some(2)), ["below-min-isr"]);
+    assert_eq!(cluster.problems(None), ["under-replicated"]);
+    cluster.partition().isr = ids(&[1]);
+    assert_eq!(cluster.problems(Some(1)), ["no-leader"]);
+    assert_eq!(cluster.problems(None), ["below-min-isr"]);
+    cluster.partition().leader = BrokerId::NONE;
+    assert_eq!(cluster.problems(None), ["no-leader"]);
+}
+
+#[test]
+fn replica_on_an_offline_disk_does_not_count() {
+    let mut cluster = Cluster::of_three();
+    cluster.broker(3).offline = vec![directory(3)];
+    assert_eq!(cluster.problems(Some(2)), ["below-min-isr", "directory-offline"]);
+}
+
+#[test]
+fn lost_disk_without_replicas_is_no_problem() {
+    let mut cluster = Cluster::of_three();
+    cluster.broker(3).offline = vec![directory(9)];
+    assert_eq!(cluster.problems(None), [""; 0]);
+}
+
+#[test]
+fn voter_with_a_new_disk_does_not_count() {
+    let mut cluster = Cluster::of_three();
+    cluster.contact.without_vote = ids(&[3]);
+    assert_eq!(cluster.problems(Some(2)), ["no-majority", "voter-rebuilding"]);
+    assert_eq!(cluster.problems(None), ["voter-rebuilding"]);
+}
+
+#[test]
+fn changing_voters_need_both_majorities() {
+    let mut cluster = Cluster::new(5, &[1, 2, 3], 2);
+    cluster.broker(5).fenced = true;
+    assert_eq!(cluster.problems(Some(4)), NOTHING, "broker 4 has no replica and no vote");
+    cluster.set_voters(&[&[1, 2, 3], &[1, 4, 5]]);
+    assert_eq!(cluster.problems(Some(4)), ["no-majority", "broker-down"]);
+}
+
+#[test]
+fn what_waiting_cannot_change_only_warns() {
+    assert_eq!(Cluster::new(1, &[1], 1).warnings(1), ["single-replica"]);
+    assert_eq!(Cluster::new(2, &[1, 2], 1).warnings(1), ["single-voter"]);
+    let mut cluster = Cluster::new(3, &[1, 2, 3], 3);
+    assert_eq!(cluster.warnings(1), ["no-spare-replica"]);
+    cluster.partition().isr = ids(&[1, 2]);
+    assert_eq!(cluster.problems(Some(1)), ["below-min-isr"]);
+}
+
+#[test]
+fn first_voter_waits_for_the_others() {
+    let mut cluster = Cluster::of_three();
+    cluster.set_voters(&[]);
+    assert_eq!(cluster.problems(Some(1)), ["no-majority"]);
+    cluster.image.chosen_voters = ids(&[1]);
+    assert_eq!(cluster.warnings(1), ["single-voter"]);
+}

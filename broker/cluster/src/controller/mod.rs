@@ -1,0 +1,62 @@
+//! The controller's decisions: turn an image and a request into records, or refuse the request.
+//!
+//! Pure functions without clock, files or random numbers; the caller passes new ids. They have no side effects: the
+//! records take effect when the log contains them and `replay` applies them.
+
+mod brokers;
+mod configs;
+mod coordinators;
+mod election;
+mod isr;
+mod manual_placement;
+mod new_cluster;
+mod partition_draft;
+mod placement;
+mod plan;
+mod producer_ids;
+mod recovery;
+mod refusal;
+mod registration;
+mod removal;
+mod replicas;
+mod rules;
+#[cfg(test)]
+mod tests;
+mod topic_requests;
+mod topics;
+mod trouble;
+mod versions;
+mod voters;
+
+pub use brokers::{CreatedReplica, ReplicaReport};
+pub use configs::stored_defaults;
+pub use election::is_healthy;
+pub use isr::{IsrChange, IsrMember, RemovalReason};
+pub use new_cluster::plan_new_cluster;
+pub use placement::directory_for;
+pub use producer_ids::{ProducerIdBlock, first_producer_id};
+pub use recovery::recover;
+pub use refusal::{Each, Refusal};
+pub use registration::{RegisteredDirectory, Registration};
+pub use removal::BrokerRemoval;
+pub use rules::Rules;
+pub use topic_requests::{
+    CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
+};
+pub use trouble::may_join_isr;
+pub use versions::{UpgradeTimer, check_upgrade};
+pub use voters::VoterSelection;
+
+pub(crate) use brokers::{
+    assign_directories, change_fence, fence_together, register_directory, report_directories, stop,
+};
+pub(crate) use isr::change_isr;
+pub(crate) use plan::Plan;
+pub(crate) use producer_ids::reserve;
+pub(crate) use registration::{is_older_copy, predecessor, register};
+pub(crate) use removal::remove_broker;
+pub(crate) use replicas::{elect, rebuild, replace_lost};
+pub(crate) use topics::{alter, create, delete};
+pub(crate) use trouble::report_sickness;
+pub(crate) use versions::upgrade;
+pub(crate) use voters::choose_voters;

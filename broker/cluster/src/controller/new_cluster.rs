@@ -1,0 +1,58 @@
+//! Plans a new cluster from a copy of one broker's disks, such as a backup.
+//!
+//! The new cluster has another id and this broker only, so it knows no address of the original, and the brokers of the two
+//! clusters refuse each other. The topics stay, each partition with one replica.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerId, ClusterId, DirectoryId};
+
+use super::partition_draft::PartitionDraft;
+use super::plan::Plan;
+use super::{Refusal, configs, producer_ids};
+use crate::metadata::image::{Image, Replica, Topic};
+use crate::metadata::record::{BrokerRegistered, ClusterCreated, Record, TopicConfigChanged};
+
+/// The records that lead from the empty image to cluster `cluster`, with `broker` as its only broker. A partition of which
+/// the broker has no replica begins empty.
+pub fn plan_new_cluster(
+    image: &Image,
+    broker: BrokerId,
+    cluster: ClusterId,
+) -> Result<Vec<Record>, Refusal> {
+    if image.broker(broker).is_none() {
+        return Err(Refusal::UnknownBroker { broker });
+    }
+    let mut plan = Plan::on(image);
+    plan.change_partitions(|_| true, |_, _, draft| keep_only(broker, draft))?;
+    let lower_minimum = |topic: &Arc<Topic>| {
+        Record::from(TopicConfigChanged { topic: topic.id, changes: configs::minimum(1) })
+    };
+    let needs_others = image.topics().filter(|topic| topic.insync_replicas_min() > 1);
+    plan.add(needs_others.map(lower_minimum).collect())?;
+    plan.add(vec![producer_ids::skip_lost(image)])?;
+    let keep = |record: Record| match record {
+        Record::ClusterCreated(created) => {
+            Some(ClusterCreated { cluster, controller: broker, ..created }.into())
+        }
+        Record::BrokerRegistered(registered) if registered.broker == broker => {
+            // The original of this broker may still listen at these addresses.
+            Some(BrokerRegistered { endpoints: Vec::new(), ..registered }.into())
+        }
+        Record::TopicCreated(_) | Record::TopicsGone(_) | Record::ProducerIdsReserved(_) => {
+            Some(record)
+        }
+        _ => None,
+    };
+    Ok(plan.image().to_records().into_iter().filter_map(keep).collect())
+}
+
+/// Makes the broker the only replica and the leader. The copy of the log may be newer than the copy of the metadata, so
+/// leader epochs are skipped as in a recovery.
+fn keep_only(broker: BrokerId, draft: &mut PartitionDraft<'_>) {
+    let empty = Replica { broker, directory: DirectoryId::NONE };
+    let replica = draft.entry().replica(broker).cloned().unwrap_or(empty);
+    draft.set_replicas(vec![replica]);
+    draft.recover(BrokerId::NONE);
+    draft.lead_uncleanly(broker);
+}

@@ -1,0 +1,82 @@
+//! Collects the records for a request, and the image that results from them.
+
+use super::{Each, Refusal};
+use crate::metadata::image::{Image, Partition, Topic};
+use crate::metadata::record::Record;
+
+use super::partition_draft::PartitionDraft;
+
+/// The records planned so far. Each part of a request is planned on the result of the previous parts.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    image: Image,
+    records: Vec<Record>,
+}
+
+impl Plan {
+    pub(crate) fn on(image: &Image) -> Self {
+        Self { image: image.clone(), records: Vec::new() }
+    }
+
+    /// The image that results from the records so far.
+    pub(crate) const fn image(&self) -> &Image {
+        &self.image
+    }
+
+    /// Adds records to the plan and applies them to its image. Refuses a kind of record that the metadata version lacks,
+    /// because that record would stop the brokers of an earlier release.
+    pub(crate) fn add(&mut self, records: Vec<Record>) -> Result<(), Refusal> {
+        let mut version = self.image.metadata_version();
+        for record in &records {
+            version = record.version_after(version);
+            // An empty image has the version 0, and takes the records of the first version.
+            if record.since() > version.max(1) {
+                return Err(Refusal::NotUpgraded { found: version, needed: record.since() });
+            }
+        }
+        if !records.is_empty() {
+            let (index, term) = (self.image.index(), self.image.term());
+            self.image = self.image.with_entry(index, term, &records)?;
+            self.records.extend(records);
+        }
+        Ok(())
+    }
+
+    /// Plans the parts of a request in order. Each succeeds or fails separately.
+    pub(crate) fn each<A, T>(
+        &mut self,
+        parts: &[A],
+        mut plan: impl FnMut(&Image, &A) -> Result<(Vec<Record>, T), Refusal>,
+    ) -> Result<Each<T>, Refusal> {
+        let mut results = Vec::with_capacity(parts.len());
+        for part in parts {
+            results.push(match plan(&self.image, part) {
+                Ok((records, result)) => {
+                    self.add(records)?;
+                    Ok(result)
+                }
+                Err(refusal) => Err(refusal),
+            });
+        }
+        Ok(results)
+    }
+
+    /// Changes the partitions selected by `concerns`, all based on the current image.
+    pub(super) fn change_partitions(
+        &mut self,
+        concerns: impl Fn(&Partition) -> bool,
+        change: impl Fn(&Image, &Topic, &mut PartitionDraft<'_>),
+    ) -> Result<(), Refusal> {
+        let mut records = Vec::new();
+        for (topic, partition) in self.image.partitions().filter(|(_, one)| concerns(one)) {
+            let mut draft = PartitionDraft::new(topic, partition);
+            change(&self.image, topic, &mut draft);
+            records.extend(draft.finish());
+        }
+        self.add(records)
+    }
+
+    pub(crate) fn into_records(self) -> Vec<Record> {
+        self.records
+    }
+}

@@ -1,0 +1,315 @@
+//! Reasons for which the controller refuses a request, as messages and error codes.
+
+use thalweg_base::config::TopicConfigError;
+use thalweg_protocol::codec::{DecodeError, Reader, Writer};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, LeaderEpoch, PartitionIndex, TopicId,
+    TopicName, TopicNameError, TopicPartition,
+};
+
+use crate::metadata::field::Field;
+use crate::metadata::image::PartitionEpoch;
+use crate::metadata::replay_error::ReplayError;
+
+/// The result for each part of a request, in the same order.
+pub type Each<T> = Vec<Result<T, Refusal>>;
+
+/// A request that is invalid for the image. Nothing has changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    #[error(transparent)]
+    Name(#[from] TopicNameError),
+    /// A topic with this name exists.
+    #[error("topic {name} exists already")]
+    TopicExists { name: TopicName },
+    /// The name is too similar to another one.
+    #[error(
+        "topic {name}: metrics would not distinguish it from topic {other}, because '.' and '_' are the same there"
+    )]
+    MetricName { name: TopicName, other: TopicName },
+    /// No topic has this name.
+    #[error("there is no topic {name:?}")]
+    UnknownTopic { name: String },
+    /// No topic has this id.
+    #[error("there is no topic with the id {id}")]
+    UnknownTopicId { id: TopicId },
+    /// The topic belongs to the brokers.
+    #[error("topic {name} is internal: it cannot be {action}")]
+    Internal {
+        name: TopicName,
+        /// The refused action as a participle: "deleted".
+        action: &'static str,
+    },
+    /// The number of partitions is out of range.
+    #[error("topic {name}: {asked} partitions requested, the number must be from 1 to {max}")]
+    Partitions { name: TopicName, asked: i32, max: i32 },
+    /// The number of partitions cannot decrease.
+    #[error("topic {name} has {has} partitions; the number cannot be reduced to {asked}")]
+    Shrink { name: TopicName, has: usize, asked: i32 },
+    /// The request must add partitions, but would not.
+    #[error("topic {name} has {has} partitions already")]
+    SamePartitions { name: TopicName, has: usize },
+    /// The cluster has the maximum number of topics.
+    #[error("topic {name}: there are {has} topics, and limits.topics_max allows {max}")]
+    TooManyTopics { name: TopicName, has: usize, max: usize },
+    /// The cluster would have too many partitions.
+    #[error(
+        "topic {name}: the cluster has {has} partitions; {asked} more would exceed its limit of {max}"
+    )]
+    TooManyPartitions { name: TopicName, asked: usize, has: usize, max: usize },
+    /// The replication factor is out of range.
+    #[error(
+        "topic {name}: replication factor {asked} is not from 1 to {brokers}, the number of brokers: start more, or ask for fewer replicas"
+    )]
+    ReplicationFactor { name: TopicName, asked: i16, brokers: usize },
+    /// The cluster is being formed, and the topic needs brokers that have not joined yet.
+    #[error(
+        "topic {name} needs {factor} brokers, and only {brokers} of the {expected} in the controller's `join` list have joined: start the others and try again, or ask for fewer replicas"
+    )]
+    BrokersAwaited { name: TopicName, factor: i16, brokers: usize, expected: usize },
+    /// The brokers that the request names for a partition cannot hold it.
+    #[error("topic {name}, partition {partition}: {reason}")]
+    Placement { name: TopicName, partition: PartitionIndex, reason: String },
+    /// A setting is unknown, out of range, repeated, or contradicts another one.
+    #[error("topic {name}: {reason}")]
+    Config {
+        name: TopicName,
+        /// The setting, its value, and the valid values.
+        reason: TopicConfigError,
+    },
+    /// The broker belongs to another cluster.
+    #[error("broker {broker} belongs to cluster {found}, this is cluster {expected}")]
+    ForeignCluster {
+        broker: BrokerId,
+        /// The cluster of the metadata.
+        expected: ClusterId,
+        found: ClusterId,
+    },
+    /// The broker's number is negative.
+    #[error("broker id {broker} is negative; ids start at 0")]
+    BrokerId { broker: BrokerId },
+    /// The broker has not registered.
+    #[error("broker {broker} is not registered")]
+    UnknownBroker { broker: BrokerId },
+    /// The broker must be stopped for good before it is removed.
+    #[error(
+        "broker {broker} is live, at {addresses}: stop it first; if it has just stopped, try again in a few seconds"
+    )]
+    LiveBroker { broker: BrokerId, addresses: String },
+    /// The broker was removed from the cluster.
+    #[error(
+        "broker {broker} was removed from this cluster, and others have taken over its replicas: to join again as a new broker, start with an empty data folder and `--join`"
+    )]
+    RemovedBroker { broker: BrokerId },
+    /// A broker does not support the records that the request needs.
+    #[error(
+        "broker {broker} runs release {release}, which does not support this: upgrade it first"
+    )]
+    OldBroker { broker: BrokerId, release: String },
+    /// The request needs records or calls of a higher metadata version.
+    #[error(
+        "this needs metadata version {needed}, but the cluster has version {found}: once all brokers run this release, raise it with `thalweg cluster upgrade`; no broker can be downgraded after that"
+    )]
+    NotUpgraded { found: u16, needed: u16 },
+    /// The metadata version is raised only while all brokers run.
+    #[error(
+        "broker {broker} is fenced or stopping, and could not return with an earlier release: start it, or if it never comes back, run `thalweg cluster remove {broker}`"
+    )]
+    UpgradeWithout { broker: BrokerId },
+    /// The brokers cannot be voters together.
+    #[error("{reason}")]
+    Voters { reason: String },
+    /// The request comes from an earlier start of the broker.
+    #[error("broker {broker}: epoch {found} is not the current one, {current}")]
+    BrokerEpoch {
+        broker: BrokerId,
+        /// The epoch of its current start.
+        current: BrokerEpoch,
+        /// The epoch in the request.
+        found: BrokerEpoch,
+    },
+    /// The directory does not belong to the broker.
+    #[error("log directory {directory} is not registered for broker {broker}")]
+    UnknownDirectory { broker: BrokerId, directory: DirectoryId },
+    /// The broker has no replica of the partition, or the partition was deleted.
+    #[error("broker {broker} has no replica of partition {partition}")]
+    NotReplica { broker: BrokerId, partition: TopicPartition },
+    /// The replica is in another directory.
+    #[error(
+        "partition {partition}: its replica on broker {broker} is in directory {current}, not {found}"
+    )]
+    DirectoryTaken {
+        partition: TopicPartition,
+        broker: BrokerId,
+        /// The directory according to the metadata.
+        current: DirectoryId,
+        /// The directory in the request.
+        found: DirectoryId,
+    },
+    /// The report of a new or lost replica names an earlier leader epoch.
+    #[error(
+        "partition {partition}: broker {broker} reports on its replica in leader epoch {found}, the current one is {current}"
+    )]
+    StaleReplica {
+        partition: TopicPartition,
+        broker: BrokerId,
+        /// The epoch in the request.
+        found: LeaderEpoch,
+        /// The current epoch.
+        current: LeaderEpoch,
+    },
+    /// The partition does not exist.
+    #[error("there is no partition {partition}")]
+    UnknownPartition { partition: TopicPartition },
+    /// The proposal comes from a broker that does not lead the partition, or leads it in another epoch.
+    #[error(
+        "partition {partition}: broker {broker} proposes for leader epoch {found}; broker {leader} leads in epoch {current}"
+    )]
+    StaleLeader {
+        partition: TopicPartition,
+        /// The proposing broker.
+        broker: BrokerId,
+        /// The epoch in the proposal.
+        found: LeaderEpoch,
+        /// The current leader.
+        leader: BrokerId,
+        /// The current epoch.
+        current: LeaderEpoch,
+    },
+    /// The proposal refers to an older state of the partition.
+    #[error(
+        "partition {partition}: proposal for partition epoch {found}, the current one is {current}"
+    )]
+    StalePartition {
+        partition: TopicPartition,
+        /// The epoch in the proposal.
+        found: PartitionEpoch,
+        /// The current epoch.
+        current: PartitionEpoch,
+    },
+    /// The proposed ISR is invalid.
+    #[error("partition {partition}: invalid in-sync set {isr:?}: {reason}")]
+    Isr { partition: TopicPartition, isr: Vec<BrokerId>, reason: &'static str },
+    /// No broker can accept a new partition.
+    #[error(
+        "topic {name}: every broker is fenced, about to stop, or without a log directory that has room; `thalweg cluster \
+         status` shows which"
+    )]
+    NoBroker { name: TopicName },
+    /// The broker's release is too old for this cluster.
+    #[error(
+        "broker {broker} (release {release}) supports metadata versions up to {found}, but the cluster uses {needed}: start a later release"
+    )]
+    OldRelease {
+        broker: BrokerId,
+        release: String,
+        /// The newest version that it supports.
+        found: u16,
+        /// The cluster's version.
+        needed: u16,
+    },
+    /// The log directory belongs to another broker.
+    #[error(
+        "log directory {directory} belongs to broker {owner}, not {broker}: set `node_id = {owner}`, or give this broker an empty directory if the data was copied"
+    )]
+    OthersDirectory {
+        /// The broker that uses it now.
+        broker: BrokerId,
+        directory: DirectoryId,
+        /// The broker that registered it first.
+        owner: BrokerId,
+    },
+    /// No other replica has the records.
+    #[error(
+        "partition {partition}: broker {broker} has the last replica that may be elected; let another one catch up first"
+    )]
+    LastReplica { partition: TopicPartition, broker: BrokerId },
+    /// Without a leader it is unknown which replica has all records.
+    #[error(
+        "topic {name}: partition {partition} has no leader, and a replica to remove may be the only one with its last records: start its brokers first, or elect a leader"
+    )]
+    Leaderless { name: TopicName, partition: PartitionIndex },
+    /// The replica cannot lead.
+    #[error("{reason}")]
+    Election {
+        /// The reason, including the broker. The caller adds the partition.
+        reason: String,
+    },
+    /// The controller's records contradict the image. This is a bug.
+    #[error("internal error: the controller planned an invalid change: {0}")]
+    Planned(#[from] ReplayError),
+    /// The controller on another broker refused the request.
+    #[error("{message}")]
+    Forwarded {
+        /// The error code, on which clients act.
+        code: ErrorCode,
+        /// The reason, for people.
+        message: String,
+    },
+    /// All producer ids are used.
+    #[error("no producer ids are left")]
+    NoProducerIds,
+}
+
+impl Refusal {
+    /// The error code, on which clients act.
+    pub const fn code(&self) -> ErrorCode {
+        match self {
+            Self::Name(_) | Self::MetricName { .. } => ErrorCode::InvalidTopicName,
+            Self::TopicExists { .. } => ErrorCode::TopicExists,
+            Self::UnknownTopic { .. } | Self::UnknownTopicId { .. } => ErrorCode::UnknownTopic,
+            Self::Partitions { .. } | Self::Shrink { .. } | Self::SamePartitions { .. } => {
+                ErrorCode::InvalidPartitions
+            }
+            // Clients react in the same way to too many topics and too many partitions.
+            Self::TooManyTopics { .. } | Self::TooManyPartitions { .. } => {
+                ErrorCode::TooManyPartitions
+            }
+            Self::ReplicationFactor { .. } => ErrorCode::InvalidReplicationFactor,
+            Self::Placement { .. } => ErrorCode::InvalidPlacement,
+            Self::Config { .. } => ErrorCode::InvalidConfig,
+            Self::Internal { .. }
+            | Self::ForeignCluster { .. }
+            | Self::BrokerId { .. }
+            | Self::UnknownBroker { .. }
+            | Self::LiveBroker { .. }
+            | Self::RemovedBroker { .. }
+            | Self::UpgradeWithout { .. }
+            | Self::Voters { .. }
+            | Self::BrokerEpoch { .. }
+            | Self::UnknownDirectory { .. }
+            | Self::NotReplica { .. }
+            | Self::DirectoryTaken { .. }
+            | Self::Isr { .. }
+            | Self::OthersDirectory { .. }
+            | Self::LastReplica { .. }
+            | Self::Leaderless { .. }
+            | Self::Election { .. } => ErrorCode::InvalidRequest,
+            Self::OldRelease { .. } | Self::OldBroker { .. } | Self::NotUpgraded { .. } => {
+                ErrorCode::UnsupportedVersion
+            }
+            Self::NoBroker { .. } | Self::BrokersAwaited { .. } => ErrorCode::LeaderNotAvailable,
+            Self::Forwarded { code, .. } => *code,
+            Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
+            Self::StaleLeader { .. } | Self::StaleReplica { .. } => ErrorCode::FencedLeaderEpoch,
+            // The leader waits for the newer image and proposes again.
+            Self::StalePartition { .. } => ErrorCode::UnknownLeaderEpoch,
+            Self::NoProducerIds | Self::Planned(_) => ErrorCode::Internal,
+        }
+    }
+}
+
+/// Other brokers get only the code and the message, which is all that they need.
+impl Field for Refusal {
+    const BYTES_MIN: usize = 6;
+
+    fn encode(&self, writer: &mut Writer) {
+        self.code().number().encode(writer);
+        self.to_string().encode(writer);
+    }
+
+    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
+        let code = ErrorCode::from_number(reader.u16(what)?);
+        Ok(Self::Forwarded { code, message: String::decode(reader, what)? })
+    }
+}

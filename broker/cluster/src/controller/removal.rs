@@ -1,0 +1,113 @@
+//! Removes a broker that never comes back, and gives its replicas to others.
+
+use thalweg_protocol::{BrokerId, TopicPartition};
+
+use super::partition_draft::PartitionDraft;
+use super::placement::Placement;
+use super::plan::Plan;
+use super::versions::require_version;
+use super::{Refusal, election, replicas};
+use crate::metadata::field::fields;
+use crate::metadata::image::{Image, Partition, RemovedBroker, Replica};
+use crate::metadata::record::{BrokerRemoved, QUORUM_SINCE, Record, VotersChosen};
+
+fields! {
+    /// The effect of a request to remove a broker.
+    #[derive(Default)]
+    pub struct BrokerRemoval {
+        /// Whether the broker is removed. If not, the reason is in `last_copies`.
+        pub is_done: bool,
+        /// The number of its replicas that other brokers get in its place.
+        pub replaced: u32,
+        /// The number of its replicas for which no other broker is left.
+        pub not_replaced: u32,
+        /// The partitions of which no other broker is known to have all committed records.
+        pub last_copies: Vec<TopicPartition>,
+    }
+}
+
+/// Removes a fenced broker. If records would be lost, changes nothing unless `accept_loss`.
+pub(crate) fn remove_broker(
+    image: &Image,
+    broker: BrokerId,
+    accept_loss: bool,
+) -> Result<(Vec<Record>, BrokerRemoval), Refusal> {
+    let Some(known) = image.broker(broker) else {
+        // The request may be a repetition, because its response was lost.
+        let was_removed = image.removed_brokers().iter().any(|removed| removed.id == broker);
+        let done = BrokerRemoval { is_done: true, ..BrokerRemoval::default() };
+        let repeated = was_removed.then_some((Vec::new(), done));
+        return repeated.ok_or(Refusal::UnknownBroker { broker });
+    };
+    if !known.fenced || broker == image.controller() {
+        return Err(Refusal::LiveBroker { broker, addresses: known.addresses() });
+    }
+    let lost = image.partitions().filter(|(_, partition)| is_last_copy(partition, broker));
+    let last_copies: Vec<TopicPartition> =
+        lost.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index)).collect();
+    if !last_copies.is_empty() && !accept_loss {
+        return Ok((Vec::new(), BrokerRemoval { last_copies, ..BrokerRemoval::default() }));
+    }
+    let mut plan = Plan::on(image);
+    require_version(&mut plan, QUORUM_SINCE, broker)?;
+    if image.chosen_voters().contains(&broker) {
+        plan.add(vec![VotersChosen { brokers: Vec::new() }.into()])?;
+    }
+    let (epoch, directories) = (known.epoch, known.directories.clone());
+    let removed = RemovedBroker { id: broker, epoch, directories };
+    plan.add(vec![BrokerRemoved { removed }.into()])?;
+    let (replaced, not_replaced) = replace_replicas(&mut plan, broker)?;
+    let removal = BrokerRemoval { is_done: true, replaced, not_replaced, last_copies };
+    Ok((plan.into_records(), removal))
+}
+
+/// Whether the broker may have committed records that no other replica is known to have. If there is a leader, it has all.
+fn is_last_copy(partition: &Partition, broker: BrokerId) -> bool {
+    let Partition { isr, eligible, unclean, .. } = partition;
+    let mut others = isr.iter().chain(eligible).filter(|one| **one != broker);
+    let may_have_more = partition.brokers().eq([broker])
+        || [isr, eligible, unclean].into_iter().any(|list| list.contains(&broker));
+    may_have_more && others.next().is_none()
+}
+
+/// Gives each replica of the removed broker to one that has none of the partition, if there is one. Returns the numbers of
+/// replicas with and without a new broker.
+fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Refusal> {
+    let image = plan.image().clone();
+    let (mut placement, mut placed_topic) = (Placement::new(&image), None);
+    let (mut records, mut replaced, mut not_replaced) = (Vec::new(), 0, 0);
+    for (topic, partition) in image.partitions().filter(|(_, it)| it.replica(removed).is_some()) {
+        if placed_topic.replace(topic.id) != Some(topic.id) {
+            placement.turn_to(topic);
+        }
+        let successor = placement.extend(partition, 1).pop();
+        if successor.is_some() {
+            replaced += 1;
+        } else {
+            not_replaced += 1;
+        }
+        // In the same place, so that the preferred leaders remain spread.
+        let replace = |one: &Replica| {
+            if one.broker == removed { successor.clone() } else { Some(one.clone()) }
+        };
+        let mut draft = PartitionDraft::new(topic, partition);
+        draft.set_replicas(partition.replicas.iter().filter_map(replace).collect());
+        if is_last_copy(partition, removed)
+            && let Some(leader) = heir(&image, partition, successor.as_ref())
+        {
+            draft.lead_uncleanly(leader);
+        }
+        election::elect(&image, &mut draft);
+        records.extend(draft.finish());
+    }
+    plan.add(records)?;
+    Ok((replaced, not_replaced))
+}
+
+/// The broker with which a partition continues whose last complete copy is lost: one that has some of the records, or the new
+/// one if the partition had no other replica. `None` while all that have some are offline: an operator decides then.
+fn heir(image: &Image, partition: &Partition, successor: Option<&Replica>) -> Option<BrokerId> {
+    let heir =
+        if partition.replicas.len() > 1 { replicas::furthest(image, partition) } else { successor };
+    heir.map(|replica| replica.broker)
+}

@@ -1,0 +1,271 @@
+//! Changes the replicas of existing partitions: replication factor, rebuilds, and manual elections.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+
+use super::partition_draft::PartitionDraft;
+use super::placement::Placement;
+use super::plan::Plan;
+use super::{Each, OFFSETS_TOPIC, Refusal, Rules, configs, election};
+use crate::metadata::image::{Image, Partition, Replica, Topic};
+use crate::metadata::record::{Record, TopicConfigChanged};
+
+/// Refuses to remove replicas of a partition without a leader: the ones to remove may have records that the others lack.
+pub(super) fn check_removal(topic: &Topic, factor: usize) -> Result<(), Refusal> {
+    let is_unsafe =
+        |one: &&Arc<Partition>| one.leader == BrokerId::NONE && one.replicas.len() > factor;
+    match topic.partitions.iter().find(is_unsafe) {
+        Some(one) => Err(Refusal::Leaderless { name: topic.name.clone(), partition: one.index }),
+        None => Ok(()),
+    }
+}
+
+/// Gives each partition of a topic `factor` replicas. New ones start empty and join the ISR once they have caught up.
+pub(super) fn set_factor(image: &Image, topic: &Topic, factor: usize) -> Vec<Record> {
+    let mut placement = Placement::of_topic(image, topic);
+    let mut records = Vec::new();
+    for partition in &topic.partitions {
+        let has = partition.replicas.len();
+        if has == factor {
+            continue;
+        }
+        let mut draft = PartitionDraft::new(topic, partition);
+        if has < factor {
+            let mut replicas = partition.replicas.clone();
+            replicas.extend(placement.extend(partition, factor - has));
+            draft.set_replicas(replicas);
+        } else {
+            draft.set_replicas(kept(image, partition, factor));
+        }
+        election::elect(image, &mut draft);
+        records.extend(draft.finish());
+    }
+    records
+}
+
+/// Chooses the replicas that remain, in their order. Prefers the leader, then electable replicas, then live ones.
+fn kept(image: &Image, partition: &Partition, factor: usize) -> Vec<Replica> {
+    let mut ranked: Vec<&Replica> = partition.replicas.iter().collect();
+    ranked.sort_by_key(|replica| {
+        let is_in = |list: &[BrokerId]| list.contains(&replica.broker);
+        (
+            replica.broker != partition.leader,
+            !is_in(&partition.isr),
+            !is_in(&partition.eligible),
+            !is_in(&partition.unclean),
+            !election::is_live(image, replica),
+        )
+    });
+    ranked.truncate(factor);
+    partition.replicas.iter().filter(|one| ranked.contains(one)).cloned().collect()
+}
+
+/// Gives internal topics as many replicas as new topics get, once there are enough brokers.
+pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(), Refusal> {
+    let Some(topic) = plan.image().topic_named(OFFSETS_TOPIC).cloned() else { return Ok(()) };
+    let factor = rules.replication_factor(Placement::new(plan.image()).broker_count());
+    let has = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
+    if has >= factor {
+        return Ok(());
+    }
+    plan.add(set_factor(plan.image(), &topic, factor))?;
+    let grown = plan.image().topic(topic.id);
+    let changes = grown.and_then(|topic| configs::missing(topic, rules));
+    let changed = |changes| TopicConfigChanged { topic: topic.id, changes }.into();
+    plan.add(changes.map(changed).into_iter().collect())
+}
+
+/// Raises `min.insync.replicas` of an internal topic that got more replicas, once every partition has as many in-sync
+/// replicas. Earlier, writes would be refused.
+pub(super) fn raise_internal_minimum(plan: &mut Plan) -> Result<(), Refusal> {
+    let Some(topic) = plan.image().topic_named(OFFSETS_TOPIC) else { return Ok(()) };
+    let factor = topic.partitions.first().map_or(1, |partition| partition.replicas.len());
+    let minimum = Rules::insync_replicas_min(factor);
+    let in_sync = topic.partitions.iter().map(|partition| partition.isr.len()).min();
+    if topic.insync_replicas_min() >= minimum || in_sync < Some(minimum) {
+        return Ok(());
+    }
+    let changes = configs::minimum(minimum);
+    plan.add(vec![TopicConfigChanged { topic: topic.id, changes }.into()])
+}
+
+/// Handles a change of a topic's `min.insync.replicas`. If the ISR has enough members, records may be committed without the
+/// eligible replicas, which are then no longer eligible. Without a leader nothing is committed, so they remain eligible.
+pub(super) fn minimum_changed(plan: &mut Plan, topic: TopicId) -> Result<(), Refusal> {
+    let Some(topic) = plan.image().topic(topic).cloned() else { return Ok(()) };
+    let mut records = Vec::new();
+    for partition in topic.partitions.iter().filter(|one| one.leader != BrokerId::NONE) {
+        let mut draft = PartitionDraft::new(&topic, partition);
+        draft.set_isr(partition.isr.clone(), &[]);
+        records.extend(draft.finish());
+    }
+    plan.add(records)
+}
+
+/// Handles the change of a topic from `replicated` to `synced`. Until a replica has synced its log, a power loss can cost it
+/// committed records. The controller may learn of that only after the topic has become `synced`.
+pub(super) fn await_syncs(plan: &mut Plan, topic: TopicId) -> Result<(), Refusal> {
+    let Some(topic) = plan.image().topic(topic).cloned() else { return Ok(()) };
+    let mut records = Vec::new();
+    for partition in &topic.partitions {
+        let mut draft = PartitionDraft::new(&topic, partition);
+        draft.await_sync();
+        records.extend(draft.finish());
+    }
+    plan.add(records)
+}
+
+/// Orders a broker to create the folders of lost replicas again and to copy them from their leaders. An empty list
+/// means all replicas in directories that the broker no longer has. A replica without another copy is refused.
+pub(crate) fn rebuild(
+    image: &Image,
+    broker: BrokerId,
+    partitions: &[TopicPartition],
+) -> Result<(Vec<Record>, Each<TopicPartition>), Refusal> {
+    let known = image.broker(broker).ok_or(Refusal::UnknownBroker { broker })?;
+    let is_lost = |partition: &Partition| {
+        partition.replica(broker).is_some_and(|it| known.offline.contains(&it.directory))
+    };
+    let lost = image.partitions().filter(|(_, partition)| is_lost(partition));
+    let lost = lost.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
+    let asked = if partitions.is_empty() { lost.collect() } else { partitions.to_vec() };
+    let mut plan = Plan::on(image);
+    let results = plan.each(&asked, |now, at| Ok((rebuild_one(now, broker, *at, false)?, *at)))?;
+    Ok((plan.into_records(), results))
+}
+
+/// Like [`rebuild`], for replicas whose loss the operator accepts. The only replica of an internal topic, which cannot be
+/// deleted, begins empty. Each replacement begins an epoch, so a late copy of the request cannot delete the new log.
+pub(crate) fn replace_lost(
+    image: &Image,
+    broker: BrokerId,
+    partitions: &[(TopicPartition, LeaderEpoch)],
+) -> Result<(Vec<Record>, Each<TopicPartition>), Refusal> {
+    let mut plan = Plan::on(image);
+    let results = plan.each(partitions, |now, &(partition, found)| {
+        let current = find(now, partition)?.1.leader_epoch;
+        if found != current {
+            return Err(Refusal::StaleReplica { partition, broker, found, current });
+        }
+        Ok((rebuild_one(now, broker, partition, true)?, partition))
+    })?;
+    Ok((plan.into_records(), results))
+}
+
+/// Removes the replica from all lists before its broker deletes its records. Refuses this for the last electable one.
+fn rebuild_one(
+    image: &Image,
+    broker: BrokerId,
+    at: TopicPartition,
+    accept_loss: bool,
+) -> Result<Vec<Record>, Refusal> {
+    let (topic, partition) = find(image, at)?;
+    if partition.replica(broker).is_none() {
+        return Err(Refusal::NotReplica { partition: at, broker });
+    }
+    let mut others = partition.isr.iter().chain(&partition.eligible).filter(|one| **one != broker);
+    let begins_empty = accept_loss && topic.internal && partition.replicas.len() == 1;
+    if !begins_empty && (partition.leader == broker || others.next().is_none()) {
+        return Err(Refusal::LastReplica { partition: at, broker });
+    }
+    let mut draft = PartitionDraft::new(topic, partition);
+    draft.expel(broker);
+    let mut replicas = partition.replicas.clone();
+    for replica in replicas.iter_mut().filter(|replica| replica.broker == broker) {
+        replica.directory = DirectoryId::NONE;
+    }
+    draft.set_replicas(replicas);
+    if begins_empty {
+        draft.lead_uncleanly(broker);
+    } else {
+        draft.begin_epoch();
+    }
+    Ok(draft.finish().into_iter().collect())
+}
+
+/// Elects leaders manually. An empty list means every partition; without `leader`, the best replica is elected.
+///
+/// With `unclean`, a partition gets a leader that may lack committed records, which are then lost. An existing leader is
+/// replaced only by a replica that is named, such as one that has halted because the leader lacks its records.
+pub(crate) fn elect(
+    image: &Image,
+    partitions: &[TopicPartition],
+    leader: BrokerId,
+    unclean: bool,
+) -> (Vec<Record>, Each<BrokerId>) {
+    let all = image.partitions();
+    let all = all.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
+    let asked = if partitions.is_empty() { all.collect() } else { partitions.to_vec() };
+    let mut records = Vec::new();
+    let results = asked.iter().map(|at| {
+        let (topic, partition) = find(image, *at)?;
+        let mut draft = PartitionDraft::new(topic, partition);
+        elect_one(image, leader, unclean, &mut draft)?;
+        let elected = draft.entry().leader;
+        records.extend(draft.finish());
+        Ok(elected)
+    });
+    let results = results.collect();
+    (records, results)
+}
+
+fn elect_one(
+    image: &Image,
+    leader: BrokerId,
+    unclean: bool,
+    draft: &mut PartitionDraft<'_>,
+) -> Result<(), Refusal> {
+    let refuse = |reason: String| Err(Refusal::Election { reason });
+    let partition = draft.entry();
+    let chosen = partition.replica(leader);
+    if leader != BrokerId::NONE {
+        let Some(replica) = chosen else {
+            let brokers = partition.replicas.iter().map(|it| it.broker.to_string());
+            let brokers = brokers.collect::<Vec<_>>().join(", ");
+            return refuse(format!("broker {leader} has no replica; replicas are on {brokers}"));
+        };
+        if image.broker(leader).is_none_or(|it| it.fenced) {
+            return refuse(format!("broker {leader} is fenced: start it first"));
+        }
+        if !election::is_live(image, replica) {
+            return refuse(format!(
+                "the log directory of the replica on broker {leader} is offline"
+            ));
+        }
+    }
+    let is_listed = partition.isr.contains(&leader)
+        || partition.leader == BrokerId::NONE && partition.eligible.contains(&leader);
+    let further = partition.further_than(leader);
+    if is_listed && further.is_none() {
+        draft.lead(leader);
+    } else if let Some(further) = further.filter(|_| !unclean) {
+        return refuse(format!(
+            "broker {leader} may lack committed records: the log of broker {further} goes further"
+        ));
+    } else if unclean && chosen.is_none() && partition.leader != BrokerId::NONE {
+        return refuse(format!("broker {} leads it: nothing needs to be lost", partition.leader));
+    } else if unclean {
+        match chosen.or_else(|| furthest(image, partition)).map(|replica| replica.broker) {
+            Some(leader) => draft.lead_uncleanly(leader),
+            None => return refuse("no replica is alive".to_owned()),
+        }
+    } else if leader != BrokerId::NONE {
+        return refuse(format!("broker {leader} is not in sync and may lack committed records"));
+    } else {
+        election::elect(image, draft);
+        election::improve(image, draft);
+    }
+    Ok(())
+}
+
+/// The live replica with the largest known log end.
+pub(super) fn furthest<'a>(image: &Image, partition: &'a Partition) -> Option<&'a Replica> {
+    let live = partition.replicas.iter().rev().filter(|one| election::is_live(image, one));
+    live.max_by_key(|replica| partition.reported_end(replica.broker))
+}
+
+fn find(image: &Image, at: TopicPartition) -> Result<(&Arc<Topic>, &Arc<Partition>), Refusal> {
+    let found = image.topic(at.topic).zip(image.partition(at));
+    found.ok_or(Refusal::UnknownPartition { partition: at })
+}

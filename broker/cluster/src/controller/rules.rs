@@ -1,0 +1,74 @@
+//! Limits and defaults for the controller's decisions, taken from the broker's configuration.
+
+use thalweg_base::config::{BrokerConfig, TopicOverrides};
+use thalweg_protocol::ProducerId;
+
+use crate::metadata::record::METADATA_VERSION;
+
+/// The maximum number of partitions of one topic.
+const PARTITIONS_PER_TOPIC_MAX: i32 = 10_000;
+
+/// The largest default replication factor. Requests may ask for more.
+const REPLICATION_FACTOR_DEFAULT_MAX: usize = 3;
+
+#[derive(Clone, Debug)]
+pub struct Rules {
+    /// The number of partitions if the request does not specify it; at least 1.
+    pub partitions_default: i32,
+    /// The replication factor if the request does not specify it; `None` derives it from the number of brokers.
+    pub replication_factor_default: Option<usize>,
+    /// The number of brokers in the `join` list while the cluster is being formed; 0 if there is no such list.
+    pub brokers_listed: usize,
+    /// The maximum number of topics, including internal ones.
+    pub topics_max: usize,
+    /// The maximum number of partitions of one topic.
+    pub partitions_per_topic_max: i32,
+    /// The maximum number of partitions of all topics together.
+    pub partitions_max: usize,
+    /// The maximum size of a request to a broker, in bytes. A topic's batches must fit.
+    pub frame_bytes_max: u64,
+    /// Defaults for topic settings.
+    pub topic_defaults: TopicOverrides,
+    /// The first producer id if the cluster is new.
+    pub producer_id_first: ProducerId,
+    /// The metadata version if the cluster is new.
+    pub metadata_version_first: u16,
+}
+
+impl Rules {
+    pub fn of(config: &BrokerConfig) -> Self {
+        let limits = &config.limits;
+        Self {
+            partitions_default: i32::try_from(config.default_partitions).unwrap_or(i32::MAX),
+            // 1 is also the value if the setting is missing.
+            replication_factor_default: usize::try_from(config.default_replication_factor)
+                .ok()
+                .filter(|factor| *factor > 1),
+            brokers_listed: 0,
+            topics_max: usize::try_from(limits.topics_max).unwrap_or(usize::MAX),
+            partitions_per_topic_max: PARTITIONS_PER_TOPIC_MAX,
+            partitions_max: usize::try_from(limits.partitions_max).unwrap_or(usize::MAX),
+            frame_bytes_max: limits.frame_bytes_max.bytes(),
+            topic_defaults: config.topic_defaults.clone(),
+            producer_id_first: ProducerId::new(0),
+            metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
+        }
+    }
+
+    /// The default replication factor in a cluster of `brokers` brokers.
+    pub fn replication_factor(&self, brokers: usize) -> usize {
+        self.replication_factor_default.unwrap_or(brokers.clamp(1, REPLICATION_FACTOR_DEFAULT_MAX))
+    }
+
+    /// The default `min.insync.replicas`. With three replicas, one may be offline.
+    pub(super) const fn insync_replicas_min(replication_factor: usize) -> usize {
+        if replication_factor > 2 { 2 } else { 1 }
+    }
+}
+
+impl Default for Rules {
+    /// The rules of a default configuration.
+    fn default() -> Self {
+        Self::of(&BrokerConfig::default())
+    }
+}

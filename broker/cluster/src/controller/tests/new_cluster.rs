@@ -1,0 +1,41 @@
+//! A new cluster from a copy of one broker: another id, no other broker, and writable partitions.
+
+use super::*;
+use crate::controller::plan_new_cluster;
+
+const NEW: ClusterId = ClusterId::from_bytes([9; 16]);
+
+fn copy_of(original: &Cluster, broker: i32) -> Cluster {
+    let records = plan_new_cluster(&original.image, id(broker), NEW).unwrap();
+    let (index, term) = (original.image.index().next(), original.image.term());
+    Cluster { image: Image::default().with_entry(index, term, &records).unwrap(), ..Cluster::of(0) }
+}
+
+#[test]
+fn copy_of_a_follower_leads_alone() {
+    let mut original = Cluster::with_partition(&[]);
+    original.fence(3);
+    let mut copy = copy_of(&original, 3);
+    assert_eq!((copy.image.cluster(), copy.image.sole_controller()), (NEW, id(3)));
+    assert_eq!(copy.image.brokers().map(|it| it.id).collect::<Vec<_>>(), [id(3)]);
+    assert!(copy.image.producer_next() > original.image.producer_next());
+    copy.register(Registration { cluster: NEW, ..registration(3) });
+    copy.check(3, &[3], &[]);
+    let partition = copy.partition(0);
+    let replicas: Vec<_> = partition.replicas.iter().map(|it| (it.broker, it.directory)).collect();
+    assert_eq!(replicas, [(id(3), directory(3))]);
+    assert!(partition.leader_epoch.get() > 1_000_000);
+    assert_eq!(copy.image.topic_named("t").unwrap().insync_replicas_min(), 1);
+
+    let of_original = ControllerRequest::Register { registration: registration(1) };
+    assert!(matches!(copy.submit(&of_original), Err(Refusal::ForeignCluster { .. })));
+}
+
+#[test]
+fn partition_without_a_replica_here_begins_empty() {
+    let mut original = Cluster::with_partition(&[]);
+    original.register(registration(4));
+    let copy = copy_of(&original, 4);
+    copy.check(4, &[4], &[]);
+    assert_eq!(copy.partition(0).replica(id(4)).unwrap().directory, DirectoryId::NONE);
+}

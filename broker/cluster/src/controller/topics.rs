@@ -1,0 +1,246 @@
+//! Creates, changes and deletes topics.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{TopicId, TopicName};
+
+use super::configs::Owner;
+use super::placement::{Placement, index};
+use super::plan::Plan;
+use super::topic_requests::{
+    CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
+};
+use super::{Refusal, Rules, configs, manual_placement, replicas};
+use crate::metadata::image::{Image, Partition, Topic};
+use crate::metadata::record::{
+    PartitionsAdded, Record, TopicConfigChanged, TopicCreated, TopicDeleted,
+};
+
+/// Creates a topic with the id `id`.
+pub(crate) fn create(
+    image: &Image,
+    asked: &NewTopic,
+    id: TopicId,
+    rules: &Rules,
+) -> Result<(Vec<Record>, CreatedTopic), Refusal> {
+    let name = TopicName::new(&asked.name)?;
+    if name.as_str() == OFFSETS_TOPIC && !asked.internal {
+        return Err(Refusal::Internal { name, action: "created" });
+    }
+    if image.topic_named(name.as_str()).is_some() {
+        return Err(Refusal::TopicExists { name });
+    }
+    let has_same_metric_name =
+        |other: &&Arc<Topic>| metric_name(&other.name).eq(metric_name(&name));
+    if asked.needs_metric_name
+        && let Some(other) = image.topics().find(has_same_metric_name)
+    {
+        return Err(Refusal::MetricName { name, other: other.name.clone() });
+    }
+    let (has, max) = (image.topic_count(), rules.topics_max);
+    if has >= max {
+        return Err(Refusal::TooManyTopics { name, has, max });
+    }
+    let mut placement = Placement::new(image);
+    let partitions = if asked.replicas.is_empty() {
+        let partitions = asked.partitions.unwrap_or(rules.partitions_default);
+        let count = check_partitions(image, &name, 0, partitions, rules)?;
+        let replication_factor = factor_of_new_topic(image, &name, asked, rules)?;
+        let replicas = check_replication_factor(&name, replication_factor, &placement)?;
+        place(&mut placement, 0, count, replicas)
+    } else {
+        let lists = manual_placement::of_new_topic(&name, asked)?;
+        let count = i32::try_from(lists.len()).unwrap_or(i32::MAX);
+        check_partitions(image, &name, 0, count, rules)?;
+        manual_placement::place(&name, &placement, 0, &lists, None)?
+    };
+    let replicas = replication_factor(&partitions);
+    let configs = configs::of_new_topic(&name, Owner { replicas }, &asked.configs, rules)?;
+    let created = CreatedTopic {
+        id,
+        name: name.clone(),
+        partitions: i32::try_from(partitions.len()).unwrap_or(i32::MAX),
+        replication_factor: i16::try_from(replicas).unwrap_or(i16::MAX),
+        configs: configs.clone(),
+    };
+    let record = TopicCreated { topic: id, name, internal: asked.internal, configs, partitions };
+    Ok((vec![record.into()], created))
+}
+
+/// The replication factor that the request names, or the default. While brokers of the `join` list are still to register, the
+/// topic waits for those that it needs: it would keep fewer replicas for good.
+fn factor_of_new_topic(
+    image: &Image,
+    name: &TopicName,
+    asked: &NewTopic,
+    rules: &Rules,
+) -> Result<i16, Refusal> {
+    let brokers = image.brokers().len();
+    let expected = rules.brokers_listed.saturating_sub(image.removed_brokers().len()).max(brokers);
+    let default = i16::try_from(rules.replication_factor(expected)).unwrap_or(i16::MAX);
+    let factor = asked.replication_factor.unwrap_or(default);
+    if usize::try_from(factor).is_ok_and(|factor| brokers < factor && factor <= expected) {
+        return Err(Refusal::BrokersAwaited { name: name.clone(), factor, brokers, expected });
+    }
+    Ok(factor)
+}
+
+/// The topic's name in Kafka's metrics.
+fn metric_name(topic: &TopicName) -> impl Iterator<Item = u8> + '_ {
+    topic.as_str().bytes().map(|byte| if byte == b'.' { b'_' } else { byte })
+}
+
+/// Changes a topic. Returns no records if nothing changes.
+pub(crate) fn alter(
+    image: &Image,
+    asked: &TopicChange,
+    rules: &Rules,
+) -> Result<Vec<Record>, Refusal> {
+    let topic = find(image, &asked.name)?;
+    if topic.internal {
+        check_internal(topic, asked)?;
+    }
+    let mut plan = Plan::on(image);
+    if let Some(factor) = asked.replication_factor {
+        let factor = check_replication_factor(&topic.name, factor, &Placement::new(image))?;
+        replicas::check_removal(topic, factor)?;
+        plan.add(replicas::set_factor(image, topic, factor))?;
+    }
+    if let Some(partitions) = asked.partitions {
+        let topic = find(plan.image(), &asked.name)?;
+        let grown = grow(plan.image(), topic, partitions, asked, rules)?;
+        plan.add(grown.into_iter().collect())?;
+    }
+    // Check this even if no settings change: the minimum must not exceed the new replication factor.
+    let changes = configs::changes(find(plan.image(), &asked.name)?, asked, rules)?;
+    if !changes.is_empty() {
+        plan.add(vec![TopicConfigChanged { topic: topic.id, changes }.into()])?;
+        replicas::minimum_changed(&mut plan, topic.id)?;
+        let is_synced =
+            |image| find(image, &asked.name).map(|it| configs::waits_for_syncs(it, rules));
+        if is_synced(plan.image())? && !is_synced(image)? {
+            replicas::await_syncs(&mut plan, topic.id)?;
+        }
+    }
+    Ok(plan.into_records())
+}
+
+/// Deletes a topic. Returns its id with the record.
+pub(crate) fn delete(
+    image: &Image,
+    selector: &TopicSelector,
+) -> Result<(Vec<Record>, TopicId), Refusal> {
+    let topic = match selector {
+        TopicSelector::Name { name } => find(image, name)?,
+        TopicSelector::Id { id } => image.topic(*id).ok_or(Refusal::UnknownTopicId { id: *id })?,
+    };
+    if topic.internal {
+        return Err(Refusal::Internal { name: topic.name.clone(), action: "deleted" });
+    }
+    Ok((vec![TopicDeleted { topic: topic.id }.into()], topic.id))
+}
+
+/// Protects `__consumer_offsets`: it must keep its partition count, because groups are assigned to partitions by hash,
+/// and it must stay compacted, because retention would delete offsets.
+fn check_internal(topic: &Topic, asked: &TopicChange) -> Result<(), Refusal> {
+    let internal = |action| Refusal::Internal { name: topic.name.clone(), action };
+    let has = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
+    if asked.partitions.is_some_and(|partitions| partitions != has) {
+        return Err(internal("given more partitions"));
+    }
+    let changes_policy = match asked.configs.iter().find(|(key, _)| key == "cleanup.policy") {
+        Some((_, change)) => !matches!(change, SettingChange::Set { value } if value == "compact"),
+        None => asked.replaces_configs,
+    };
+    if changes_policy {
+        return Err(internal("given another cleanup.policy"));
+    }
+    Ok(())
+}
+
+fn find<'a>(image: &'a Image, name: &str) -> Result<&'a Arc<Topic>, Refusal> {
+    image.topic_named(name).ok_or_else(|| Refusal::UnknownTopic { name: name.to_owned() })
+}
+
+/// Adds partitions up to `count`, with as many replicas as the first one.
+fn grow(
+    image: &Image,
+    topic: &Topic,
+    count: i32,
+    asked: &TopicChange,
+    rules: &Rules,
+) -> Result<Option<Record>, Refusal> {
+    let has = topic.partitions.len();
+    let to = check_partitions(image, &topic.name, has, count, rules)?;
+    if to == has && asked.must_grow {
+        return Err(Refusal::SamePartitions { name: topic.name.clone(), has });
+    }
+    if to == has && asked.new_replicas.is_empty() {
+        return Ok(None);
+    }
+    let replicas = replication_factor(&topic.partitions);
+    let mut placement = Placement::of_topic(image, topic);
+    let partitions = if asked.new_replicas.is_empty() {
+        let factor = i16::try_from(replicas).unwrap_or(i16::MAX);
+        check_replication_factor(&topic.name, factor, &placement)?;
+        place(&mut placement, has, to, replicas)
+    } else {
+        manual_placement::check_count(&topic.name, to - has, asked.new_replicas.len())?;
+        let lists = &asked.new_replicas;
+        manual_placement::place(&topic.name, &placement, has, lists, Some(replicas))?
+    };
+    Ok(Some(PartitionsAdded { topic: topic.id, partitions }.into()))
+}
+
+fn replication_factor(partitions: &[Arc<Partition>]) -> usize {
+    partitions.first().map_or(1, |partition| partition.replicas.len())
+}
+
+/// Checks the requested number of partitions for a topic that has `has`, and returns it.
+fn check_partitions(
+    image: &Image,
+    name: &TopicName,
+    has: usize,
+    asked: i32,
+    rules: &Rules,
+) -> Result<usize, Refusal> {
+    let max = rules.partitions_per_topic_max;
+    let count = match usize::try_from(asked) {
+        Ok(count) if count > 0 && asked <= max => count,
+        _ => return Err(Refusal::Partitions { name: name.clone(), asked, max }),
+    };
+    if count < has {
+        return Err(Refusal::Shrink { name: name.clone(), has, asked });
+    }
+    let (more, all, max) = (count - has, image.partition_count(), rules.partitions_max);
+    if more > max.saturating_sub(all) {
+        return Err(Refusal::TooManyPartitions { name: name.clone(), asked: more, has: all, max });
+    }
+    Ok(count)
+}
+
+/// Checks the requested replication factor, and returns it.
+fn check_replication_factor(
+    name: &TopicName,
+    asked: i16,
+    placement: &Placement,
+) -> Result<usize, Refusal> {
+    let brokers = placement.broker_count();
+    if !placement.has_live_broker() {
+        return Err(Refusal::NoBroker { name: name.clone() });
+    }
+    match usize::try_from(asked) {
+        Ok(replicas) if (1..=brokers).contains(&replicas) => Ok(replicas),
+        _ => Err(Refusal::ReplicationFactor { name: name.clone(), asked, brokers }),
+    }
+}
+
+/// Places the partitions `from` (inclusive) to `to` (exclusive).
+fn place(
+    placement: &mut Placement,
+    from: usize,
+    to: usize,
+    replicas: usize,
+) -> Vec<Arc<Partition>> {
+    (from..to).map(|at| placement.place(index(at), replicas)).collect()
+}

@@ -1,0 +1,119 @@
+//! Raises the metadata version, and refuses requests that need a higher version than the cluster has.
+//!
+//! The version never falls, and a broker that does not support it is refused. Up to [`QUORUM_SINCE`] it rises as soon as
+//! all brokers support that, as in earlier releases. A higher version needs a request, from an operator or from the
+//! [`UpgradeTimer`], so that the brokers can be downgraded for a while.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::BrokerId;
+
+use super::plan::Plan;
+use super::{Refusal, Rules, configs};
+use crate::metadata::image::{Broker, Image};
+use crate::metadata::record::{
+    ControllerChanged, METADATA_VERSION, MetadataVersionRaised, QUORUM_SINCE, Record,
+    TopicConfigChanged,
+};
+
+/// Raises the version, at most to [`QUORUM_SINCE`], when `broker` registers with support for versions up to `supported`.
+/// Version 1 stored neither a controller nor `min.insync.replicas`.
+pub(super) fn raise_to_quorum(
+    image: &Image,
+    broker: BrokerId,
+    supported: u16,
+    rules: &Rules,
+) -> Vec<Record> {
+    let others = image.brokers().filter(|other| other.id != broker);
+    let version =
+        others.map(|other| other.metadata_version_max).fold(supported, u16::min).min(QUORUM_SINCE);
+    if version <= image.metadata_version() {
+        return Vec::new();
+    }
+    let mut records = vec![MetadataVersionRaised { version }.into()];
+    if image.metadata_version() == 1 {
+        records.push(ControllerChanged { controller: broker }.into());
+        records.extend(image.topics().filter_map(|topic| {
+            let changes = configs::missing(topic, rules)?;
+            Some(TopicConfigChanged { topic: topic.id, changes }.into())
+        }));
+    }
+    records
+}
+
+/// Refuses a request that needs a higher version than the cluster has. Up to [`QUORUM_SINCE`] the version is raised instead,
+/// if all brokers but `leaving` support it.
+pub(super) fn require_version(
+    plan: &mut Plan,
+    needed: u16,
+    leaving: BrokerId,
+) -> Result<(), Refusal> {
+    let image = plan.image();
+    let found = image.metadata_version();
+    if found >= needed {
+        return Ok(());
+    }
+    check_support(image, needed, leaving)?;
+    if needed > QUORUM_SINCE {
+        return Err(Refusal::NotUpgraded { found, needed });
+    }
+    plan.add(vec![MetadataVersionRaised { version: needed }.into()])
+}
+
+/// Raises the version to `version`, unless the cluster has it already.
+pub(crate) fn upgrade(image: &Image, version: u16) -> Result<Vec<Record>, Refusal> {
+    if image.metadata_version() >= version {
+        return Ok(Vec::new());
+    }
+    check_upgrade(image, version)?;
+    Ok(vec![MetadataVersionRaised { version }.into()])
+}
+
+/// Checks that all brokers run and support `version`. A broker that does not run may be in the middle of a downgrade.
+///
+/// The sender of the request checks this, too, because a controller of an earlier release cannot decode the request.
+pub fn check_upgrade(image: &Image, version: u16) -> Result<(), Refusal> {
+    check_support(image, version, BrokerId::NONE)?;
+    match image.brokers().find(|one| one.fenced || one.stopping) {
+        Some(away) => Err(Refusal::UpgradeWithout { broker: away.id }),
+        None => Ok(()),
+    }
+}
+
+fn check_support(image: &Image, version: u16, leaving: BrokerId) -> Result<(), Refusal> {
+    let is_old = |one: &&Arc<Broker>| one.id != leaving && one.metadata_version_max < version;
+    match image.brokers().find(is_old) {
+        Some(old) => Err(Refusal::OldBroker { broker: old.id, release: old.release.clone() }),
+        None => Ok(()),
+    }
+}
+
+/// Decides when the version is raised without an operator. Every broker has a timer, so that a change of the controller
+/// does not restart the delay. The timer is kept in memory only: a restart can only postpone the upgrade.
+#[derive(Debug)]
+pub struct UpgradeTimer {
+    delay: Duration,
+    /// A version above the cluster's that all brokers support, and the time since which they have done so.
+    supported: Option<(u16, Monotonic)>,
+}
+
+impl UpgradeTimer {
+    pub const fn new(delay: Duration) -> Self {
+        Self { delay, supported: None }
+    }
+
+    /// The version to which the cluster is to be raised now. Call this with each new image, and regularly.
+    pub fn due(&mut self, image: &Image, now: Monotonic) -> Option<u16> {
+        let supported = image.brokers().map(|one| one.metadata_version_max);
+        let version = supported.fold(METADATA_VERSION, u16::min);
+        let former = self.supported.take().filter(|(former, _)| *former == version);
+        if version <= image.metadata_version() {
+            return None;
+        }
+        let since = former.map_or(now, |(_, since)| since);
+        self.supported = Some((version, since));
+        (now.since(since) >= self.delay && check_upgrade(image, version).is_ok()).then_some(version)
+    }
+}

@@ -1,0 +1,83 @@
+//! Decides whether this broker's metadata is current enough for reads that must not be outdated.
+//!
+//! Pure. The response to a heartbeat contains the controller's last entry. No later entry existed when the heartbeat
+//! was sent. So once the broker has applied this entry, its reads are at most as old as the heartbeat.
+//!
+//! ```text
+//!     sent ------- response: last entry is 12 ------ entry 12 applied ------ sent + 1 s
+//!                                                    | reads are current     |
+//! ```
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+
+use crate::metadata::entry_id::MetadataIndex;
+
+/// The maximum age of a response.
+pub const LEASE_MAX: Duration = Duration::from_secs(1);
+
+/// The number of responses to keep. They reach back for many seconds, so that a slow disk has the time to store an entry.
+const ANSWERS_MAX: usize = 64;
+
+/// The controller's recent responses to heartbeats.
+#[derive(Debug, Default)]
+pub struct Lease {
+    /// For each response, when the heartbeat was sent, and the controller's last entry at that time; the newest last.
+    answers: VecDeque<(Monotonic, MetadataIndex)>,
+}
+
+impl Lease {
+    /// Records the response to the heartbeat that was sent at `sent`.
+    pub fn answered(&mut self, sent: Monotonic, last: MetadataIndex) {
+        if self.answers.len() == ANSWERS_MAX {
+            self.answers.pop_front();
+        }
+        self.answers.push_back((sent, last));
+    }
+
+    /// The time until which reads are current on a broker that has applied everything up to `applied`; `None` if they
+    /// are not.
+    pub fn until(&self, applied: MetadataIndex) -> Option<Monotonic> {
+        self.confirmed(applied).map(|sent| sent.plus(LEASE_MAX))
+    }
+
+    /// The latest time at which no entry after `applied` existed; `None` if no recent response shows such a time.
+    pub fn confirmed(&self, applied: MetadataIndex) -> Option<Monotonic> {
+        self.answers.iter().filter(|(_, last)| *last <= applied).map(|(sent, _)| *sent).max()
+    }
+
+    /// When the last heartbeat that was answered had been sent, and the controller's last entry at that time.
+    pub fn newest(&self) -> Option<(Monotonic, MetadataIndex)> {
+        self.answers.iter().max().copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lease_needs_recent_answer_and_its_entry() {
+        let mut lease = Lease::default();
+        let at = Monotonic::from_ms;
+        assert_eq!(lease.until(MetadataIndex::new(9)), None);
+        lease.answered(at(100), MetadataIndex::new(5));
+        lease.answered(at(350), MetadataIndex::new(7));
+        let rows = [(4, None), (5, Some(1_100)), (6, Some(1_100)), (7, Some(1_350))];
+        for (applied, until) in rows {
+            assert_eq!(lease.until(MetadataIndex::new(applied)), until.map(at), "{applied}");
+        }
+    }
+
+    #[test]
+    fn lease_keeps_newest_answers() {
+        let mut lease = Lease::default();
+        for number in 0..100 {
+            lease.answered(Monotonic::from_ms(number), MetadataIndex::new(1));
+        }
+        assert_eq!(lease.answers.len(), ANSWERS_MAX);
+        assert_eq!(lease.until(MetadataIndex::new(1)), Some(Monotonic::from_ms(1_099)));
+    }
+}

@@ -1,0 +1,99 @@
+//! The cluster's metadata: brokers, topics, partitions and their leaders, and the controller that changes them.
+//!
+//! Owns the metadata log ([`MetadataLog`], stored in files by [`FileMetadataLog`]), the [`Image`] that results from its
+//! records, and the controller, which turns each [`ControllerRequest`] into records or refuses it. Other modules read
+//! images and send requests through the [`MetadataHandle`].
+//!
+//! Never touches a partition's log. Disk access happens on one dedicated thread, which plans, proposes and publishes,
+//! so no async worker blocks.
+//!
+//! Invariants: an image is exactly the result of the records up to its index; a request is answered only once the local
+//! image includes its change; an answered change survives any crash; leader, partition and broker epochs never
+//! decrease; no producer id is assigned twice.
+//!
+//! One broker is the controller. Until a third one has joined, it keeps the metadata alone; then a quorum of voters does,
+//! and elects it (`raft`). The other brokers copy its log (`observer`). All send it heartbeats, from which `liveness`
+//! decides which brokers are dead. `membership` runs this.
+
+mod address_problems;
+mod check;
+mod controller;
+mod forming;
+mod handle;
+mod identity;
+mod job;
+mod lease;
+mod liveness;
+mod log;
+mod membership;
+mod metadata;
+mod metadata_error;
+mod peers;
+mod raft;
+mod request;
+#[cfg(test)]
+mod tests;
+mod worker;
+
+pub use address_problems::{AddressProblem, Advertised, address_problems};
+pub use check::{CheckResult, Finding, cause_of_sickness};
+pub use controller::recover as plan_recovery;
+pub use controller::{
+    BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, IsrMember, NewTopic,
+    OFFSETS_TOPIC, ProducerIdBlock, Refusal, RegisteredDirectory, Registration, RemovalReason,
+    ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, UpgradeTimer, VoterSelection,
+    check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
+    stored_defaults,
+};
+pub use forming::{
+    BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
+    continue_alone, listed_brokers,
+};
+pub use handle::MetadataHandle;
+pub use identity::{Claim, Found, IdentityError, StartRole, start_role};
+pub use lease::{LEASE_MAX, Lease};
+pub use liveness::{HEARTBEAT_INTERVAL, Liveness, LivenessOptions, Verdict};
+pub use log::file_log::{FileMetadataLog, FileMetadataLogOptions};
+pub use log::metadata_log::{
+    MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal, Subscriber,
+};
+pub use log::observer::{Observer, ObserverStep};
+pub use log::publisher::Publisher;
+pub use membership::{
+    BrokerStatus, ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions,
+    DirectoryTrouble, Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions,
+    OtherController, Presence, Reports, choose_voters, copy_metadata, find_other_controller,
+    find_unreachable, hand_over_control, join_cluster, register_voter, take_part_in_elections,
+    watch_brokers,
+};
+pub use metadata::delta::Delta;
+pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
+pub use metadata::image::{
+    Broker, Configs, Endpoint, Image, Partition, PartitionEpoch, RemovedBroker, Replica,
+    ReplicaEnd, Topic,
+};
+pub use metadata::record::{
+    AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved,
+    ClusterCreated, ClusterRecovered, ControllerChanged, DirectoryAssigned, DirectoryRegistered,
+    LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE,
+    PartitionChanged, PartitionsAdded, ProducerIdsReserved, QUORUM_SINCE, Record, RequestsAnswered,
+    SicknessChanged, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged,
+    VotersChosen,
+};
+pub use metadata::record_error::RecordError;
+pub use metadata::replay_error::ReplayError;
+pub use metadata::request_id::{AnsweredRequest, RequestId};
+pub use metadata::sickness::Sickness;
+pub use metadata::voters::{VoterId, Voters};
+pub use metadata_error::MetadataError;
+pub use peers::{
+    BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
+    Heartbeat, HeartbeatReply, Probe, Probed, Usage,
+};
+pub use raft::{
+    Applied, Change, CommittedEntries, Inbox, InboxError, Network, PieceError, Quorum, QuorumError,
+    QuorumLog, QuorumOptions, RaftLog, RemoteVoter, Types, VoterLink, check_voter_log, forget_vote,
+    has_vote, take_over_entries,
+};
+pub use request::{ControllerRequest, ControllerResponse, Random};
+pub use worker::{ControllerCore, MetadataOptions, MetadataWorker, RequestResult};

@@ -1,0 +1,331 @@
+//! Decides on the controller which brokers are alive, and which are sick. A verdict applies to one start of a broker.
+//!
+//! Pure: the inputs are heartbeats, results of probes, usage reports and the time; the outputs are requests to fence
+//! brokers or to put them in quarantine, and whether the controller has to resign.
+//!
+//! | observation | decision |
+//! |---|---|
+//! | heartbeats arrive | alive |
+//! | no heartbeat for the length of a session, while a majority of the voters sends heartbeats | fenced |
+//! | its connection broke, and its addresses refuse connections or belong to another start | fenced immediately |
+//! | its connection broke, and it answers a probe | alive: only the connection failed |
+//! | its connection broke, and an address does not answer | fenced when the session ends |
+//! | a sign of sickness; see `quarantine` | all its directories count as troubled |
+//! | a majority of the voters answers probes, but sends no heartbeats | the controller resigns: they cannot reach it |
+//!
+//! Invariants: a verdict never affects a later start; only time in which the controller processed heartbeats counts
+//! towards a session.
+
+mod quarantine;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId};
+
+use self::quarantine::Quarantine;
+use crate::metadata::image::{Broker, Image};
+use crate::metadata::record::OPERATIONS_SINCE;
+use crate::metadata::sickness::Sickness;
+use crate::peers::{Heartbeat, HeartbeatReply, Probed, Usage};
+use crate::request::ControllerRequest;
+
+/// The interval in which brokers send heartbeats and the controller checks sessions.
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The maximum time that counts between two checks: while the controller is paused, heartbeats queue in its sockets.
+const COUNTED_MAX: Duration = Duration::from_millis(500);
+
+/// The time after which a request is repeated if no image shows its effect.
+const REPEAT: Duration = Duration::from_secs(1);
+
+/// A broker whose last heartbeat is at most this old reaches the controller.
+const HEARD_WITHIN: Duration = Duration::from_secs(1);
+
+/// The part of its session that a former controller always has left, to find the next controller.
+const FORMER_CONTROLLER_GRACE: Duration = Duration::from_millis(500);
+
+/// The time without heartbeats of a majority after which the controller resigns.
+const UNHEARD_MAX: Duration = Duration::from_secs(2);
+
+/// The time in which a new controller does not resign. On a slow network the voters need seconds to connect.
+const NEW_CONTROLLER_GRACE: Duration = Duration::from_secs(5);
+
+/// The times after which brokers are fenced and released.
+#[derive(Clone, Copy, Debug)]
+pub struct LivenessOptions {
+    /// The time without a heartbeat after which a broker is fenced.
+    pub session_max: Duration,
+    /// How long a first quarantine outlasts its sign.
+    pub quarantine: Duration,
+}
+
+/// The result of probing one start of a broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    /// It is still running.
+    Alive,
+    /// It has ended.
+    Dead,
+    /// An address did not answer, and the session has not ended yet.
+    Unknown,
+}
+
+/// The sessions of all brokers. The controller's own session never ends.
+#[derive(Debug)]
+pub struct Liveness {
+    controller: BrokerId,
+    session_max: Duration,
+    /// The time since the start in which heartbeats were processed.
+    counted: Duration,
+    /// The time since a majority of the voters has last reached the controller.
+    unheard: Duration,
+    last_tick: Monotonic,
+    sessions: BTreeMap<BrokerId, Session>,
+    quarantine: Quarantine,
+    /// The brokers in quarantine, as of the last tick.
+    sick: BTreeMap<BrokerId, Sickness>,
+}
+
+/// The session of one start of a broker.
+#[derive(Debug)]
+struct Session {
+    epoch: BrokerEpoch,
+    incarnation: u64,
+    /// The time without a heartbeat.
+    silence: Duration,
+    /// The part of `silence` in which a majority of the voters has reached the controller.
+    witnessed_silence: Duration,
+    is_dead: bool,
+    /// Whether it has answered the last periodic probe.
+    answers_probes: bool,
+    /// Offline and troubled directories according to the last heartbeat; `None` before the first.
+    directories: Option<(Vec<DirectoryId>, Vec<DirectoryId>)>,
+    /// The last requests about this broker, and the value of `counted` at that time.
+    requested: (Vec<ControllerRequest>, Duration),
+}
+
+impl Liveness {
+    /// Starts without sessions at `now`, on the broker `controller`.
+    pub const fn new(controller: BrokerId, options: LivenessOptions, now: Monotonic) -> Self {
+        Self {
+            controller,
+            session_max: options.session_max,
+            counted: Duration::ZERO,
+            unheard: Duration::ZERO,
+            last_tick: now,
+            sessions: BTreeMap::new(),
+            quarantine: Quarantine::new(options.quarantine),
+            sick: BTreeMap::new(),
+        }
+    }
+
+    /// Counts the silence that led to this controller's election towards the session of the `former` controller.
+    pub fn succeed(&mut self, image: &Image, former: BrokerId, silence: Duration) {
+        self.follow(image);
+        let silence = silence.min(self.session_max.saturating_sub(FORMER_CONTROLLER_GRACE));
+        if let Some(session) = self.sessions.get_mut(&former) {
+            (session.silence, session.witnessed_silence) = (silence, silence);
+        }
+    }
+
+    /// Processes a heartbeat, if it comes from the registered start of its broker.
+    pub fn heartbeat(&mut self, image: &Image, heartbeat: Heartbeat) -> HeartbeatReply {
+        self.follow(image);
+        let reply = heartbeat.reply(image);
+        if let Some(session) = self.session(heartbeat.broker, heartbeat.incarnation) {
+            (session.silence, session.witnessed_silence) = (Duration::ZERO, Duration::ZERO);
+            session.is_dead = false;
+            session.directories = Some((heartbeat.offline, heartbeat.troubled));
+        }
+        reply
+    }
+
+    /// Processes a usage report, if it comes from the registered start of its broker.
+    pub fn reported(&mut self, usage: &Usage) {
+        if self.session(usage.broker, usage.incarnation).is_some() {
+            let is_heard = |broker| self.sessions.get(&broker).is_some_and(Session::is_heard);
+            self.quarantine.reported(usage, is_heard, self.counted);
+        }
+    }
+
+    /// Processes a periodic probe of one start at all its addresses.
+    pub fn probed(&mut self, broker: BrokerId, incarnation: u64, found: &[Probed]) {
+        let Some(session) = self.session(broker, incarnation) else { return };
+        session.answers_probes = found.contains(&Probed::Incarnation(incarnation));
+        // A broker that is silent altogether is fenced instead.
+        let has_failed = !session.answers_probes && session.is_heard();
+        self.quarantine.probed(broker, has_failed);
+    }
+
+    /// Decides about one start from the results of probing all its addresses.
+    pub fn judge(
+        &mut self,
+        image: &Image,
+        broker: BrokerId,
+        incarnation: u64,
+        found: &[Probed],
+    ) -> Verdict {
+        // A new controller probes all brokers before its first check of their sessions.
+        self.follow(image);
+        if found.contains(&Probed::Incarnation(incarnation)) {
+            return Verdict::Alive;
+        }
+        let is_silent = found.is_empty() || found.contains(&Probed::Silent);
+        let session_max = self.session_max;
+        match self.session(broker, incarnation) {
+            // This start was replaced or removed, so nothing depends on it.
+            None => Verdict::Dead,
+            Some(session) => {
+                // No witnesses are needed: the majority may depend on the next start, which waits for this verdict.
+                session.is_dead |= !is_silent || session.silence >= session_max;
+                if session.is_dead { Verdict::Dead } else { Verdict::Unknown }
+            }
+        }
+    }
+
+    /// Returns the requests that are due: fences dead brokers, and records changed states of directories and quarantines.
+    pub fn tick(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
+        self.count(image, now.since(self.last_tick).min(COUNTED_MAX));
+        self.last_tick = now;
+        self.follow(image);
+        self.sick = self.quarantine.decide(image, self.counted);
+        let mut due = Vec::new();
+        for (broker, session) in &mut self.sessions {
+            let Some(known) = image.broker(*broker) else { continue };
+            let is_over = session.witnessed_silence >= self.session_max;
+            session.is_dead = *broker != self.controller && (session.is_dead || is_over);
+            let requests = session.requests(image, known, self.sick.get(broker).copied());
+            let (last, at) = &session.requested;
+            if *last != requests || self.counted >= *at + REPEAT {
+                due.extend(requests.iter().cloned());
+                session.requested = (requests, self.counted);
+            }
+        }
+        due
+    }
+
+    /// The brokers in quarantine.
+    pub const fn sick(&self) -> &BTreeMap<BrokerId, Sickness> {
+        &self.sick
+    }
+
+    /// Why another voter should be the controller; `None` if there is no reason.
+    pub fn reason_to_resign(&self, image: &Image) -> Option<String> {
+        let is_cut_off = self.unheard >= UNHEARD_MAX
+            && self.counted >= NEW_CONTROLLER_GRACE
+            && self.is_majority(image, |session| session.answers_probes || session.is_heard());
+        if is_cut_off {
+            let reason = "the voters run but send no heartbeats, so they cannot connect to it";
+            return Some(format!("{reason}; {}", Sickness::Unreachable.advice()));
+        }
+        // The next controller finds the quarantine in the image.
+        let sickness = image.broker(self.controller)?.sickness?;
+        let is_fit = |voter: &BrokerId| {
+            let known = image.broker(*voter);
+            known.is_some_and(|it| !it.fenced && !it.stopping && it.troubled.is_empty())
+        };
+        let heirs = image.voting_brokers().into_iter().filter(is_fit).count();
+        (2 * heirs > image.voting_brokers().len()).then(|| sickness.to_string())
+    }
+
+    /// Adds `elapsed` to all times.
+    fn count(&mut self, image: &Image, elapsed: Duration) {
+        // Without a majority the fault is more likely the controller's own than that of the silent brokers.
+        let is_witnessed = self.is_majority(image, Session::is_heard);
+        self.counted += elapsed;
+        self.unheard = if is_witnessed { Duration::ZERO } else { self.unheard + elapsed };
+        for session in self.sessions.values_mut() {
+            session.silence += elapsed;
+            if is_witnessed {
+                session.witnessed_silence += elapsed;
+            }
+        }
+    }
+
+    /// Whether the controller and the voters that satisfy the condition are a majority.
+    fn is_majority(&self, image: &Image, counts: impl Fn(&Session) -> bool) -> bool {
+        let voters = image.voters();
+        !voters.is_quorum()
+            || voters.is_majority(|voter| {
+                voter.broker == self.controller
+                    || self.sessions.get(&voter.broker).is_some_and(&counts)
+            })
+    }
+
+    fn session(&mut self, broker: BrokerId, incarnation: u64) -> Option<&mut Session> {
+        self.sessions.get_mut(&broker).filter(|session| session.incarnation == incarnation)
+    }
+
+    /// Creates a session for each new start in the image, and removes those that no longer exist.
+    fn follow(&mut self, image: &Image) {
+        self.sessions.retain(|id, session| {
+            image.broker(*id).is_some_and(|broker| broker.epoch == session.epoch)
+        });
+        for broker in image.brokers() {
+            self.sessions.entry(broker.id).or_insert_with(|| Session::new(broker));
+        }
+        let has_trouble = |broker| self.sessions.get(&broker).is_some_and(Session::has_trouble);
+        self.quarantine.follow(image, has_trouble, self.counted);
+    }
+}
+
+impl Session {
+    const fn new(broker: &Broker) -> Self {
+        Self {
+            epoch: broker.epoch,
+            incarnation: broker.incarnation,
+            silence: Duration::ZERO,
+            witnessed_silence: Duration::ZERO,
+            is_dead: false,
+            answers_probes: false,
+            directories: None,
+            requested: (Vec::new(), Duration::ZERO),
+        }
+    }
+
+    /// Whether its heartbeats arrive.
+    fn is_heard(&self) -> bool {
+        self.directories.is_some() && self.silence < HEARD_WITHIN
+    }
+
+    fn has_trouble(&self) -> bool {
+        let directories = self.directories.as_ref();
+        directories.is_some_and(|(offline, troubled)| !offline.is_empty() || !troubled.is_empty())
+    }
+
+    /// The requests for a state that the image does not show yet.
+    fn requests(
+        &self,
+        image: &Image,
+        known: &Broker,
+        sickness: Option<Sickness>,
+    ) -> Vec<ControllerRequest> {
+        let (broker, broker_epoch) = (known.id, known.epoch);
+        let mut requests = Vec::new();
+        if self.is_dead {
+            let replicas = Vec::new();
+            let fence =
+                ControllerRequest::ChangeFence { broker, broker_epoch, fenced: true, replicas };
+            requests.extend((!known.fenced).then_some(fence));
+            return requests;
+        }
+        if sickness != known.sickness && image.metadata_version() >= OPERATIONS_SINCE {
+            requests.push(ControllerRequest::ReportSickness { broker, broker_epoch, sickness });
+        }
+        let (offline, mut troubled) =
+            self.directories.clone().unwrap_or((known.offline.clone(), known.troubled.clone()));
+        if sickness.is_some() {
+            troubled.clone_from(&known.directories);
+        }
+        if offline != known.offline || troubled != known.troubled {
+            let report =
+                ControllerRequest::ReportDirectories { broker, broker_epoch, offline, troubled };
+            requests.push(report);
+        }
+        requests
+    }
+}

@@ -1,0 +1,207 @@
+//! Sends heartbeats to the controller, and maintains the lease for current reads.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use thalweg_base::{Clock, Monotonic};
+use thalweg_protocol::{BrokerId, DirectoryId};
+use tokio::sync::watch;
+use tokio::time::MissedTickBehavior;
+use tokio_util::sync::CancellationToken;
+
+use crate::handle::MetadataHandle;
+use crate::lease::Lease;
+use crate::liveness::HEARTBEAT_INTERVAL;
+use crate::metadata::entry_id::MetadataIndex;
+use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat, HeartbeatReply};
+
+/// The timeout of a heartbeat. Its response needs two round trips, and may wait for a change to be committed. A connection
+/// to a silent controller ends sooner.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// Unusable directories, and those that are full or slow.
+pub type DirectoryTrouble = (Vec<DirectoryId>, Vec<DirectoryId>);
+
+pub struct HeartbeatsOptions {
+    pub broker: BrokerId,
+    /// The random number of this start.
+    pub incarnation: u64,
+    pub metadata: MetadataHandle,
+    pub controller: Arc<dyn ControllerLink>,
+    /// Returns the state of the log directories.
+    pub directories: Box<dyn Fn() -> DirectoryTrouble + Send + Sync>,
+    /// The index of the last image that was applied to this broker's replicas.
+    pub image_applied: watch::Receiver<u64>,
+    pub clock: Arc<dyn Clock>,
+}
+
+/// The state of this broker according to the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BrokerStatus {
+    /// The last heartbeat was not answered.
+    NoResponse,
+    /// This start is registered and not fenced.
+    Live,
+    /// This start is registered and fenced.
+    Fenced,
+    /// Another start of this broker is registered, or the broker was removed.
+    Replaced,
+}
+
+/// Sends heartbeats and records the responses.
+pub struct Heartbeats {
+    options: HeartbeatsOptions,
+    lease: Mutex<Lease>,
+    status: watch::Sender<BrokerStatus>,
+}
+
+impl Heartbeats {
+    /// Nothing is sent before [`Self::run`].
+    pub fn new(options: HeartbeatsOptions) -> Self {
+        let status = watch::Sender::new(BrokerStatus::NoResponse);
+        Self { options, lease: Mutex::default(), status }
+    }
+
+    /// Sends heartbeats until `stop`. A single broker sends none.
+    pub async fn run(&self, stop: &CancellationToken) {
+        let beat = async {
+            let mut newest = self.options.metadata.subscribe();
+            let mut ticks = tokio::time::interval(HEARTBEAT_INTERVAL);
+            ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+            // Heartbeats overlap, so that slow responses leave no gaps in the session or the lease. Their timeout bounds
+            // their number.
+            let mut sent = FuturesUnordered::new();
+            loop {
+                let due = async {
+                    let has_others =
+                        newest.wait_for(|image| image.brokers().len() > 1).await.is_ok();
+                    ticks.tick().await;
+                    has_others
+                };
+                tokio::select! {
+                    has_others = due => if has_others { sent.push(self.beat()) } else { return },
+                    Some(()) = sent.next() => {}
+                }
+            }
+        };
+        stop.run_until_cancelled(beat).await;
+    }
+
+    /// The state of this broker according to the controller; notifies about changes.
+    pub fn status(&self) -> watch::Receiver<BrokerStatus> {
+        self.status.subscribe()
+    }
+
+    /// The connection to the controller, or its service if this broker is the controller.
+    pub fn controller(&self) -> &dyn ControllerLink {
+        self.options.controller.as_ref()
+    }
+
+    /// Waits until this broker's image is current enough for a read that must not be outdated.
+    pub async fn current(&self) {
+        let mut newest = self.options.image_applied.clone();
+        let mut status = self.status.subscribe();
+        while !self.is_current() {
+            // Each response to a heartbeat and each new image may make it current.
+            tokio::select! {
+                changed = newest.changed() => if changed.is_err() { std::future::pending::<()>().await },
+                _ = status.changed() => {}
+            }
+        }
+    }
+
+    /// Whether the image is current enough now. The metadata of a single broker always is, because no other broker can
+    /// change it.
+    pub fn is_current(&self) -> bool {
+        let image = self.options.metadata.image();
+        if image.brokers().len() == 1 && image.broker(self.options.broker).is_some() {
+            return true;
+        }
+        // Replicas to which the image was not applied yet may still act as leaders.
+        let image_applied = MetadataIndex::new(*self.options.image_applied.borrow());
+        let until = self.lease().until(image.index().min(image_applied));
+        until.is_some_and(|until| self.options.clock.now() < until)
+    }
+
+    /// The latest time at which this broker's image is known to have been complete.
+    pub fn confirmed(&self) -> Option<Monotonic> {
+        self.lease().confirmed(self.options.metadata.image().index())
+    }
+
+    /// Whether the controller answers, and has entries that this broker's image lacks.
+    pub fn is_behind(&self) -> bool {
+        let answers = *self.status.borrow() != BrokerStatus::NoResponse;
+        let index = self.options.metadata.image().index();
+        answers && self.lease().newest().is_some_and(|(_, last)| last > index)
+    }
+
+    async fn beat(&self) {
+        let options = &self.options;
+        let (offline, troubled) = (options.directories)();
+        let heartbeat = Heartbeat {
+            broker: options.broker,
+            incarnation: options.incarnation,
+            applied: options.metadata.image().index(),
+            offline,
+            troubled,
+        };
+        let sent = options.clock.now();
+        let call = ClusterCall::Heartbeat(heartbeat);
+        let status = match options.controller.call(call, ANSWER_TIMEOUT).await {
+            Ok(ClusterReply::Heartbeat(reply)) => self.answered(sent, reply),
+            _ if self.lease().newest().is_some_and(|(answered, _)| answered > sent) => return,
+            _ => BrokerStatus::NoResponse,
+        };
+        let before = self.status.send_replace(status);
+        if before != status {
+            report(before, status);
+        }
+    }
+
+    fn answered(&self, sent: Monotonic, reply: HeartbeatReply) -> BrokerStatus {
+        match reply {
+            HeartbeatReply { registered: false, .. } => BrokerStatus::Replaced,
+            HeartbeatReply { fenced, last, .. } => {
+                self.lease().answered(sent, last);
+                if fenced { BrokerStatus::Fenced } else { BrokerStatus::Live }
+            }
+        }
+    }
+
+    fn lease(&self) -> MutexGuard<'_, Lease> {
+        // The lease is consistent even after a panic, because no step leaves it half changed.
+        self.lease.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Logs a change. Every broker starts without a response, and is then fenced.
+fn report(before: BrokerStatus, now: BrokerStatus) {
+    match (before, now) {
+        (_, BrokerStatus::Live) => tracing::info!("in the cluster: may lead and be in sync"),
+        (BrokerStatus::Live, BrokerStatus::Fenced) => {
+            tracing::warn!("fenced by the controller: others lead the partitions of this broker");
+        }
+        (_, BrokerStatus::Fenced) => {
+            tracing::debug!("registered, and fenced until the logs are open");
+        }
+        (_, BrokerStatus::NoResponse) => tracing::warn!("no response from the controller"),
+        (_, BrokerStatus::Replaced) => {
+            tracing::warn!(
+                "no longer registered: another process runs as this broker, or it was removed"
+            );
+        }
+    }
+}
+
+impl fmt::Debug for Heartbeats {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (broker, status) = (self.options.broker, *self.status.borrow());
+        f.debug_struct("Heartbeats")
+            .field("broker", &broker)
+            .field("status", &status)
+            .finish_non_exhaustive()
+    }
+}

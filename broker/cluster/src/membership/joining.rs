@@ -1,0 +1,262 @@
+//! Joins a cluster: copies the controller's metadata, registers, and copies until the registration is included.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::transport::PeerError;
+use thalweg_base::{Clock, Monotonic, Readiness};
+use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, Retry};
+
+use crate::controller::Registration;
+use crate::handle::MetadataHandle;
+use crate::log::metadata_log::{MetadataLog, MetadataLogError};
+use crate::log::observer::{Observer, ObserverStep};
+use crate::metadata::image::Image;
+use crate::metadata::request_id::RequestId;
+use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Failure};
+use crate::request::{ControllerRequest, ControllerResponse};
+
+/// The timeout of one registration. The controller may have to probe the former start first.
+const REGISTER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The pause between two attempts.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// The interval in which a persistent problem is logged.
+const LOG_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Why a broker could not join the cluster. Nothing was deleted.
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    /// No broker that could accept it answered in time.
+    #[error(
+        "cannot join the cluster: {problem}; tried for {within:?}. Check that a broker runs at an address of `--join`, and \
+         that this machine reaches it"
+    )]
+    NoAnswer {
+        /// The last problem.
+        problem: String,
+        /// The duration of the attempts.
+        within: Duration,
+    },
+    /// The other brokers do not accept this one.
+    #[error("cannot join the cluster: {0}")]
+    Peer(PeerError),
+    /// The disks of this broker belong to another cluster.
+    #[error(
+        "this broker's data belongs to cluster {own}, the brokers that it should join to cluster {found}: start it with \
+         the addresses of its own cluster, or with an empty data folder"
+    )]
+    OtherCluster {
+        own: ClusterId,
+        /// The cluster that answered.
+        found: ClusterId,
+    },
+    /// The controller rejects the registration.
+    #[error("the cluster does not accept this broker: {0}")]
+    Rejected(Failure),
+    /// The copy of the metadata cannot be stored.
+    #[error(transparent)]
+    Log(#[from] MetadataLogError),
+}
+
+/// Options for joining.
+#[derive(Debug)]
+pub struct JoinOptions<'a> {
+    pub controller: &'a dyn ControllerLink,
+    pub clock: &'a dyn Clock,
+    /// The time without a response after which the attempt ends; `None` retries forever.
+    pub patience: Option<Duration>,
+    /// Receives the reason for which the start is waiting.
+    pub readiness: &'a Readiness,
+}
+
+/// Joins the cluster. Afterwards the log's image includes the registration. Returns the broker's id and epoch.
+///
+/// Blocks during syncs of `log`. `registration` contains the cluster of the disks, or none.
+pub async fn join_cluster(
+    log: &mut dyn MetadataLog,
+    mut registration: Registration,
+    options: &JoinOptions<'_>,
+) -> Result<(BrokerId, BrokerEpoch), JoinError> {
+    let mut attempts = Attempts::new(options);
+    copy_until(log, options, &mut attempts, |log, last| log.last().index >= last).await?;
+    let image = log.image();
+    if registration.cluster == ClusterId::NONE {
+        registration.cluster = image.cluster();
+    } else if registration.cluster != image.cluster() {
+        let (own, found) = (registration.cluster, image.cluster());
+        return Err(JoinError::OtherCluster { own, found });
+    }
+    let incarnation = registration.incarnation;
+    let version = image.metadata_version();
+    let (broker, epoch) = register(registration, version, options, &mut attempts).await?;
+    let includes = |log: &dyn MetadataLog, _| {
+        log.image().broker(broker).is_some_and(|known| known.incarnation == incarnation)
+    };
+    copy_until(log, options, &mut attempts, includes).await?;
+    Ok((broker, epoch))
+}
+
+/// Registers a voter, whose metadata thread runs already, with the controller that the voters elect: maybe itself. Returns
+/// once its image includes the registration.
+pub async fn register_voter(
+    metadata: &MetadataHandle,
+    registration: Registration,
+    options: &JoinOptions<'_>,
+) -> Result<(BrokerId, BrokerEpoch), JoinError> {
+    let (version, incarnation) = (metadata.image().metadata_version(), registration.incarnation);
+    let (broker, epoch) =
+        register(registration, version, options, &mut Attempts::new(options)).await?;
+    let is_registered = |image: &Arc<Image>| {
+        image.broker(broker).is_some_and(|known| known.incarnation == incarnation)
+    };
+    // The channel closes only when the broker shuts down.
+    drop(metadata.subscribe().wait_for(is_registered).await);
+    Ok((broker, epoch))
+}
+
+/// Copies the controller's log until `is_enough`, which gets the controller's last entry.
+async fn copy_until(
+    log: &mut dyn MetadataLog,
+    options: &JoinOptions<'_>,
+    attempts: &mut Attempts<'_>,
+    is_enough: impl Fn(&dyn MetadataLog, crate::MetadataIndex) -> bool,
+) -> Result<(), JoinError> {
+    let mut observer = Observer::new(log.position());
+    loop {
+        let (call, timeout) = observer.fetch(Duration::ZERO);
+        let answer = options.controller.call(call, timeout).await;
+        if let Err(error) = &answer {
+            refuse_final(error)?;
+        }
+        let last = match &answer {
+            Ok(ClusterReply::Metadata { last, .. }) => Some(*last),
+            _ => None,
+        };
+        match (observer.answered(answer), last) {
+            (ObserverStep::TakeOver(part), Some(last)) => {
+                log.take_over(part)?;
+                observer.took_over(log.position());
+                attempts.succeeded();
+                if is_enough(log, last) {
+                    return Ok(());
+                }
+            }
+            (ObserverStep::Retry { after, problem }, _) => {
+                attempts.failed(problem)?;
+                tokio::time::sleep(after).await;
+            }
+            (ObserverStep::TakeOver(_), None) => {}
+        }
+    }
+}
+
+/// Registers, and repeats the request as long as the controller reports a temporary problem. A repeated request keeps
+/// its id.
+async fn register(
+    registration: Registration,
+    version: u16,
+    options: &JoinOptions<'_>,
+    attempts: &mut Attempts<'_>,
+) -> Result<(BrokerId, BrokerEpoch), JoinError> {
+    let (broker, incarnation) = (registration.broker, registration.incarnation);
+    let id = RequestId { broker, incarnation, sequence: 0 };
+    let mut request = ControllerRequest::Register { registration: registration.clone() };
+    loop {
+        let call = ClusterCall::Submit { id, request: request.encode(version) };
+        let problem = match options.controller.call(call, REGISTER_TIMEOUT).await {
+            Ok(ClusterReply::Submitted { result: Ok(response), .. }) => {
+                return registered(response);
+            }
+            Ok(
+                ClusterReply::Submitted { result: Err(failure), .. }
+                | ClusterReply::Failed(failure),
+            ) => {
+                if failure.code.retry() == Retry::Never {
+                    return Err(JoinError::Rejected(failure));
+                }
+                failure.message
+            }
+            Ok(ClusterReply::ConfirmOlderCopy(former)) => {
+                let registration = registration.clone();
+                request = ControllerRequest::RegisterOlderCopy { registration, former };
+                tracing::warn!("a disk of this broker is an older copy; registering it as such");
+                attempts.succeeded();
+                tokio::time::sleep(PAUSE).await;
+                continue;
+            }
+            Ok(_) => "none of the brokers that responded is the controller".to_owned(),
+            Err(error) => {
+                refuse_final(&error)?;
+                error.to_string()
+            }
+        };
+        attempts.failed(Some(problem))?;
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+fn registered(response: bytes::Bytes) -> Result<(BrokerId, BrokerEpoch), JoinError> {
+    match ControllerResponse::decode(response) {
+        Ok(ControllerResponse::Registered { broker, epoch }) => Ok((broker, epoch)),
+        other => {
+            let message = format!("unexpected response to the registration: {other:?}");
+            Err(JoinError::Rejected(Failure { code: ErrorCode::UnsupportedVersion, message }))
+        }
+    }
+}
+
+/// Returns the error if waiting cannot help: the secret or the cluster is wrong.
+fn refuse_final(error: &PeerError) -> Result<(), JoinError> {
+    match error {
+        PeerError::NotAccepted { .. }
+        | PeerError::OtherCluster { .. }
+        | PeerError::TwoClusters { .. } => Err(JoinError::Peer(error.clone())),
+        _ => Ok(()),
+    }
+}
+
+/// Tracks how long the attempts have failed, and when this was last logged.
+struct Attempts<'a> {
+    options: &'a JoinOptions<'a>,
+    since: Monotonic,
+    last_logged: Option<Monotonic>,
+    problem: String,
+}
+
+impl<'a> Attempts<'a> {
+    fn new(options: &'a JoinOptions<'a>) -> Self {
+        Self { options, since: options.clock.now(), last_logged: None, problem: String::new() }
+    }
+
+    fn succeeded(&mut self) {
+        (self.since, self.last_logged) = (self.options.clock.now(), None);
+    }
+
+    /// Records a failure, and returns an error once the patience has ended. `None` means the same problem as before.
+    fn failed(&mut self, problem: Option<String>) -> Result<(), JoinError> {
+        let now = self.options.clock.now();
+        self.problem = problem.unwrap_or_else(|| std::mem::take(&mut self.problem));
+        if let Some(within) = self.options.patience
+            && now.since(self.since) >= within
+        {
+            let problem = std::mem::take(&mut self.problem);
+            return Err(JoinError::NoAnswer { problem, within });
+        }
+        // A broker that belongs to a cluster waits until its controller is back.
+        let hint = match self.options.patience {
+            Some(_) => "",
+            None => {
+                "; if a majority of the voters is lost for good, see `thalweg cluster recover --help`"
+            }
+        };
+        let reason = format!("waiting for the cluster: {}{hint}", self.problem);
+        self.options.readiness.not_ready("start", reason);
+        if self.last_logged.is_none_or(|last_logged| now.since(last_logged) >= LOG_INTERVAL) {
+            tracing::warn!(problem = self.problem, "waiting for the cluster{hint}");
+            self.last_logged = Some(now);
+        }
+        Ok(())
+    }
+}

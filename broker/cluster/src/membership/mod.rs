@@ -1,0 +1,29 @@
+//! Runs the pure `liveness`, `lease` and `observer` with real clocks and connections.
+//!
+//! The controller answers the calls of other brokers and monitors their sessions. Every other broker copies the
+//! metadata and sends heartbeats. All tasks run on the control runtime and never touch a partition's log.
+
+mod checking;
+mod cold_start;
+mod copying;
+mod downtime;
+mod heartbeats;
+mod inquiry;
+mod joining;
+mod presence;
+mod service;
+#[cfg(test)]
+mod tests;
+mod voting;
+mod watching;
+
+pub use checking::ClusterChecker;
+pub use copying::copy_metadata;
+pub use downtime::Downtimes;
+pub use heartbeats::{BrokerStatus, DirectoryTrouble, Heartbeats, HeartbeatsOptions};
+pub use inquiry::{OtherController, find_other_controller, find_unreachable};
+pub use joining::{JoinError, JoinOptions, join_cluster, register_voter};
+pub use presence::{Presence, Reports};
+pub use service::{ControllerRoute, ControllerService, ControllerServiceOptions};
+pub use voting::{choose_voters, hand_over_control, take_part_in_elections};
+pub use watching::watch_brokers;

@@ -1,0 +1,94 @@
+//! Keeps this broker unfenced. A broker is fenced when it registers, and again after its heartbeats were missing.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{BrokerEpoch, BrokerId};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::controller::ReplicaReport;
+use crate::handle::MetadataHandle;
+use crate::metadata::image::Image;
+use crate::metadata_error::MetadataError;
+use crate::request::ControllerRequest;
+
+/// The timeout of one request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The pause after a request that failed.
+const PAUSE: Duration = Duration::from_millis(250);
+
+/// Returns the logs of this broker that the controller must know before it elects a leader. `true` includes records
+/// that were missing when the logs were opened; it is passed until the controller has accepted a first report.
+pub type Reports = dyn Fn(&Image, bool) -> Vec<ReplicaReport> + Send + Sync;
+
+/// A start of this broker whose logs are open or reported as offline.
+pub struct Presence {
+    pub broker: BrokerId,
+    /// The epoch of its registration.
+    pub epoch: BrokerEpoch,
+    pub metadata: MetadataHandle,
+    pub reports: Box<Reports>,
+    /// The index of the last image that was applied to the logs.
+    pub image_applied: watch::Receiver<u64>,
+}
+
+impl Presence {
+    /// Asks the controller to unfence this broker whenever it is fenced, until `stop`. Also ends when another start of
+    /// this broker has registered, or the broker was removed.
+    pub async fn keep(&self, stop: &CancellationToken) {
+        stop.run_until_cancelled(self.keep_unfenced()).await;
+    }
+
+    async fn keep_unfenced(&self) {
+        let (mut newest, mut image_applied) =
+            (self.metadata.subscribe(), self.image_applied.clone());
+        // A single broker was never fenced, but the metadata may be older than its logs, so report them once anyway.
+        let mut is_first = true;
+        loop {
+            let image = Arc::clone(&newest.borrow_and_update());
+            // A removed broker retires.
+            let Some(known) = image.broker(self.broker) else { return };
+            if known.epoch != self.epoch {
+                tracing::error!(broker = %self.broker, "another process has registered as this broker; this one stays fenced");
+                return;
+            }
+            // A log that is still led may grow, so report it only after this image was applied.
+            if image_applied.wait_for(|index| *index >= image.index().get()).await.is_err() {
+                return;
+            }
+            let is_fenced = known.fenced && !known.stopping;
+            let replicas =
+                if is_first || is_fenced { (self.reports)(&image, is_first) } else { Vec::new() };
+            if is_fenced || !replicas.is_empty() {
+                if let Err(error) = self.unfence(replicas).await {
+                    tracing::warn!(%error, "this broker is still fenced; retrying");
+                    tokio::time::sleep(PAUSE).await;
+                    continue;
+                }
+            } else if newest.changed().await.is_err() {
+                return;
+            }
+            is_first = false;
+        }
+    }
+
+    async fn unfence(&self, replicas: Vec<ReplicaReport>) -> Result<(), MetadataError> {
+        let (broker, broker_epoch) = (self.broker, self.epoch);
+        let request =
+            ControllerRequest::ChangeFence { broker, broker_epoch, fenced: false, replicas };
+        self.metadata.submit(request, REQUEST_TIMEOUT).await.map(drop)
+    }
+}
+
+impl fmt::Debug for Presence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (broker, epoch) = (self.broker, self.epoch);
+        f.debug_struct("Presence")
+            .field("broker", &broker)
+            .field("epoch", &epoch)
+            .finish_non_exhaustive()
+    }
+}

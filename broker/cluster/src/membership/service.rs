@@ -1,0 +1,542 @@
+//! Answers the calls of other brokers: those for the controller, and those between voters.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, join_all};
+use thalweg_base::transport::PeerError;
+use thalweg_base::{Clock, Monotonic};
+use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
+use tokio::sync::watch;
+
+use super::cold_start::fence_crashed;
+use super::heartbeats::BrokerStatus;
+use crate::controller::{Refusal, Registration, is_older_copy, predecessor};
+use crate::handle::MetadataHandle;
+use crate::identity::IdentityError;
+use crate::liveness::{Liveness, LivenessOptions, Verdict};
+use crate::log::metadata_log::{MetadataPart, MetadataPosition};
+use crate::metadata::image::{Broker, Image};
+use crate::metadata::request_id::RequestId;
+use crate::metadata::voters::VoterId;
+use crate::metadata_error::MetadataError;
+use crate::peers::{
+    BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
+    Probe, Probed,
+};
+use crate::raft::Quorum;
+use crate::request::ControllerRequest;
+
+/// The time for a response to a probe, which needs three round trips.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The time for a broker to create the log in which it votes.
+const PREPARE_MAX: Duration = Duration::from_secs(5);
+
+/// The pause between two probes. A killed process resets its connections shortly before its port refuses new ones.
+const PROBE_AGAIN: Duration = Duration::from_millis(20);
+
+/// The timeout of a request to fence a broker.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Debug)]
+pub struct ControllerServiceOptions {
+    pub broker: BrokerId,
+    pub liveness: LivenessOptions,
+    /// The metadata, original or copy.
+    pub metadata: MetadataHandle,
+    /// Asks which start of a broker answers at an address.
+    pub probe: Arc<dyn Probe>,
+    pub clock: Arc<dyn Clock>,
+    /// Calls certain brokers.
+    pub calls: Arc<dyn BrokerLink>,
+    /// This broker's part in the quorum.
+    pub quorum: Quorum,
+}
+
+/// Answers the calls of other brokers. Unless this broker is the controller, it replies with the controller's address to
+/// calls that only the controller can answer.
+pub struct ControllerService {
+    options: ControllerServiceOptions,
+    liveness: Mutex<Liveness>,
+    /// Locked from the last check of a broker's former start until the new one is registered, so that only one of two
+    /// processes with the same id can register.
+    registering: tokio::sync::Mutex<()>,
+    /// The state of this broker according to the controller.
+    status: OnceLock<watch::Receiver<BrokerStatus>>,
+}
+
+impl ControllerService {
+    /// Creates the service. Sessions start now.
+    pub fn new(options: ControllerServiceOptions) -> Self {
+        let now = options.clock.now();
+        let liveness = Mutex::new(Liveness::new(options.broker, options.liveness, now));
+        let (registering, status) = Default::default();
+        Self { options, liveness, registering, status }
+    }
+
+    /// Sets the source for whether the controller answers this broker's heartbeats. Only the first call has an effect.
+    pub fn follow_status(&self, status: watch::Receiver<BrokerStatus>) {
+        let _ = self.status.set(status);
+    }
+
+    fn describe_controller(&self) -> ControllerView {
+        let (image, status) = (self.image(), self.status.get());
+        let answers = status.is_some_and(|it| *it.borrow() != BrokerStatus::NoResponse);
+        ControllerView {
+            controller: image.controller(),
+            is_reachable: self.is_controller() || answers,
+            last: image.index(),
+            recovery: image.recovery(),
+        }
+    }
+
+    pub fn is_controller(&self) -> bool {
+        self.controls(&self.image())
+    }
+
+    /// Whether this broker is the controller according to `image`.
+    pub(super) fn controls(&self, image: &Image) -> bool {
+        image.controller() == self.options.broker
+    }
+
+    /// Probes a start of a broker at all its addresses. [`watch_brokers`](super::watch_brokers) acts on the verdict.
+    pub async fn examine(&self, broker: &Broker) -> Verdict {
+        let found = self.probe(broker).await;
+        let id = broker.id;
+        let verdict = self.liveness().judge(&self.image(), id, broker.incarnation, &found);
+        tracing::debug!(broker = %id, ?found, ?verdict, "probed a broker");
+        if verdict == Verdict::Dead {
+            if id == self.image().controller() {
+                self.quorum().controller_ended();
+            }
+            tracing::info!(broker = %id, "broker has stopped: its port refuses connections or belongs to another process");
+        }
+        verdict
+    }
+
+    /// Asks which start answers at each address of a broker.
+    pub(super) async fn probe(&self, broker: &Broker) -> Vec<Probed> {
+        let probe = |endpoint| self.options.probe.probe(endpoint, PROBE_TIMEOUT);
+        join_all(broker.endpoints.iter().cloned().map(probe)).await
+    }
+
+    /// Probes a broker whose connection was lost, until the verdict is clear or a short timeout ends.
+    async fn examine_lost(&self, broker: &Broker) {
+        let examine_again = async {
+            while self.examine(broker).await == Verdict::Unknown {
+                tokio::time::sleep(PROBE_AGAIN).await;
+            }
+        };
+        // A broker that does not answer is fenced when its session ends.
+        drop(tokio::time::timeout(PROBE_TIMEOUT, examine_again).await);
+    }
+
+    /// The requests that are due now. The image still names a controller that has resigned, but it can change nothing.
+    pub(super) fn due(&self) -> Vec<ControllerRequest> {
+        let due = self.liveness().tick(&self.image(), self.options.clock.now());
+        if self.quorum().is_in_charge() && !self.quorum().leads() { Vec::new() } else { due }
+    }
+
+    /// Submits the requests. A request that fails is due again after a second.
+    pub(super) async fn submit_all(&self, requests: Vec<ControllerRequest>) {
+        for request in requests {
+            if let ControllerRequest::ChangeFence { broker, .. } = &request {
+                if self.image().broker(*broker).is_some_and(|known| known.stopping) {
+                    tracing::info!(%broker, "broker has shut down: fencing it");
+                } else {
+                    tracing::warn!(%broker, "broker is dead or unreachable: fencing it");
+                }
+            }
+            if let Err(error) = self.metadata().submit(request, REQUEST_TIMEOUT).await {
+                tracing::warn!(%error, "cannot change the state of a broker");
+            }
+        }
+    }
+
+    /// Whether this broker must copy the metadata: it neither keeps it alone, nor does Raft send it. Raft does not tell a
+    /// former voter that it was replaced, but falls silent.
+    pub fn is_observer(&self, image: &Image) -> bool {
+        !self.controls(image) && !self.votes(image)
+            || self.quorum().is_in_charge() && !self.quorum().has_leader()
+    }
+
+    /// Whether this broker is writing metadata to its disk at this moment.
+    pub fn is_storing(&self) -> bool {
+        self.quorum().is_storing()
+    }
+
+    /// Ends this broker's part in the quorum, before it stops.
+    pub async fn leave_quorum(&self) {
+        self.quorum().stop().await;
+    }
+
+    /// Whether this broker is a voter according to `image`.
+    pub fn votes(&self, image: &Image) -> bool {
+        self.quorum().voter().is_some_and(|voter| image.voters().all().contains(&voter))
+    }
+
+    /// Starts all sessions anew: this broker has just become the controller after `former`, and got no heartbeats before.
+    pub(super) fn start_sessions(&self, former: BrokerId) {
+        let mut liveness = Liveness::new(self.options.broker, self.options.liveness, self.now());
+        liveness.succeed(&self.image(), former, self.quorum().leader_silence());
+        *self.liveness() = liveness;
+    }
+
+    pub(super) fn calls(&self) -> &dyn BrokerLink {
+        self.options.calls.as_ref()
+    }
+
+    pub(super) const fn broker(&self) -> BrokerId {
+        self.options.broker
+    }
+
+    pub(super) fn now(&self) -> Monotonic {
+        self.options.clock.now()
+    }
+
+    /// Asks another broker to become ready to vote.
+    pub(super) async fn prepare_voter(&self, broker: BrokerId) -> Result<VoterId, String> {
+        let prepared =
+            self.options.calls.call_broker(broker, ClusterCall::PrepareVoter, PREPARE_MAX);
+        match prepared.await {
+            Ok(ClusterReply::Voter(voter)) => Ok(voter),
+            Ok(ClusterReply::Failed(failure)) => Err(format!("broker {broker}: {failure}")),
+            Ok(other) => Err(format!("broker {broker}: unexpected reply {other:?}")),
+            Err(error) => Err(error.to_string()),
+        }
+    }
+
+    pub(super) const fn quorum(&self) -> &Quorum {
+        &self.options.quorum
+    }
+
+    pub(super) const fn metadata(&self) -> &MetadataHandle {
+        &self.options.metadata
+    }
+
+    pub(super) fn image(&self) -> Arc<Image> {
+        self.options.metadata.image()
+    }
+
+    async fn handle_call(&self, call: ClusterCall, timeout: Duration) -> ClusterReply {
+        match call {
+            ClusterCall::DescribeController => ClusterReply::Controller(self.describe_controller()),
+            ClusterCall::CheckDirectory { broker, directory } => {
+                let image = self.image();
+                let is_older = image.broker(broker).is_some_and(|it| is_older_copy(it, &directory));
+                ClusterReply::OlderCopy(is_older)
+            }
+            ClusterCall::Raft { to, message } => match self.quorum().receive(to, message).await {
+                Ok(answer) => ClusterReply::Raft(answer),
+                Err(message) => failed(ErrorCode::InvalidRequest, message),
+            },
+            ClusterCall::PrepareVoter => match self.quorum().prepare().await {
+                Ok(voter) => ClusterReply::Voter(voter),
+                Err(error) => failed(ErrorCode::StorageOffline, error.to_string()),
+            },
+            ClusterCall::SupportElection { to, last } => {
+                ClusterReply::Election(self.quorum().supports_election(to, last))
+            }
+            ClusterCall::Resigned => {
+                self.quorum().controller_ended();
+                ClusterReply::Noted
+            }
+            call if self.is_controller() => self.control(call, timeout).await,
+            _ => self.refer(),
+        }
+    }
+
+    /// Names the controller to a caller who took this broker for it.
+    fn refer(&self) -> ClusterReply {
+        let image = self.image();
+        // This broker was the controller, and does not know the next one yet.
+        let known = image.broker(image.controller()).filter(|it| it.id != self.options.broker);
+        ClusterReply::NotController {
+            controller: known.map(|broker| broker.id),
+            endpoints: known.map(|broker| broker.endpoints.clone()).unwrap_or_default(),
+        }
+    }
+
+    /// Answers a call to the controller.
+    async fn control(&self, call: ClusterCall, timeout: Duration) -> ClusterReply {
+        match call {
+            ClusterCall::Heartbeat(heartbeat) => {
+                // The session continues in any case: the caller is alive.
+                self.liveness().heartbeat(&self.image(), heartbeat.clone());
+                // The reply lets the caller serve reads that must be current, so no other controller may exist by now.
+                match self.quorum().confirm().await {
+                    Ok(()) => ClusterReply::Heartbeat(heartbeat.reply(&self.image())),
+                    Err(_) => self.refer(),
+                }
+            }
+            ClusterCall::ReportUsage(usage) => {
+                self.liveness().reported(&usage);
+                ClusterReply::Time(self.options.clock.wall())
+            }
+            ClusterCall::Submit { id, request } => self.submit(id, request, timeout).await,
+            ClusterCall::FetchMetadata { position, wait_max, bytes_max } => {
+                self.read(position, wait_max, bytes_max, timeout).await
+            }
+            _ => self.refer(),
+        }
+    }
+
+    async fn submit(&self, id: RequestId, request: Bytes, timeout: Duration) -> ClusterReply {
+        let request = match ControllerRequest::decode(request) {
+            Ok(request) => request,
+            Err(error) => {
+                let message = format!(
+                    "cannot decode the request, which a later release may have sent: {error}"
+                );
+                return failed(ErrorCode::UnsupportedVersion, message);
+            }
+        };
+        let result = match &request {
+            ControllerRequest::Register { registration }
+            | ControllerRequest::RegisterOlderCopy { registration, .. } => {
+                let _registering = match self.admit(registration).await {
+                    Ok(registering) => registering,
+                    Err(failure) => {
+                        tracing::warn!(%failure, "refused the registration of a broker");
+                        return ClusterReply::Failed(failure);
+                    }
+                };
+                if let Some(former) = self.to_confirm(&request) {
+                    return ClusterReply::ConfirmOlderCopy(former);
+                }
+                let examine = |broker: Broker| async move { self.examine(&broker).await };
+                fence_crashed(self.metadata(), examine).await;
+                let result = self.options.metadata.submit_as(id, request, timeout).await;
+                // A quarantine has to apply to the new start before that is unfenced.
+                self.submit_all(self.due()).await;
+                result.inspect_err(|error| {
+                    tracing::warn!(%error, "refused the registration of a broker");
+                })
+            }
+            ControllerRequest::ChangeFence { broker, fenced: false, .. } => {
+                let broker = *broker;
+                let result = self.options.metadata.submit_as(id, request, timeout).await;
+                result.inspect(
+                    |_| tracing::info!(%broker, "broker is up: it may lead and be in sync"),
+                )
+            }
+            ControllerRequest::RemoveBroker { broker, .. } => {
+                match self.check_removal(*broker).await {
+                    Ok(()) => self.options.metadata.submit_as(id, request, timeout).await,
+                    Err(refusal) => Err(refusal.into()),
+                }
+            }
+            _ => self.options.metadata.submit_as(id, request, timeout).await,
+        };
+        match &result {
+            // The caller sends the same request to the next controller.
+            Err(error) if error.code() == ErrorCode::OutcomeUnknown => {
+                return ClusterReply::Failed(failure(error));
+            }
+            Err(error) if error.is_lost_lead() => return self.refer(),
+            _ => {}
+        }
+        let image = self.image();
+        let result = result.map(|response| response.encode(image.metadata_version()));
+        ClusterReply::Submitted {
+            result: result.map_err(|error| failure(&error)),
+            index: image.index(),
+        }
+    }
+
+    /// Allows a new start of a broker to register once the former one has ended.
+    async fn admit(
+        &self,
+        registration: &Registration,
+    ) -> Result<tokio::sync::MutexGuard<'_, ()>, Failure> {
+        let image = self.image();
+        // A probe proves nothing here: if two brokers share their addresses, it may reach either of them.
+        if let Some(other) = predecessor(&image, registration).filter(|other| !other.fenced) {
+            let (broker, addresses) = (other.id, other.addresses());
+            let message = format!(
+                "broker {broker} has the same addresses, {addresses}, and its session has not ended; if it still runs, give \
+                 each broker addresses of its own in `listeners`"
+            );
+            return Err(Failure { code: ErrorCode::TimedOut, message });
+        }
+        let former = former_start(&image, registration);
+        // This broker has checked its own former start before it took part in the election.
+        let is_own = registration.incarnation == self.options.metadata.incarnation();
+        if let Some(former) = former.filter(|_| !is_own) {
+            let broker = former.id;
+            let refusal = match self.examine(former).await {
+                Verdict::Dead => None,
+                Verdict::Alive => {
+                    Some((ErrorCode::InstanceInUse, IdentityError::running(former).to_string()))
+                }
+                Verdict::Unknown => Some((
+                    ErrorCode::TimedOut,
+                    format!(
+                        "the former start of broker {broker} may still run: {} does not respond; retrying until its \
+                     session ends",
+                        former.addresses()
+                    ),
+                )),
+            };
+            if let Some((code, message)) = refusal {
+                return Err(Failure { code, message });
+            }
+        }
+        let registering = self.registering.lock().await;
+        let image_now = self.image();
+        if let Some(other) = former_start(&image_now, registration)
+            && Some(other.epoch) != former.map(|former| former.epoch)
+        {
+            // It may be a start that has died since it sent its request. The caller's next attempt examines it.
+            let message = "another process has just registered with the same id; retrying in case it has ended".to_owned();
+            return Err(Failure { code: ErrorCode::TimedOut, message });
+        }
+        Ok(registering)
+    }
+
+    /// The epoch that a registration with an older copy of a disk must name, unless it does so already.
+    ///
+    /// A dead start's registration may arrive after its successor's. It lacks the successor's mark, so intact disks would
+    /// count as older copies. Only a process that still runs can repeat the successor's epoch. A successor whose
+    /// registration has timed out and is committed later is not seen here.
+    fn to_confirm(&self, request: &ControllerRequest) -> Option<BrokerEpoch> {
+        let (registration, named) = match request {
+            ControllerRequest::Register { registration } => (registration, None),
+            ControllerRequest::RegisterOlderCopy { registration, former } => {
+                (registration, Some(*former))
+            }
+            _ => return None,
+        };
+        let image = self.image();
+        let former = former_start(&image, registration)?;
+        let is_older = registration.directories.iter().any(|it| is_older_copy(former, it));
+        (is_older && named != Some(former.epoch)).then_some(former.epoch)
+    }
+
+    /// Refuses to remove a broker that answers. It may be fenced only because it is starting. One that has just died is fenced
+    /// at once, so that it can be removed.
+    async fn check_removal(&self, broker: BrokerId) -> Result<(), Refusal> {
+        let image = self.image();
+        let Some(known) = image.broker(broker) else { return Ok(()) };
+        match self.examine(known).await {
+            Verdict::Alive => {
+                return Err(Refusal::LiveBroker { broker, addresses: known.addresses() });
+            }
+            Verdict::Dead if !known.fenced => {
+                self.submit_all(self.due()).await;
+            }
+            Verdict::Dead | Verdict::Unknown => {}
+        }
+        Ok(())
+    }
+
+    /// Waits up to `wait_max` for an entry after `position`.
+    async fn read(
+        &self,
+        position: MetadataPosition,
+        wait_max: Duration,
+        bytes_max: usize,
+        timeout: Duration,
+    ) -> ClusterReply {
+        if let MetadataPosition::After { last } = position {
+            let mut newest = self.options.metadata.subscribe();
+            let newer = newest.wait_for(|image| image.index() != last.index);
+            // Without a newer entry the reply is empty, which still shows that the controller is alive.
+            drop(tokio::time::timeout(wait_max.min(timeout), newer).await);
+        }
+        let mut part = self.options.metadata.read_after(position, bytes_max, timeout).await;
+        if let Ok(MetadataPart::Unknown { .. }) = part {
+            // The caller may have got later entries from the next controller.
+            if self.quorum().confirm().await.is_err() {
+                return self.refer();
+            }
+            part = self.options.metadata.read_after(position, bytes_max, timeout).await;
+        }
+        match part {
+            Ok(part) => ClusterReply::Metadata { part, last: self.image().index() },
+            Err(error) => ClusterReply::Failed(failure(&error)),
+        }
+    }
+
+    pub(super) fn liveness(&self) -> MutexGuard<'_, Liveness> {
+        // The state is consistent even after a panic, because no step leaves it half changed.
+        self.liveness.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl CallHandler for ControllerService {
+    fn answer(&self, call: ClusterCall, timeout: Duration) -> BoxFuture<'_, ClusterReply> {
+        self.handle_call(call, timeout).boxed()
+    }
+
+    fn disconnected(&self, incarnation: u64) -> BoxFuture<'_, ()> {
+        let image = self.image();
+        let lost = image.brokers().find(|broker| broker.incarnation == incarnation).cloned();
+        async move {
+            let Some(broker) = lost else { return };
+            if self.is_controller() {
+                self.examine_lost(&broker).await;
+                self.submit_all(self.due()).await;
+            } else if broker.id == self.image().controller() {
+                self.examine_lost(&broker).await;
+            }
+        }
+        .boxed()
+    }
+}
+
+/// Sends calls to the controller: directly if it is this broker, else through `others`.
+#[derive(Debug)]
+pub struct ControllerRoute {
+    pub here: Arc<ControllerService>,
+    pub others: Arc<dyn ControllerLink>,
+}
+
+impl ControllerLink for ControllerRoute {
+    /// The metadata of a former controller may still name it. Others then know the next one.
+    fn is_here(&self) -> bool {
+        let quorum = self.here.quorum();
+        self.here.is_controller() && (!quorum.is_in_charge() || quorum.leads_majority())
+    }
+
+    fn call(
+        &self,
+        call: ClusterCall,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<ClusterReply, PeerError>> {
+        if self.is_here() {
+            self.here.handle_call(call, timeout).map(Ok).boxed()
+        } else {
+            self.others.call(call, timeout)
+        }
+    }
+}
+
+impl fmt::Debug for ControllerService {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ControllerService").field("options", &self.options).finish_non_exhaustive()
+    }
+}
+
+/// The registered start that `registration` would replace.
+fn former_start<'a>(image: &'a Image, registration: &Registration) -> Option<&'a Arc<Broker>> {
+    let holds = |broker: &&Arc<Broker>| {
+        let mut directories = registration.directories.iter();
+        broker.id == registration.broker
+            || directories.any(|one| broker.directories.contains(&one.id))
+    };
+    let mut others = image.brokers().filter(|known| known.incarnation != registration.incarnation);
+    others.find(holds).or_else(|| predecessor(image, registration))
+}
+
+fn failed(code: ErrorCode, message: String) -> ClusterReply {
+    ClusterReply::Failed(Failure { code, message })
+}
+
+fn failure(error: &MetadataError) -> Failure {
+    Failure { code: error.code(), message: error.to_string() }
+}

@@ -1,0 +1,112 @@
+//! Checks the sessions and the health of all brokers on the controller.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use thalweg_protocol::BrokerId;
+use tokio::time::{Interval, MissedTickBehavior};
+use tokio_util::sync::CancellationToken;
+
+use super::service::ControllerService;
+use crate::liveness::HEARTBEAT_INTERVAL;
+use crate::metadata::image::{Broker, Image};
+use crate::metadata::sickness::Sickness;
+
+/// The interval in which the controller tries a new connection to each broker.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The time in which a controller that has resigned holds no election.
+const RESIGNED_PAUSE: Duration = Duration::from_secs(30);
+
+/// Fences dead brokers and puts sick brokers in quarantine, until `stop`. Does nothing while this is the only broker or
+/// not the controller.
+pub async fn watch_brokers(service: &ControllerService, stop: &CancellationToken) {
+    let watch = async {
+        let mut newest = service.metadata().subscribe();
+        loop {
+            let mut former = BrokerId::NONE;
+            let has_work = |image: &Arc<Image>| {
+                if !service.controls(image) {
+                    former = image.controller();
+                }
+                image.brokers().len() > 1 && service.controls(image)
+            };
+            // The metadata outlives this task, unless the broker shuts down.
+            if newest.wait_for(has_work).await.is_err() {
+                return;
+            }
+            service.start_sessions(former);
+            check_sessions(service).await;
+        }
+    };
+    stop.run_until_cancelled(watch).await;
+}
+
+/// Checks all sessions periodically while this is the controller and there are other brokers. Probes and requests run
+/// concurrently, so that neither a silent broker nor a slow disk of the metadata log delays a check.
+async fn check_sessions(service: &ControllerService) {
+    let (mut ticks, mut probes) = (interval(HEARTBEAT_INTERVAL), interval(PROBE_INTERVAL));
+    let mut running = FuturesUnordered::new();
+    running.extend(others(service).into_iter().map(|broker| examine(service, broker).boxed()));
+    let mut sick = BTreeMap::new();
+    while service.is_controller() && service.image().brokers().len() > 1 {
+        tokio::select! {
+            _ = ticks.tick() => {
+                running.push(service.submit_all(service.due()).boxed());
+                log_quarantines(service, &mut sick);
+                resign_if_sick(service);
+            }
+            _ = probes.tick() => {
+                running.extend(others(service).into_iter().map(|broker| probe(service, broker).boxed()));
+            }
+            Some(()) = running.next() => {}
+        }
+    }
+}
+
+/// Fences a broker at once that has died while no controller was running.
+async fn examine(service: &ControllerService, broker: Arc<Broker>) {
+    service.examine(&broker).await;
+    service.submit_all(service.due()).await;
+}
+
+async fn probe(service: &ControllerService, broker: Arc<Broker>) {
+    let found = service.probe(&broker).await;
+    service.liveness().probed(broker.id, broker.incarnation, &found);
+}
+
+fn resign_if_sick(service: &ControllerService) {
+    let reason = service.liveness().reason_to_resign(&service.image());
+    if let Some(reason) = reason.filter(|_| service.quorum().leads_majority()) {
+        tracing::warn!(reason, "this broker resigns as the controller");
+        service.quorum().step_down(RESIGNED_PAUSE);
+    }
+}
+
+/// Logs the changes since `before`, and updates it.
+fn log_quarantines(service: &ControllerService, before: &mut BTreeMap<BrokerId, Sickness>) {
+    let sick = service.liveness().sick().clone();
+    for (broker, reason) in sick.iter().filter(|(broker, it)| before.get(broker) != Some(it)) {
+        let advice = reason.advice();
+        tracing::warn!(%broker, %reason, advice, "broker is in quarantine: others take over its partitions");
+    }
+    for broker in before.keys().filter(|broker| !sick.contains_key(broker)) {
+        tracing::info!(%broker, "broker has left its quarantine");
+    }
+    *before = sick;
+}
+
+/// The brokers that are not fenced, except the controller.
+fn others(service: &ControllerService) -> Vec<Arc<Broker>> {
+    let image = service.image();
+    image.live_brokers().filter(|broker| broker.id != service.broker()).cloned().collect()
+}
+
+fn interval(period: Duration) -> Interval {
+    let mut interval = tokio::time::interval(period);
+    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    interval
+}

@@ -1,0 +1,430 @@
+//! The state of the cluster (brokers, topics, partitions) as of one index of the metadata log.
+//!
+//! A published [`Image`] is immutable. A change creates the next image, which shares all unchanged parts. Only `replay`
+//! creates changes, and only from records.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
+    TopicId, TopicName, TopicPartition, number,
+};
+
+use super::entry_id::{MetadataIndex, Term};
+use super::field::fields;
+use super::request_id::{AnsweredRequest, RequestId};
+use super::sickness::Sickness;
+use super::voters::Voters;
+
+number! {
+    /// Increases with every change of a partition's entry. A leader's ISR proposal contains the epoch that it knows.
+    PartitionEpoch(i32)
+}
+
+impl PartitionEpoch {
+    pub const FIRST: Self = Self::new(0);
+
+    /// The next epoch. Saturates at the maximum.
+    #[must_use]
+    pub const fn next(self) -> Self {
+        Self::new(self.get().saturating_add(1))
+    }
+}
+
+/// The name of the setting that [`Topic::insync_replicas_min`] reads.
+pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
+
+/// A topic's settings that differ from the defaults, by name.
+pub type Configs = BTreeMap<String, String>;
+
+fields! {
+    /// The address for clients of one listener of a broker.
+    pub struct Endpoint {
+        pub listener: String,
+        pub host: String,
+        pub port: u16,
+    }
+
+    pub struct Replica {
+        pub broker: BrokerId,
+        /// The log directory that contains its folder; [`DirectoryId::NONE`] until the broker has created the folder.
+        /// Once this is set, a missing folder means a missing disk, and the folder is never created again.
+        pub directory: DirectoryId,
+    }
+
+    /// The end of a replica's log, as its broker reported it for an election.
+    pub struct ReplicaEnd {
+        pub broker: BrokerId,
+        pub last_epoch: LeaderEpoch,
+        pub log_end: Offset,
+    }
+
+    /// A broker that was removed from the cluster.
+    pub struct RemovedBroker {
+        pub id: BrokerId,
+        /// The epoch of its last registration.
+        pub epoch: BrokerEpoch,
+        /// Its log directories. A broker that returns with one of them is refused.
+        pub directories: Vec<DirectoryId>,
+    }
+
+    /// One partition of a topic.
+    ///
+    /// Invariants: `isr`, `eligible` and `unclean` are disjoint subsets of the replicas; the ISR is empty only while
+    /// there is no leader.
+    pub struct Partition {
+        pub index: PartitionIndex,
+        /// All replicas, the preferred leader first. No broker appears twice.
+        pub replicas: Vec<Replica>,
+        pub isr: Vec<BrokerId>,
+        /// The leader, a member of `isr`, or [`BrokerId::NONE`].
+        pub leader: BrokerId,
+        /// Increases with every change of leader and with every start of the leader; never decreases.
+        pub leader_epoch: LeaderEpoch,
+        /// Increases with every change of leader, epoch, replicas or one of the lists; never decreases.
+        pub partition_epoch: PartitionEpoch,
+        /// Eligible leader replicas: they left the ISR when it fell below `min.insync.replicas`, and lack no committed
+        /// record. One of them is elected if no in-sync replica is alive.
+        pub eligible: Vec<BrokerId> = since 2 else Vec::new(),
+        /// Replicas of a `replicated` topic that lost their eligibility through an unclean stop: they may lack
+        /// committed records. One of them is elected only if no replica is eligible any more.
+        pub unclean: Vec<BrokerId> = since 2 else Vec::new(),
+        /// Replicas that were electable when their brokers started, and have neither led nor joined the ISR since. Their
+        /// disks may have lost records, so they lead only after a comparison. While there is a leader, all are eligible.
+        pub recovering: Vec<BrokerId> = since 2 else Vec::new(),
+        /// The reported log ends of unclean and recovering replicas, and of others while those wait for a comparison.
+        pub unclean_ends: Vec<ReplicaEnd> = since 2 else Vec::new(),
+        /// The last epoch whose leader may have lacked committed records, or [`LeaderEpoch::UNCHECKED`].
+        pub unclean_epoch: LeaderEpoch = since 2 else LeaderEpoch::UNCHECKED,
+        /// Whether electable replicas may have unsynced committed records, because the topic was `replicated` before. Until
+        /// the leader reports that they have synced them, an unclean stop has the same effect as in a `replicated` topic.
+        pub awaits_sync: bool = since 2 else false,
+    }
+}
+
+impl Partition {
+    /// A new partition with all replicas in sync, led by the first.
+    pub fn new(index: PartitionIndex, replicas: Vec<Replica>) -> Self {
+        let isr: Vec<BrokerId> = replicas.iter().map(|replica| replica.broker).collect();
+        Self {
+            index,
+            replicas,
+            leader: isr.first().copied().unwrap_or(BrokerId::NONE),
+            isr,
+            leader_epoch: LeaderEpoch::FIRST,
+            partition_epoch: PartitionEpoch::FIRST,
+            eligible: Vec::new(),
+            unclean: Vec::new(),
+            recovering: Vec::new(),
+            unclean_ends: Vec::new(),
+            unclean_epoch: LeaderEpoch::UNCHECKED,
+            awaits_sync: false,
+        }
+    }
+
+    pub fn replica(&self, broker: BrokerId) -> Option<&Replica> {
+        self.replicas.iter().find(|replica| replica.broker == broker)
+    }
+
+    /// The brokers that hold replicas, the preferred leader first.
+    pub fn brokers(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        self.replicas.iter().map(|replica| replica.broker)
+    }
+
+    /// Whether the broker's replica is in sync or eligible.
+    pub fn is_electable(&self, broker: BrokerId) -> bool {
+        self.isr.contains(&broker) || self.eligible.contains(&broker)
+    }
+
+    /// Whether the next leader depends on the log ends of recovering replicas.
+    pub fn awaits_comparison(&self) -> bool {
+        self.leader == BrokerId::NONE && !self.recovering.is_empty()
+    }
+
+    /// The last epoch and the log end that the broker has reported. Of two logs, the one with the larger pair goes further.
+    pub fn reported_end(&self, broker: BrokerId) -> Option<(LeaderEpoch, Offset)> {
+        let end = self.unclean_ends.iter().find(|end| end.broker == broker)?;
+        Some((end.last_epoch, end.log_end))
+    }
+
+    /// A broker that has reported a log that goes further than the reported log of `broker`.
+    pub fn further_than(&self, broker: BrokerId) -> Option<BrokerId> {
+        let own = self.reported_end(broker)?;
+        self.brokers().find(|other| self.reported_end(*other) > Some(own))
+    }
+
+    /// Whether a replica is missing from the ISR.
+    pub fn is_under_replicated(&self) -> bool {
+        self.isr.len() < self.replicas.len()
+    }
+}
+
+/// A registered broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Broker {
+    pub id: BrokerId,
+    /// The epoch of its last registration. Each start gets a new one.
+    pub epoch: BrokerEpoch,
+    /// The random number of this start; 0 if the broker sent none.
+    pub incarnation: u64,
+    /// Its addresses, one for each listener.
+    pub endpoints: Vec<Endpoint>,
+    pub rack: Option<String>,
+    pub release: String,
+    /// The newest version of the metadata's records that it supports.
+    pub metadata_version_max: u16,
+    /// All its log directories, including those that are offline.
+    pub directories: Vec<DirectoryId>,
+    /// The last mark of each directory. A directory without its mark is an older copy of the disk.
+    pub marks: Vec<(DirectoryId, u64)>,
+    /// Directories that are unusable. Their replicas are not elected.
+    pub offline: Vec<DirectoryId>,
+    /// Directories that are full or slow. Their replicas lead only if no other in-sync replica can.
+    pub troubled: Vec<DirectoryId>,
+    /// Why it is in quarantine, in which all its directories count as troubled. Always `None` below metadata version 4.
+    pub sickness: Option<Sickness>,
+    /// Whether it is excluded from leading and from ISRs, because its heartbeats stopped or because it has not caught
+    /// up yet.
+    pub fenced: bool,
+    /// Whether this start was unfenced at any time, so that the controller has acted on the first report about its logs.
+    pub was_unfenced: bool,
+    /// Whether it is shutting down: it gets no leaderships.
+    pub stopping: bool,
+    /// Directories that were older copies of their disks at registration. All replicas in them lost their eligibility.
+    pub older_copies: Vec<DirectoryId>,
+}
+
+impl Broker {
+    /// All its addresses, for messages.
+    pub fn addresses(&self) -> String {
+        let each = self.endpoints.iter().map(|at| format!("{}:{}", at.host, at.port));
+        each.collect::<Vec<_>>().join(", ")
+    }
+
+    /// The address for clients of `listener`.
+    pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
+        self.endpoints.iter().find(|endpoint| endpoint.listener == listener)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Topic {
+    pub id: TopicId,
+    pub name: TopicName,
+    /// Whether it belongs to the brokers, like `__consumer_offsets`.
+    pub internal: bool,
+    /// Its settings that differ from the defaults.
+    pub configs: Arc<Configs>,
+    /// Its partitions; the position equals the index.
+    pub partitions: Vec<Arc<Partition>>,
+}
+
+impl Topic {
+    /// `min.insync.replicas` as stored with the topic. Leader and controller must decide by the same value, so it
+    /// always comes from the image.
+    pub fn insync_replicas_min(&self) -> usize {
+        let stored = self.configs.get(MIN_INSYNC_REPLICAS);
+        stored.and_then(|text| text.parse().ok()).unwrap_or(1)
+    }
+
+    pub fn partition(&self, index: PartitionIndex) -> Option<&Arc<Partition>> {
+        self.partitions.get(usize::try_from(index.get()).ok()?)
+    }
+}
+
+/// The state of the cluster as of one index of the metadata log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Image {
+    pub(crate) cluster: ClusterId,
+    pub(crate) metadata_version: u16,
+    /// The broker that owns the metadata log.
+    pub(crate) controller: BrokerId,
+    pub(crate) voters: Arc<Voters>,
+    /// The voters that an operator wants, in ascending order; empty if the controller chooses.
+    pub(crate) chosen_voters: Vec<BrokerId>,
+    /// The number of times that the cluster was recovered from a copy of its metadata.
+    pub(crate) recovery: u32,
+    pub(crate) index: MetadataIndex,
+    pub(crate) term: Term,
+    /// The last entry that changed more than `index` and `term`.
+    pub(crate) changed: MetadataIndex,
+    pub(crate) brokers: Arc<BTreeMap<BrokerId, Arc<Broker>>>,
+    /// In order of removal. An operator removes each, so they are few.
+    pub(crate) removed: Arc<Vec<RemovedBroker>>,
+    pub(crate) topics: Arc<BTreeMap<TopicId, Arc<Topic>>>,
+    pub(crate) names: Arc<BTreeMap<TopicName, TopicId>>,
+    /// The ids of recently deleted topics, in order of deletion.
+    pub(crate) deleted: Arc<VecDeque<TopicId>>,
+    /// Responses to recent requests that changed the metadata, in order.
+    pub(crate) answered: Arc<VecDeque<AnsweredRequest>>,
+    /// The first producer id that is not reserved yet.
+    pub(crate) producer_next: ProducerId,
+    /// The largest broker epoch that was ever assigned.
+    pub(crate) broker_epoch_last: BrokerEpoch,
+    pub(crate) partition_count: usize,
+}
+
+impl Default for Image {
+    fn default() -> Self {
+        Self {
+            cluster: ClusterId::NONE,
+            metadata_version: 0,
+            controller: BrokerId::NONE,
+            voters: Arc::default(),
+            chosen_voters: Vec::new(),
+            recovery: 0,
+            index: MetadataIndex::ZERO,
+            term: Term::default(),
+            changed: MetadataIndex::ZERO,
+            brokers: Arc::default(),
+            removed: Arc::default(),
+            topics: Arc::default(),
+            names: Arc::default(),
+            deleted: Arc::default(),
+            answered: Arc::default(),
+            producer_next: ProducerId::new(0),
+            broker_epoch_last: BrokerEpoch::new(0),
+            partition_count: 0,
+        }
+    }
+}
+
+impl Image {
+    /// Whether no cluster exists yet.
+    pub fn is_empty(&self) -> bool {
+        self.cluster == ClusterId::NONE
+    }
+
+    /// The cluster's id; [`ClusterId::NONE`] while the image is empty.
+    pub const fn cluster(&self) -> ClusterId {
+        self.cluster
+    }
+
+    /// The version of the metadata's records that all brokers of the cluster support.
+    pub const fn metadata_version(&self) -> u16 {
+        self.metadata_version
+    }
+
+    /// The broker that decides about changes: the leader of the quorum, or the broker that formed the cluster.
+    pub const fn controller(&self) -> BrokerId {
+        self.controller
+    }
+
+    /// The broker without which no leader can be elected, or [`BrokerId::NONE`] if the voters can replace the controller.
+    pub fn sole_controller(&self) -> BrokerId {
+        if self.voters.all().len() > 1 { BrokerId::NONE } else { self.controller }
+    }
+
+    /// The brokers that keep the metadata together. Empty while one broker alone keeps it.
+    pub fn voters(&self) -> &Voters {
+        &self.voters
+    }
+
+    /// The brokers that keep the metadata: the voters, or the controller alone. In ascending order.
+    pub fn voting_brokers(&self) -> Vec<BrokerId> {
+        if !self.voters.is_quorum() {
+            return vec![self.controller];
+        }
+        let mut brokers: Vec<BrokerId> = self.voters.all().iter().map(|it| it.broker).collect();
+        brokers.dedup();
+        brokers
+    }
+
+    /// The voters that an operator wants, in ascending order; empty if the controller chooses.
+    pub fn chosen_voters(&self) -> &[BrokerId] {
+        &self.chosen_voters
+    }
+
+    /// The number of times that the cluster was recovered from a copy of its metadata. Metadata with a lower number is
+    /// outdated, even if its index is higher.
+    pub const fn recovery(&self) -> u32 {
+        self.recovery
+    }
+
+    /// The last entry that changed the cluster. A plan is only valid for an image with the same value.
+    pub const fn changed(&self) -> MetadataIndex {
+        self.changed
+    }
+
+    /// The last entry of the metadata log that this image includes.
+    pub const fn index(&self) -> MetadataIndex {
+        self.index
+    }
+
+    pub const fn term(&self) -> Term {
+        self.term
+    }
+
+    /// The controller's response to a recent request that changed the metadata.
+    pub(crate) fn response_to(&self, id: RequestId) -> Option<&Bytes> {
+        let answered = self.answered.iter().rev().find(|answered| answered.id == id);
+        answered.map(|answered| &answered.response)
+    }
+
+    /// Whether the topic was deleted, so that a leftover folder of it can be removed. Only the last few thousand
+    /// deletions are remembered.
+    pub fn was_deleted(&self, topic: TopicId) -> bool {
+        self.deleted.contains(&topic)
+    }
+
+    /// All brokers, by id.
+    pub fn brokers(&self) -> impl ExactSizeIterator<Item = &Arc<Broker>> {
+        self.brokers.values()
+    }
+
+    /// The brokers that are not fenced, by id.
+    pub fn live_brokers(&self) -> impl Iterator<Item = &Arc<Broker>> {
+        self.brokers.values().filter(|broker| !broker.fenced)
+    }
+
+    pub fn broker(&self, id: BrokerId) -> Option<&Arc<Broker>> {
+        self.brokers.get(&id)
+    }
+
+    /// The brokers that were removed from the cluster, in order of removal.
+    pub(crate) fn removed_brokers(&self) -> &[RemovedBroker] {
+        &self.removed
+    }
+
+    /// All topics, by name.
+    pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.names.values().filter_map(|id| self.topics.get(id))
+    }
+
+    pub fn topic_count(&self) -> usize {
+        self.topics.len()
+    }
+
+    /// The number of partitions in all topics.
+    pub const fn partition_count(&self) -> usize {
+        self.partition_count
+    }
+
+    pub fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
+        self.topics.get(&id)
+    }
+
+    pub fn topic_named(&self, name: &str) -> Option<&Arc<Topic>> {
+        // An invalid topic name cannot name a topic.
+        let id = self.names.get(&TopicName::new(name).ok()?)?;
+        self.topics.get(id)
+    }
+
+    pub fn partition(&self, at: TopicPartition) -> Option<&Arc<Partition>> {
+        self.topic(at.topic)?.partition(at.partition)
+    }
+
+    /// Every partition with its topic, by topic id.
+    pub fn partitions(&self) -> impl Iterator<Item = (&Arc<Topic>, &Arc<Partition>)> {
+        self.topics
+            .values()
+            .flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)))
+    }
+
+    /// The first producer id that is not reserved yet.
+    pub const fn producer_next(&self) -> ProducerId {
+        self.producer_next
+    }
+}

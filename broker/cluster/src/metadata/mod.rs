@@ -1,0 +1,14 @@
+//! The metadata as values: its records, the image that results from them, and their encoding. Pure.
+
+pub(crate) mod delta;
+pub(crate) mod entry_id;
+pub(crate) mod field;
+pub(crate) mod image;
+pub(crate) mod record;
+pub(crate) mod record_error;
+pub(crate) mod replay;
+pub(crate) mod replay_error;
+pub(crate) mod request_id;
+pub(crate) mod sickness;
+pub(crate) mod snapshot;
+pub(crate) mod voters;

@@ -1,0 +1,437 @@
+//! Applies records to images. No other code changes an image, neither live nor at restart.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicId, TopicPartition};
+
+use super::entry_id::{MetadataIndex, Term};
+use super::image::{Broker, Image, Partition, RemovedBroker, Topic};
+use super::record::{
+    AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered, ClusterCreated,
+    ClusterRecovered, DirectoryAssigned, DirectoryRegistered, METADATA_VERSION, PartitionChanged,
+    PartitionsAdded, ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, TopicConfigChanged,
+    TopicCreated,
+};
+use super::replay_error::ReplayError;
+use super::request_id::AnsweredRequest;
+
+/// The number of deleted topics that are remembered, for brokers that were offline.
+const DELETED_MAX: usize = 10_000;
+
+/// The number of responses that are remembered. A broker repeats a request within seconds.
+const ANSWERED_MAX: usize = 1_024;
+
+impl Image {
+    /// Applies all records of an entry and returns the next image, or an error if one does not fit. Live records are
+    /// reduced to what their stored form contains, so that a restart leads to the same image.
+    pub fn with_entry(
+        &self,
+        index: MetadataIndex,
+        term: Term,
+        records: &[Record],
+    ) -> Result<Self, ReplayError> {
+        let mut next = self.clone();
+        for record in records {
+            let version = record.version_after(next.metadata_version);
+            if (1..METADATA_VERSION).contains(&version) {
+                let stored = record.in_version(version);
+                next.replay(&stored.map_err(|_| ReplayError::Version { found: version })?)?;
+            } else {
+                next.replay(record)?;
+            }
+        }
+        next.index = index;
+        next.term = term;
+        if records.iter().any(Record::affects_plans) {
+            next.changed = index;
+        }
+        Ok(next)
+    }
+
+    /// Applies one record. After an error the image may be half changed and must be discarded.
+    pub(crate) fn replay(&mut self, record: &Record) -> Result<(), ReplayError> {
+        match record {
+            Record::ClusterCreated(record) => self.create_cluster(record),
+            Record::BrokerRegistered(record) => self.register_broker(record),
+            Record::BrokerFenceChanged(record) => self.change_fence(record),
+            Record::DirectoryRegistered(record) => self.register_directory(record),
+            Record::LeaderEpochsRaised(record) => {
+                self.raise_leader_epochs(record.broker);
+                Ok(())
+            }
+            Record::TopicCreated(record) => self.create_topic(record),
+            Record::PartitionsAdded(record) => self.add_partitions(record),
+            Record::TopicConfigChanged(record) => self.change_config(record),
+            Record::TopicDeleted(record) => self.delete_topic(record.topic),
+            Record::TopicsGone(record) => {
+                self.remember_deleted(&record.topics);
+                Ok(())
+            }
+            Record::RequestsAnswered(record) => {
+                self.remember_answers(&record.answers);
+                Ok(())
+            }
+            Record::PartitionChanged(record) => self.change_partition(record),
+            Record::DirectoryAssigned(record) => self.assign_directories(record),
+            Record::ProducerIdsReserved(record) => self.reserve_producer_ids(record),
+            Record::MetadataVersionRaised(record) => self.raise_metadata_version(record.version),
+            Record::ControllerChanged(record) => {
+                self.controller = record.controller;
+                Ok(())
+            }
+            Record::VotersChanged(record) => {
+                self.voters = Arc::new(record.voters.clone());
+                Ok(())
+            }
+            Record::VotersChosen(record) => {
+                self.chosen_voters.clone_from(&record.brokers);
+                Ok(())
+            }
+            Record::BrokerRemoved(record) => {
+                self.remove_broker(&record.removed);
+                Ok(())
+            }
+            Record::BrokerChanged(record) => self.change_broker(record),
+            Record::SicknessChanged(record) => {
+                self.registered_mut("SicknessChanged", record.broker, record.epoch)?.sickness =
+                    record.sickness;
+                Ok(())
+            }
+            Record::ClusterRecovered(record) => self.recover(record),
+        }
+    }
+
+    fn create_cluster(&mut self, record: &ClusterCreated) -> Result<(), ReplayError> {
+        if !self.is_empty() {
+            return Err(ReplayError::ClusterExists { old: self.cluster, new: record.cluster });
+        }
+        self.raise_metadata_version(record.metadata_version)?;
+        self.cluster = record.cluster;
+        self.controller = record.controller;
+        Ok(())
+    }
+
+    fn raise_metadata_version(&mut self, found: u16) -> Result<(), ReplayError> {
+        if !(1..=METADATA_VERSION).contains(&found) || found <= self.metadata_version {
+            return Err(ReplayError::Version { found });
+        }
+        self.metadata_version = found;
+        Ok(())
+    }
+
+    fn recover(&mut self, record: &ClusterRecovered) -> Result<(), ReplayError> {
+        if record.recovery <= self.recovery {
+            return Err(ReplayError::Recovery { old: self.recovery, new: record.recovery });
+        }
+        self.recovery = record.recovery;
+        self.controller = record.controller;
+        self.broker_epoch_last = self.broker_epoch_last.max(record.broker_epoch);
+        Ok(())
+    }
+
+    fn register_broker(&mut self, record: &BrokerRegistered) -> Result<(), ReplayError> {
+        let (broker, epoch) = (record.broker, record.epoch);
+        let old = self.broker_epoch_last;
+        if epoch <= old {
+            return Err(ReplayError::BrokerEpoch { broker, old, new: epoch });
+        }
+        self.broker_epoch_last = epoch;
+        if self.controller == BrokerId::NONE {
+            self.controller = broker;
+        }
+        let registered = Broker {
+            id: broker,
+            epoch,
+            incarnation: record.incarnation,
+            endpoints: record.endpoints.clone(),
+            rack: record.rack.clone(),
+            release: record.release.clone(),
+            metadata_version_max: record.metadata_version_max,
+            directories: record.directories.clone(),
+            marks: record.marks.clone(),
+            offline: record.offline.clone(),
+            troubled: record.troubled.clone(),
+            sickness: None,
+            fenced: record.fenced,
+            was_unfenced: !record.fenced,
+            stopping: record.stopping,
+            older_copies: record.older_copies.clone(),
+        };
+        Arc::make_mut(&mut self.brokers).insert(broker, Arc::new(registered));
+        Ok(())
+    }
+
+    fn change_fence(&mut self, record: &BrokerFenceChanged) -> Result<(), ReplayError> {
+        let known = self.registered_mut("BrokerFenceChanged", record.broker, record.epoch)?;
+        known.fenced = record.fenced;
+        known.was_unfenced |= !record.fenced;
+        Ok(())
+    }
+
+    fn change_broker(&mut self, record: &BrokerChanged) -> Result<(), ReplayError> {
+        let known = self.registered_mut("BrokerChanged", record.broker, record.epoch)?;
+        known.stopping = record.stopping;
+        known.offline.clone_from(&record.offline);
+        known.troubled.clone_from(&record.troubled);
+        Ok(())
+    }
+
+    /// Removes the registration that the record names. In a snapshot there may be none, or a later one: another broker may have
+    /// got the same number.
+    fn remove_broker(&mut self, removed: &RemovedBroker) {
+        self.broker_epoch_last = self.broker_epoch_last.max(removed.epoch);
+        let is_meant = |known: &Arc<Broker>| known.epoch <= removed.epoch;
+        if self.brokers.get(&removed.id).is_some_and(is_meant) {
+            Arc::make_mut(&mut self.brokers).remove(&removed.id);
+        }
+        Arc::make_mut(&mut self.removed).push(removed.clone());
+    }
+
+    fn register_directory(&mut self, record: &DirectoryRegistered) -> Result<(), ReplayError> {
+        let known = self.broker_mut("DirectoryRegistered", record.broker)?;
+        if !known.directories.contains(&record.directory) {
+            known.directories.push(record.directory);
+        }
+        Ok(())
+    }
+
+    fn raise_leader_epochs(&mut self, broker: BrokerId) {
+        let leads = |topic: &Topic| topic.partitions.iter().any(|one| one.leader == broker);
+        for topic in Arc::make_mut(&mut self.topics).values_mut() {
+            if !leads(topic) {
+                continue;
+            }
+            let led = Arc::make_mut(topic).partitions.iter_mut();
+            for partition in led.filter(|partition| partition.leader == broker) {
+                let partition = Arc::make_mut(partition);
+                partition.leader_epoch = partition.leader_epoch.next();
+                partition.partition_epoch = partition.partition_epoch.next();
+            }
+        }
+    }
+
+    fn create_topic(&mut self, record: &TopicCreated) -> Result<(), ReplayError> {
+        let (id, name) = (record.topic, &record.name);
+        if self.topics.contains_key(&id) || self.names.contains_key(name) {
+            return Err(ReplayError::TopicExists { topic: id, name: name.clone() });
+        }
+        let mut topic = Topic {
+            id,
+            name: name.clone(),
+            internal: record.internal,
+            configs: Arc::new(record.configs.clone()),
+            partitions: Vec::with_capacity(record.partitions.len()),
+        };
+        append_partitions(&mut topic, &record.partitions)?;
+        self.partition_count += topic.partitions.len();
+        Arc::make_mut(&mut self.topics).insert(id, Arc::new(topic));
+        Arc::make_mut(&mut self.names).insert(name.clone(), id);
+        Ok(())
+    }
+
+    fn add_partitions(&mut self, record: &PartitionsAdded) -> Result<(), ReplayError> {
+        append_partitions(self.topic_mut("PartitionsAdded", record.topic)?, &record.partitions)?;
+        self.partition_count += record.partitions.len();
+        Ok(())
+    }
+
+    fn change_config(&mut self, record: &TopicConfigChanged) -> Result<(), ReplayError> {
+        let topic = self.topic_mut("TopicConfigChanged", record.topic)?;
+        let configs = Arc::make_mut(&mut topic.configs);
+        for (key, value) in &record.changes {
+            match value {
+                Some(value) => configs.insert(key.clone(), value.clone()),
+                None => configs.remove(key),
+            };
+        }
+        Ok(())
+    }
+
+    fn delete_topic(&mut self, id: TopicId) -> Result<(), ReplayError> {
+        let record = "TopicDeleted";
+        let Some(topic) = Arc::make_mut(&mut self.topics).remove(&id) else {
+            return Err(ReplayError::UnknownTopic { record, topic: id });
+        };
+        self.partition_count -= topic.partitions.len();
+        Arc::make_mut(&mut self.names).remove(&topic.name);
+        // Older releases cannot read a record of deleted topics.
+        if self.metadata_version >= SEVERAL_BROKERS_SINCE {
+            self.remember_deleted(&[id]);
+        }
+        Ok(())
+    }
+
+    fn remember_answers(&mut self, answers: &[AnsweredRequest]) {
+        let answered = Arc::make_mut(&mut self.answered);
+        answered.extend(answers.iter().cloned());
+        answered.drain(..answered.len().saturating_sub(ANSWERED_MAX));
+    }
+
+    fn remember_deleted(&mut self, topics: &[TopicId]) {
+        let deleted = Arc::make_mut(&mut self.deleted);
+        deleted.extend(topics);
+        deleted.drain(..deleted.len().saturating_sub(DELETED_MAX));
+    }
+
+    fn change_partition(&mut self, record: &PartitionChanged) -> Result<(), ReplayError> {
+        let at = TopicPartition::new(record.topic, record.partition);
+        let partition = self.partition_mut("PartitionChanged", at)?;
+        let leader_epoch_min = if record.leader == partition.leader {
+            partition.leader_epoch
+        } else {
+            partition.leader_epoch.next()
+        };
+        if record.leader_epoch < leader_epoch_min
+            || record.partition_epoch <= partition.partition_epoch
+        {
+            return Err(ReplayError::PartitionEpochs {
+                partition: at,
+                old_leader: partition.leader_epoch,
+                old: partition.partition_epoch,
+                new_leader: record.leader_epoch,
+                new: record.partition_epoch,
+            });
+        }
+        partition.leader = record.leader;
+        partition.leader_epoch = record.leader_epoch;
+        partition.isr.clone_from(&record.isr);
+        partition.partition_epoch = record.partition_epoch;
+        partition.eligible.clone_from(&record.eligible);
+        partition.unclean.clone_from(&record.unclean);
+        partition.recovering.clone_from(&record.recovering);
+        partition.unclean_ends.clone_from(&record.unclean_ends);
+        partition.unclean_epoch = record.unclean_epoch;
+        partition.awaits_sync = record.awaits_sync;
+        if let Some(replicas) = &record.replicas {
+            partition.replicas.clone_from(replicas);
+        }
+        check_replicas(record.topic, partition)
+    }
+
+    fn assign_directories(&mut self, record: &DirectoryAssigned) -> Result<(), ReplayError> {
+        for assigned in &record.replicas {
+            self.assign_directory(record.broker, assigned)?;
+        }
+        Ok(())
+    }
+
+    fn assign_directory(
+        &mut self,
+        broker: BrokerId,
+        assigned: &AssignedReplica,
+    ) -> Result<(), ReplayError> {
+        let at = TopicPartition::new(assigned.topic, assigned.partition);
+        let new = assigned.directory;
+        let partition = self.partition_mut("DirectoryAssigned", at)?;
+        let replica = partition.replicas.iter_mut().find(|replica| replica.broker == broker);
+        let Some(replica) = replica else {
+            return Err(ReplayError::NotReplica { partition: at, broker });
+        };
+        let old = replica.directory;
+        if old != DirectoryId::NONE && old != new {
+            return Err(ReplayError::DirectoryTaken { partition: at, broker, old, new });
+        }
+        replica.directory = new;
+        Ok(())
+    }
+
+    fn reserve_producer_ids(&mut self, record: &ProducerIdsReserved) -> Result<(), ReplayError> {
+        if record.next <= self.producer_next {
+            let (old, new) = (self.producer_next, record.next);
+            return Err(ReplayError::ProducerIds { old, new });
+        }
+        self.producer_next = record.next;
+        Ok(())
+    }
+
+    /// The broker, if `epoch` is that of its last registration.
+    fn registered_mut(
+        &mut self,
+        record: &'static str,
+        broker: BrokerId,
+        epoch: BrokerEpoch,
+    ) -> Result<&mut Broker, ReplayError> {
+        let known = self.broker_mut(record, broker)?;
+        if known.epoch == epoch {
+            return Ok(known);
+        }
+        Err(ReplayError::BrokerEpoch { broker, old: known.epoch, new: epoch })
+    }
+
+    fn broker_mut(
+        &mut self,
+        record: &'static str,
+        broker: BrokerId,
+    ) -> Result<&mut Broker, ReplayError> {
+        match Arc::make_mut(&mut self.brokers).get_mut(&broker) {
+            Some(known) => Ok(Arc::make_mut(known)),
+            None => Err(ReplayError::UnknownBroker { record, broker }),
+        }
+    }
+
+    fn topic_mut(
+        &mut self,
+        record: &'static str,
+        topic: TopicId,
+    ) -> Result<&mut Topic, ReplayError> {
+        match Arc::make_mut(&mut self.topics).get_mut(&topic) {
+            Some(known) => Ok(Arc::make_mut(known)),
+            None => Err(ReplayError::UnknownTopic { record, topic }),
+        }
+    }
+
+    fn partition_mut(
+        &mut self,
+        record: &'static str,
+        at: TopicPartition,
+    ) -> Result<&mut Partition, ReplayError> {
+        let partitions = &mut self.topic_mut(record, at.topic)?.partitions;
+        let place = usize::try_from(at.partition.get()).ok();
+        match place.and_then(|place| partitions.get_mut(place)) {
+            Some(partition) => Ok(Arc::make_mut(partition)),
+            None => Err(ReplayError::UnknownPartition { record, partition: at }),
+        }
+    }
+}
+
+/// Adds partitions. Their indexes must continue those of the topic.
+fn append_partitions(topic: &mut Topic, added: &[Arc<Partition>]) -> Result<(), ReplayError> {
+    for partition in added {
+        let expected = topic.partitions.len();
+        if usize::try_from(partition.index.get()) != Ok(expected) {
+            return Err(ReplayError::Gap { topic: topic.id, expected, found: partition.index });
+        }
+        check_replicas(topic.id, partition)?;
+        topic.partitions.push(Arc::clone(partition));
+    }
+    Ok(())
+}
+
+/// Checks the invariants of [`Partition`] that hold at every index.
+fn check_replicas(topic: TopicId, partition: &Partition) -> Result<(), ReplayError> {
+    let replicas: Vec<BrokerId> = partition.brokers().collect();
+    let (leader, isr) = (partition.leader, &partition.isr);
+    let listed: Vec<BrokerId> =
+        [isr, &partition.eligible, &partition.unclean].into_iter().flatten().copied().collect();
+    let holds = is_once(&replicas)
+        && is_once(&listed)
+        && listed.iter().all(|member| replicas.contains(member))
+        && (leader == BrokerId::NONE || isr.contains(&leader));
+    if holds {
+        return Ok(());
+    }
+    Err(ReplayError::Replicas {
+        partition: TopicPartition::new(topic, partition.index),
+        leader,
+        isr: isr.clone(),
+        replicas,
+    })
+}
+
+/// Whether no broker appears twice.
+fn is_once(brokers: &[BrokerId]) -> bool {
+    brokers
+        .iter()
+        .enumerate()
+        .all(|(place, one)| !brokers.iter().skip(place + 1).any(|other| other == one))
+}

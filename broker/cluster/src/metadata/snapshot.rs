@@ -1,0 +1,102 @@
+//! Converts an image to records. Applied to an empty image, they give the same image.
+
+use std::sync::Arc;
+
+use super::image::{Image, Topic};
+use super::record::{
+    BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered,
+    ProducerIdsReserved, Record, RequestsAnswered, SicknessChanged, TopicCreated, TopicsGone,
+    VotersChanged, VotersChosen,
+};
+use super::voters::Voters;
+use thalweg_protocol::{BrokerId, ProducerId};
+
+impl Image {
+    /// The records that lead from the empty image to this one; none for the empty image.
+    pub(crate) fn to_records(&self) -> Vec<Record> {
+        let mut records = Vec::new();
+        // The voters can be older than the cluster.
+        if !self.is_empty() {
+            let created = ClusterCreated {
+                cluster: self.cluster,
+                metadata_version: self.metadata_version,
+                controller: self.controller,
+            };
+            records.push(created.into());
+        }
+        records.extend(self.broker_records());
+        let removed = self.removed.iter().cloned();
+        records.extend(removed.map(|removed| Record::from(BrokerRemoved { removed })));
+        if self.recovery > 0 {
+            let (controller, recovery) = (self.controller, self.recovery);
+            let broker_epoch = self.broker_epoch_last;
+            records.push(ClusterRecovered { controller, recovery, broker_epoch }.into());
+        }
+        if *self.voters != Voters::default() {
+            records.push(VotersChanged { voters: Voters::clone(&self.voters) }.into());
+        }
+        if !self.chosen_voters.is_empty() {
+            records.push(VotersChosen { brokers: self.chosen_voters.clone() }.into());
+        }
+        records.extend(self.topics.values().map(topic_record));
+        if !self.deleted.is_empty() {
+            let topics = self.deleted.iter().copied().collect();
+            records.push(TopicsGone { topics }.into());
+        }
+        if !self.answered.is_empty() {
+            let answers = self.answered.iter().cloned().collect();
+            records.push(RequestsAnswered { answers }.into());
+        }
+        if self.producer_next > ProducerId::new(0) {
+            let (broker, next) = (BrokerId::NONE, self.producer_next);
+            records.push(ProducerIdsReserved { broker, next }.into());
+        }
+        records
+    }
+
+    /// Returns the brokers in the order of their epochs, which is the order of their registrations. Replay requires it.
+    fn broker_records(&self) -> Vec<Record> {
+        let mut brokers: Vec<_> = self.brokers.values().collect();
+        brokers.sort_by_key(|broker| broker.epoch);
+        let records = |broker: &Arc<super::image::Broker>| {
+            let registered = BrokerRegistered {
+                broker: broker.id,
+                epoch: broker.epoch,
+                endpoints: broker.endpoints.clone(),
+                rack: broker.rack.clone(),
+                release: broker.release.clone(),
+                directories: broker.directories.clone(),
+                fenced: !broker.was_unfenced,
+                incarnation: broker.incarnation,
+                metadata_version_max: broker.metadata_version_max,
+                marks: broker.marks.clone(),
+                offline: broker.offline.clone(),
+                troubled: broker.troubled.clone(),
+                stopping: broker.stopping,
+                older_copies: broker.older_copies.clone(),
+            };
+            let fenced =
+                BrokerFenceChanged { broker: broker.id, epoch: broker.epoch, fenced: true };
+            let fenced_again = (broker.fenced && broker.was_unfenced).then(|| fenced.into());
+            let sick = SicknessChanged {
+                broker: broker.id,
+                epoch: broker.epoch,
+                sickness: broker.sickness,
+            };
+            let sick = broker.sickness.is_some().then(|| sick.into());
+            std::iter::once(Record::from(registered)).chain(fenced_again).chain(sick)
+        };
+        brokers.into_iter().flat_map(records).collect()
+    }
+}
+
+fn topic_record(topic: &Arc<Topic>) -> Record {
+    TopicCreated {
+        topic: topic.id,
+        name: topic.name.clone(),
+        internal: topic.internal,
+        configs: topic.configs.as_ref().clone(),
+        partitions: topic.partitions.clone(),
+    }
+    .into()
+}

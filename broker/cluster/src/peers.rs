@@ -1,0 +1,237 @@
+//! Calls from brokers to the controller or to each other and their replies, and the traits through which brokers call each other.
+//!
+//! Brokers exchange the calls as opaque bodies; `encoding` defines their format. `server/` implements the traits with
+//! sockets, the simulator without.
+
+mod encoding;
+
+use std::fmt::Debug;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use thalweg_base::transport::PeerError;
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TimestampMs};
+
+use crate::controller::RegisteredDirectory;
+use crate::forming::BlankBroker;
+use crate::log::metadata_log::{MetadataPart, MetadataPosition};
+use crate::metadata::entry_id::{LastEntry, MetadataIndex};
+use crate::metadata::image::{Endpoint, Image};
+use crate::metadata::request_id::RequestId;
+use crate::metadata::voters::VoterId;
+
+/// A call to the controller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClusterCall {
+    /// Executes a change. A repeated request gets the result of the first one.
+    Submit {
+        /// Distinguishes repeated requests from new ones.
+        id: RequestId,
+        /// The [`ControllerRequest`](crate::ControllerRequest), encoded in a version that the controller supports.
+        request: Bytes,
+    },
+    /// Shows that a broker is alive.
+    Heartbeat(Heartbeat),
+    /// Reads committed metadata.
+    FetchMetadata {
+        /// The position of the caller's copy.
+        position: MetadataPosition,
+        /// The maximum time to wait for another entry.
+        wait_max: Duration,
+        /// The maximum size of the reply. A single larger entry is still sent.
+        bytes_max: usize,
+    },
+    /// Asks any broker for its view of the controller.
+    DescribeController,
+    /// Passes a message to a voter.
+    Raft {
+        /// The voter. A broker that has become another voter since refuses the message.
+        to: VoterId,
+        /// A request in the encoding of the voters.
+        message: Bytes,
+    },
+    /// Asks any broker to get ready to vote, without a vote yet. Repeated calls have no further effect.
+    PrepareVoter,
+    /// Asks a voter whether it would vote for the caller, whose log ends with `last`. Changes nothing.
+    SupportElection { to: VoterId, last: LastEntry },
+    /// Tells a voter that the controller is about to stop, and no longer leads.
+    Resigned,
+    /// Asks any broker whether a log directory of `broker` is an older copy of the registered one.
+    CheckDirectory { broker: BrokerId, directory: RegisteredDirectory },
+    /// Tells any broker the addresses of the caller, which the metadata may not have yet. Since metadata version 4.
+    Announce { broker: BrokerId, endpoints: Vec<Endpoint> },
+    /// Tells the controller how a broker is doing. Sent from metadata version 4 on.
+    ReportUsage(Usage),
+}
+
+/// A heartbeat of one start of a broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Heartbeat {
+    pub broker: BrokerId,
+    /// The random number of this start.
+    pub incarnation: u64,
+    /// The last metadata entry that the broker has applied.
+    pub applied: MetadataIndex,
+    /// Unusable log directories.
+    pub offline: Vec<DirectoryId>,
+    /// Log directories that are full or whose sync took too long.
+    pub troubled: Vec<DirectoryId>,
+}
+
+impl Heartbeat {
+    /// The response of a controller with this image.
+    pub(crate) fn reply(&self, image: &Image) -> HeartbeatReply {
+        let known = image.broker(self.broker).filter(|known| known.incarnation == self.incarnation);
+        let fenced = known.is_none_or(|known| known.fenced);
+        HeartbeatReply { registered: known.is_some(), fenced, last: image.index() }
+    }
+}
+
+/// The measurements of one start of a broker. The controller keeps them in memory only.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Usage {
+    pub broker: BrokerId,
+    /// The random number of this start.
+    pub incarnation: u64,
+    /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
+    pub sync_median: Option<Duration>,
+    /// The brokers to which it has just failed to open a connection.
+    pub unreachable: Vec<BrokerId>,
+}
+
+/// The controller's view of a broker that sent a heartbeat.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HeartbeatReply {
+    /// Whether this start is registered. If not, another one has replaced it.
+    pub registered: bool,
+    pub fenced: bool,
+    /// The controller's last committed entry.
+    pub last: MetadataIndex,
+}
+
+/// A broker's view of the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ControllerView {
+    /// The controller according to the broker's metadata.
+    pub controller: BrokerId,
+    /// Whether it answered the broker's last heartbeat, or is the broker itself.
+    pub is_reachable: bool,
+    /// The last metadata entry that the broker has applied.
+    pub last: MetadataIndex,
+    /// The number of recoveries of the cluster.
+    pub recovery: u32,
+}
+
+/// The controller's reply.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ClusterReply {
+    /// The result of a change.
+    Submitted {
+        /// The encoded [`ControllerResponse`](crate::ControllerResponse), or the reason why there is none.
+        result: Result<Bytes, Failure>,
+        /// The metadata entry with the change.
+        index: MetadataIndex,
+    },
+    /// The heartbeat was processed, unless the broker is not registered.
+    Heartbeat(HeartbeatReply),
+    /// The metadata after the caller's position.
+    Metadata {
+        /// Entries or a part of a snapshot.
+        part: MetadataPart,
+        /// The controller's last committed entry.
+        last: MetadataIndex,
+    },
+    /// Another broker is the controller.
+    NotController {
+        /// The controller, if known.
+        controller: Option<BrokerId>,
+        /// Its addresses.
+        endpoints: Vec<Endpoint>,
+    },
+    /// This broker's view of the controller.
+    Controller(ControllerView),
+    /// This broker belongs to no cluster yet.
+    WithoutCluster(BlankBroker),
+    /// The call failed. Nothing was changed unless the code says otherwise.
+    Failed(Failure),
+    /// The voter's response to a message, in the encoding of the voters.
+    Raft(Bytes),
+    /// The broker is ready to be named as this voter.
+    Voter(VoterId),
+    /// Whether the voter supports an election.
+    Election(bool),
+    /// The call has no other result.
+    Noted,
+    /// Whether the directory is an older copy.
+    OlderCopy(bool),
+    /// The registration has an older copy of a disk. The caller must repeat it with this epoch of the registered start.
+    ConfirmOlderCopy(BrokerEpoch),
+    /// The registered and announced addresses of all brokers, including the one that replies.
+    Addresses(Vec<(BrokerId, Vec<Endpoint>)>),
+    /// The usage was noted at this time of the controller's wall clock.
+    Time(TimestampMs),
+}
+
+/// Why the controller did not execute a call.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
+pub struct Failure {
+    /// The error code, on which the caller acts.
+    pub code: ErrorCode,
+    /// The reason, for people.
+    pub message: String,
+}
+
+/// Sends calls to the controller. The implementation knows the addresses of brokers, and follows
+/// [`ClusterReply::NotController`] to the controller.
+pub trait ControllerLink: Debug + Send + Sync + 'static {
+    /// Whether this broker is the controller, so that requests need not be encoded.
+    fn is_here(&self) -> bool {
+        false
+    }
+
+    /// Sends one call. Ends by the timeout.
+    fn call(
+        &self,
+        call: ClusterCall,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<ClusterReply, PeerError>>;
+}
+
+/// Sends calls to a certain broker, whether or not it is the controller.
+pub trait BrokerLink: Debug + Send + Sync + 'static {
+    /// Sends one call. Ends by the timeout.
+    fn call_broker(
+        &self,
+        broker: BrokerId,
+        call: ClusterCall,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<ClusterReply, PeerError>>;
+}
+
+/// The result of probing one address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Probed {
+    /// The address refuses connections.
+    Refused,
+    /// A broker answered with the random number of its start.
+    Incarnation(u64),
+    /// No response arrived in time.
+    Silent,
+}
+
+/// Asks which start of a broker answers at an address.
+pub trait Probe: Debug + Send + Sync + 'static {
+    /// Probes one address. Ends by the timeout.
+    fn probe(&self, endpoint: Endpoint, timeout: Duration) -> BoxFuture<'_, Probed>;
+}
+
+/// Answers calls of other brokers.
+pub trait CallHandler: Debug + Send + Sync + 'static {
+    /// Executes one call. Ends by the timeout.
+    fn answer(&self, call: ClusterCall, timeout: Duration) -> BoxFuture<'_, ClusterReply>;
+
+    /// Called when the last connection for calls from one start of a broker has closed.
+    fn disconnected(&self, incarnation: u64) -> BoxFuture<'_, ()>;
+}

@@ -1,0 +1,191 @@
+//! The log of a voter, as `openraft` uses it.
+
+use std::fmt::Debug;
+use std::ops::RangeBounds;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::storage::{LogFlushed, RaftLogStorage};
+use openraft::{AnyError, LeaderId, LogState, OptionalSend, RaftLogReader, StorageIOError};
+use thalweg_base::Monotonic;
+use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::fs::FileSystem;
+use tokio::sync::oneshot;
+
+use super::log_content::{Item, LogContent, bytes_of};
+use super::log_file::LogFile;
+use super::log_writer::{Confirmation, LogWriter};
+use super::types::{Entry, LogId, StorageError, Types, Vote, log_id, metadata_index, term};
+use crate::log::log_folder::io;
+use crate::log::metadata_log::MetadataLogError;
+use crate::metadata::entry_id::{EntryId, LastEntry, Term};
+use crate::metadata::voters::VoterId;
+
+/// The maximum size of the entries in one message to another voter, unless a single entry is larger.
+const MESSAGE_BYTES_MAX: u64 = 1024 * 1024;
+
+/// The vote of this broker, and the entries that its copy of the metadata may lack. Clones share the log, which is closed with
+/// the last of them.
+#[derive(Clone, Debug)]
+pub struct RaftLog {
+    voter: VoterId,
+    writer: Arc<LogWriter>,
+}
+
+impl RaftLog {
+    /// Opens the log in the folder `metadata`. `None` if this broker was never asked to vote.
+    pub fn open(
+        files: &Arc<dyn FileSystem>,
+        metadata: &Path,
+    ) -> Result<Option<Self>, MetadataLogError> {
+        let found = LogFile::open(files, metadata)?;
+        found.map(|(file, content)| Self::start(file, content)).transpose()
+    }
+
+    /// Creates the log of `voter`, whose copy of the metadata ends with `last`. Replaces that of a former voter on this broker.
+    pub fn create(
+        files: &Arc<dyn FileSystem>,
+        metadata: &Path,
+        voter: VoterId,
+        last: EntryId,
+    ) -> Result<Self, MetadataLogError> {
+        let mut content = LogContent::default();
+        // The broker that kept the metadata alone was the leader of the last term. Elections use later ones.
+        let leader_id = LeaderId { term: last.term.get(), voted_for: None };
+        let vote = (last.term > Term::default()).then_some(Vote { leader_id, committed: false });
+        let purged = log_id(last).map(Item::PurgedUpTo);
+        for item in purged.into_iter().chain(vote.map(Item::Vote)) {
+            content.apply(item).expect("a vote and a purge always fit");
+        }
+        Self::start(LogFile::create(files, metadata, voter, &content)?, content)
+    }
+
+    pub const fn voter(&self) -> VoterId {
+        self.voter
+    }
+
+    /// Ends the term that this voter led before its restart; its vote in that term stays. If its disk is an older copy, it
+    /// would otherwise write other entries under the ids of those that it has lost.
+    pub(super) async fn end_leadership(&self) -> Result<(), AnyError> {
+        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
+        let Some(vote) = self.vote().filter(is_own) else { return Ok(()) };
+        self.change(Item::Vote(Vote { committed: false, ..vote })).await
+    }
+
+    /// The last vote, even if it is not synced yet.
+    pub(super) fn vote(&self) -> Option<Vote> {
+        self.writer.read(LogContent::vote)
+    }
+
+    /// Whether a change is not synced yet.
+    pub(super) fn is_writing(&self) -> bool {
+        self.writer.is_writing()
+    }
+
+    /// The least time for which the current write has been running. Call this regularly.
+    pub(super) fn writing_for(&self, now: Monotonic) -> Duration {
+        self.writer.writing_for(now)
+    }
+
+    pub(super) fn last(&self) -> LastEntry {
+        let last = |id: LogId| LastEntry { term: term(&id), index: metadata_index(id.index) };
+        self.writer.read(LogContent::last).map(last).unwrap_or_default()
+    }
+
+    /// Treats a full disk as an error from now on. Call this before stopping Raft, which otherwise waits until there is space.
+    pub fn fail_if_full(&self) {
+        self.writer.fail_if_full();
+    }
+
+    fn start(file: LogFile, content: LogContent) -> Result<Self, MetadataLogError> {
+        let (voter, path) = (file.voter(), file.path().to_owned());
+        let writer = io(&path, "start the thread that writes", LogWriter::start(file, content))?;
+        Ok(Self { voter, writer: Arc::new(writer) })
+    }
+
+    /// Submits a change at once. The future returns after its sync.
+    fn change(&self, item: Item) -> impl Future<Output = Result<(), AnyError>> + Send + use<> {
+        let (sender, synced) = oneshot::channel();
+        self.writer.submit(vec![item], Confirmation::Synced(sender));
+        async move {
+            let result = synced.await.map_err(AnyError::error)?;
+            result.map_err(AnyError::error)
+        }
+    }
+}
+
+impl RaftLogReader<Types> for RaftLog {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: R,
+    ) -> Result<Vec<Entry>, StorageError> {
+        Ok(self.writer.read(|content| content.read(range).cloned().collect()))
+    }
+
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> Result<Vec<Entry>, StorageError> {
+        let mut bytes = 0;
+        let fits = |entry: &&Entry| {
+            let is_first = bytes == 0;
+            bytes += bytes_of(entry);
+            is_first || bytes <= MESSAGE_BYTES_MAX
+        };
+        Ok(self.writer.read(|content| content.read(start..end).take_while(fits).cloned().collect()))
+    }
+}
+
+impl RaftLogStorage<Types> for RaftLog {
+    type LogReader = Self;
+
+    async fn get_log_state(&mut self) -> Result<LogState<Types>, StorageError> {
+        let state = |content: &LogContent| LogState {
+            last_purged_log_id: content.purged(),
+            last_log_id: content.last(),
+        };
+        Ok(self.writer.read(state))
+    }
+
+    async fn get_log_reader(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
+        let synced = self.change(Item::Vote(*vote));
+        if planted(Defect::AckVoteBeforeSync) {
+            return Ok(());
+        }
+        synced.await.map_err(|error| StorageIOError::write_vote(error).into())
+    }
+
+    async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
+        Ok(self.vote())
+    }
+
+    async fn append<I>(
+        &mut self,
+        entries: I,
+        callback: LogFlushed<Types>,
+    ) -> Result<(), StorageError>
+    where
+        I: IntoIterator<Item = Entry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let items = entries.into_iter().map(Item::Entry).collect();
+        self.writer.submit(items, Confirmation::Flushed(callback));
+        Ok(())
+    }
+
+    async fn truncate(&mut self, from: LogId) -> Result<(), StorageError> {
+        let synced = self.change(Item::TruncatedFrom(from.index));
+        synced.await.map_err(|error| StorageIOError::write_logs(error).into())
+    }
+
+    async fn purge(&mut self, up_to: LogId) -> Result<(), StorageError> {
+        let synced = self.change(Item::PurgedUpTo(up_to));
+        synced.await.map_err(|error| StorageIOError::write_logs(error).into())
+    }
+}

@@ -1,0 +1,171 @@
+//! A running node of `openraft`, and whether it leads.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use openraft::error::Fatal;
+use openraft::{Config, Raft, ServerState, SnapshotPolicy, StorageIOError};
+use thalweg_base::{Clock, Monotonic};
+use tokio::sync::Notify;
+
+use super::elections::LEASE;
+use super::inbox::Inbox;
+use super::leadership::HANG_PAUSE;
+use super::log_store::RaftLog;
+use super::network::{Network, VoterLink};
+use super::node_state::NodeState;
+use super::state_machine::{CommittedEntries, CopyWrites};
+use super::types::{StorageError, Types, Vote, voters};
+use crate::metadata::voters::{VoterId, Voters};
+
+/// The interval of the leader's messages to the other voters, and of checks whether it still leads.
+pub(super) const HEARTBEAT: Duration = Duration::from_millis(200);
+
+/// The time for which a leader waits for a majority that does not answer.
+const UNFOLLOWED_MAX: Duration = Duration::from_secs(2);
+
+pub(super) struct Node {
+    pub(super) voter: VoterId,
+    pub(super) raft: Raft<Types>,
+    pub(super) inbox: Inbox,
+    pub(super) network: Network,
+    pub(super) state: Arc<NodeState>,
+    /// Notified when the other voters must be told that this node has stepped down.
+    pub(super) stepped_down: Notify,
+    copy_writes: Arc<CopyWrites>,
+}
+
+impl Node {
+    pub(super) async fn start(
+        log: RaftLog,
+        committed: CommittedEntries,
+        link: Arc<dyn VoterLink>,
+        clock: Arc<dyn Clock>,
+        entries_kept: u64,
+    ) -> Result<Self, Fatal<VoterId>> {
+        let (voter, copy_writes) = (log.voter(), committed.writes());
+        let ended = log.end_leadership().await;
+        ended.map_err(|error| StorageError::from(StorageIOError::write_vote(error)))?;
+        let state = Arc::new(NodeState::new(log.clone(), clock));
+        let network = Network::new(link).reporting_to(Arc::clone(&state));
+        let config = Arc::new(config(entries_kept));
+        let raft = Raft::new(voter, config, network.clone(), log, committed).await?;
+        let inbox = Inbox::new(raft.clone()).reporting_to(Arc::clone(&state));
+        Ok(Self { voter, raft, inbox, network, state, stepped_down: Notify::new(), copy_writes })
+    }
+
+    pub(super) async fn stop(&self) {
+        let log = self.state.take_log();
+        // On a full disk, Raft would wait for space instead of stopping.
+        if let Some(log) = &log {
+            log.fail_if_full();
+        }
+        drop(self.raft.shutdown().await);
+    }
+
+    /// The vote with which this node leads the voters, as far as it knows.
+    ///
+    /// The log has that vote from the moment of the win. The metrics show the win only after two more syncs, in which the
+    /// other voters would begin the next election.
+    pub(super) fn leading_vote(&self) -> Option<Vote> {
+        let state = self.raft.metrics().borrow().state;
+        let is_voter = !matches!(state, ServerState::Learner | ServerState::Shutdown);
+        let is_own = |vote: &Vote| vote.committed && vote.leader_id.voted_for == Some(self.voter);
+        self.state.log(RaftLog::vote)?.filter(|vote| is_own(vote) && is_voter && self.may_lead())
+    }
+
+    /// Whether this node leads the voters, as far as it knows.
+    pub(super) fn leads(&self) -> bool {
+        self.leading_vote().is_some()
+    }
+
+    /// Whether this node leads the voters and a majority has answered it recently.
+    pub(super) fn leads_majority(&self) -> bool {
+        let (voters, now) = (self.voters(), self.state.now());
+        self.leads() && self.state.leadership().is_followed(self.voter, &voters, now)
+    }
+
+    /// Whether this node may lead. One that may not still votes and stores entries, but sends no heartbeats, so that the others
+    /// elect another leader.
+    pub(super) fn may_lead(&self) -> bool {
+        !self.copy_writes.is_full() && self.state.leadership().may_lead()
+    }
+
+    /// Waits for `work`, unless this node stops leading or loses its majority.
+    pub(super) async fn while_leading<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let (mut work, mut followed) = (pin!(work), self.state.now());
+        loop {
+            if let Ok(done) = tokio::time::timeout(HEARTBEAT, &mut work).await {
+                return Some(done);
+            }
+            if self.leads_majority() {
+                followed = self.state.now();
+            } else if !self.leads() || self.state.now().since(followed) >= UNFOLLOWED_MAX {
+                return None;
+            }
+        }
+    }
+
+    /// Stops leading, and holds no election during `pause`. Does nothing if there is no other voter.
+    pub(super) fn step_down(&self, pause: Duration) {
+        self.pause(pause, self.leads());
+    }
+
+    fn pause(&self, pause: Duration, leads: bool) {
+        if self.voters().all().iter().any(|voter| *voter != self.voter) {
+            self.state.leadership().step_down(self.state.now(), pause, leads);
+            self.stepped_down.notify_one();
+        }
+    }
+
+    /// Ends a pause that is over, and steps down if the disk hangs. Call this regularly.
+    pub(super) fn review(&self) {
+        let (now, voters, leads) = (self.state.now(), self.voters(), self.leads());
+        let last_led = self.state.elections().last_message();
+        self.state.leadership().review_pause(now, last_led);
+        let writing_for = self.writing_for(now);
+        let hangs = self.state.leadership().review_disk(writing_for, &voters);
+        if hangs && leads {
+            tracing::warn!(
+                ?writing_for,
+                "the disk with the metadata hangs: this broker resigns as the controller; check the disk of the first data folder"
+            );
+            self.pause(HANG_PAUSE, leads);
+        }
+    }
+
+    /// For how long the oldest write of Raft's log or of a committed entry has been running.
+    pub(super) fn writing_for(&self, now: Monotonic) -> Duration {
+        let log = self.state.log(|log| log.writing_for(now)).unwrap_or_default();
+        log.max(self.copy_writes.running_for(now))
+    }
+
+    /// The voters that Raft counts: those in the last entry that names any, even if it is not committed yet.
+    pub(super) fn voters(&self) -> Voters {
+        let named = Arc::clone(&self.raft.metrics().borrow().membership_config);
+        named.log_id().map(|by| voters(&by, named.membership())).unwrap_or_default()
+    }
+
+    /// The voters without this one.
+    pub(super) fn others(&self) -> Vec<VoterId> {
+        self.voters().all().into_iter().filter(|voter| *voter != self.voter).collect()
+    }
+}
+
+/// `campaign` sends heartbeats and holds elections, and `network` has the timeouts. Of the times here, only the lease counts.
+fn config(entries_kept: u64) -> Config {
+    let lease = u64::try_from(LEASE.as_millis()).unwrap_or(u64::MAX);
+    Config {
+        cluster_name: "metadata".to_owned(),
+        enable_heartbeat: false,
+        // Sets how often `openraft` checks whether its leader is still a voter.
+        heartbeat_interval: 1_000,
+        enable_elect: false,
+        election_timeout_min: lease - 1,
+        election_timeout_max: lease,
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(entries_kept),
+        max_in_snapshot_log_to_keep: entries_kept,
+        ..Config::default()
+    }
+}

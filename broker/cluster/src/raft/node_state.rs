@@ -1,0 +1,93 @@
+//! The state that the timers of a node share with the code that sends and receives its messages.
+//!
+//! Nothing here waits for the task of `openraft`, which stands still during each sync of the log.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use thalweg_base::{Clock, Monotonic};
+use tokio::sync::Notify;
+
+use super::elections::Elections;
+use super::leadership::Leadership;
+use super::log_store::RaftLog;
+use crate::metadata::voters::VoterId;
+
+#[derive(Debug)]
+pub(super) struct NodeState {
+    /// Another handle to the log of `openraft`, until the node stops.
+    log: Mutex<Option<RaftLog>>,
+    elections: Mutex<Elections>,
+    leadership: Mutex<Leadership>,
+    /// Notified when the next election may be due earlier.
+    pub(super) hastened: Notify,
+    clock: Arc<dyn Clock>,
+}
+
+impl NodeState {
+    pub(super) fn new(log: RaftLog, clock: Arc<dyn Clock>) -> Self {
+        Self {
+            log: Mutex::new(Some(log)),
+            elections: Mutex::new(Elections::new(clock.now(), fastrand::f64())),
+            leadership: Mutex::default(),
+            hastened: Notify::new(),
+            clock,
+        }
+    }
+
+    /// Reads from the log, without waiting for its disk; `None` once the node has stopped.
+    pub(super) fn log<T>(&self, read: impl FnOnce(&RaftLog) -> T) -> Option<T> {
+        lock(&self.log).as_ref().map(read)
+    }
+
+    pub(super) fn take_log(&self) -> Option<RaftLog> {
+        lock(&self.log).take()
+    }
+
+    pub(super) fn elections(&self) -> MutexGuard<'_, Elections> {
+        lock(&self.elections)
+    }
+
+    pub(super) fn leadership(&self) -> MutexGuard<'_, Leadership> {
+        lock(&self.leadership)
+    }
+
+    pub(super) fn now(&self) -> Monotonic {
+        self.clock.now()
+    }
+
+    /// Notes a message of the leader.
+    pub(super) fn leader_seen(&self) {
+        self.elections().leader_seen(self.now());
+        self.leadership().leader_seen(self.now());
+    }
+
+    /// Notes that this voter or the one that it has voted for leads now, or is about to.
+    pub(super) fn leader_replaced(&self) {
+        self.elections().leader_seen(self.now());
+        self.leadership().forget_leader();
+    }
+
+    /// Notes that the leader has ended or resigned. `turn` is this voter's place among those that are left.
+    pub(super) fn leader_ended(&self, turn: u32) {
+        self.elections().leader_ended(self.now(), turn);
+        self.leadership().forget_leader();
+        self.hastened.notify_one();
+    }
+
+    /// Notes that `voter` has accepted a request. `stored_in` is the time of an answer that needed a sync.
+    pub(super) fn followed(&self, voter: VoterId, stored_in: Option<Duration>) {
+        self.leadership().followed(voter, self.now(), stored_in);
+    }
+
+    /// Notes that a request for a vote was answered, or has failed.
+    pub(super) fn vote_ended(&self) {
+        self.elections().vote_ended(self.now(), fastrand::f64());
+        self.hastened.notify_one();
+    }
+}
+
+fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    // No step leaves these values half changed, not even after a panic.
+    value.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,236 @@
+//! Appends committed entries to the copy of the metadata, as `openraft`'s state machine.
+//!
+//! The copy is durable before `openraft` learns that entries are applied, so Raft's log can forget them, and snapshots are
+//! made from the image and kept only in memory. A full disk delays entries; it does not stop the voter.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use openraft::storage::{RaftStateMachine, Snapshot, SnapshotMeta};
+use openraft::{AnyError, EmptyNode, OptionalSend, RaftSnapshotBuilder, StorageIOError};
+use thalweg_base::{Monotonic, Operations, run_blocking};
+
+use super::entries::metadata_entry;
+use super::types::{
+    Applied, Entry, LogId, StorageError, StoredMembership, Types, log_id, membership,
+    metadata_index,
+};
+use crate::log::file_log::FileMetadataLog;
+use crate::log::metadata_log::{MetadataLog, MetadataLogError};
+use crate::log::stored::{self, Effect, encode_snapshot};
+use crate::metadata::entry_id::{EntryId, MetadataIndex};
+use crate::metadata::image::Image;
+use crate::metadata::voters::VoterId;
+
+/// The interval of attempts to write on a full disk.
+const SPACE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The committed entries, in this broker's copy of the metadata. Clones share it.
+#[derive(Clone, Debug)]
+pub struct CommittedEntries {
+    copy: Arc<Mutex<FileMetadataLog>>,
+    /// The last state that Raft has seen. Until this broker votes, it also copies entries from the controller, so that the copy
+    /// may be ahead of what Raft knows as committed.
+    seen: Arc<Mutex<(Arc<Image>, EntryId)>>,
+    /// The newest snapshot. Raft asks for it before each attempt to reach a voter that is down.
+    snapshot: Arc<Mutex<Option<Snapshot<Types>>>>,
+    writes: Arc<CopyWrites>,
+}
+
+/// The state of the writes to the copy.
+#[derive(Debug, Default)]
+pub(super) struct CopyWrites {
+    running: Operations,
+    is_full: AtomicBool,
+}
+
+impl CopyWrites {
+    /// Whether committed entries wait for space on the disk.
+    pub(super) fn is_full(&self) -> bool {
+        self.is_full.load(Ordering::Relaxed)
+    }
+
+    /// The least time for which the current write has been running. Call this regularly.
+    pub(super) fn running_for(&self, now: Monotonic) -> Duration {
+        self.running.running_for(now)
+    }
+}
+
+impl CommittedEntries {
+    pub fn new(copy: Arc<Mutex<FileMetadataLog>>) -> Self {
+        let seen = Arc::new(Mutex::new((Arc::default(), EntryId::NONE)));
+        Self { copy, seen, snapshot: Arc::default(), writes: Arc::default() }
+    }
+
+    /// The last state that Raft has seen. The first call shows it the copy.
+    async fn seen(&self) -> (Arc<Image>, EntryId) {
+        if lock(&self.seen).1 == EntryId::NONE {
+            self.see(MetadataIndex::new(u64::MAX)).await;
+        }
+        lock(&self.seen).clone()
+    }
+
+    pub(super) fn writes(&self) -> Arc<CopyWrites> {
+        Arc::clone(&self.writes)
+    }
+
+    /// Notes the state of the copy, unless it is ahead of the entry `up_to`.
+    async fn see(&self, up_to: MetadataIndex) {
+        let state = self.with_copy(|copy| (copy.image(), copy.last())).await;
+        if state.1.index <= up_to {
+            *lock(&self.seen) = state;
+        }
+    }
+
+    /// Uses the copy on a thread that may wait for the disk.
+    async fn with_copy<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut FileMetadataLog) -> T + Send + 'static,
+    ) -> T {
+        let (copy, _running) = (Arc::clone(&self.copy), self.writes.running.begin());
+        run_blocking(move || work(&mut lock(&copy))).await
+    }
+
+    /// Writes to the copy. Waits while the disk is full.
+    async fn write<T: Send + 'static>(
+        &self,
+        mut state: T,
+        work: fn(&mut FileMetadataLog, &mut T) -> Result<(), MetadataLogError>,
+    ) -> Result<T, MetadataLogError> {
+        let mut is_reported = false;
+        loop {
+            let attempt = move |copy: &mut FileMetadataLog| {
+                let written = work(copy, &mut state);
+                (state, written)
+            };
+            let written;
+            (state, written) = self.with_copy(attempt).await;
+            match written {
+                Ok(()) => {
+                    self.writes.is_full.store(false, Ordering::Relaxed);
+                    return Ok(state);
+                }
+                Err(error @ MetadataLogError::Full { .. }) => {
+                    self.writes.is_full.store(true, Ordering::Relaxed);
+                    if !is_reported {
+                        tracing::error!(%error, "committed changes of the metadata wait for space on the disk");
+                        is_reported = true;
+                    }
+                }
+                Err(error) => return Err(error),
+            }
+            tokio::time::sleep(SPACE_INTERVAL).await;
+        }
+    }
+
+    /// Encodes the last state that Raft has seen.
+    async fn encode(&self) -> Snapshot<Types> {
+        let (image, last) = self.seen().await;
+        let last_log_id = log_id(last);
+        let last_membership = membership(image.voters());
+        let snapshot_id = format!("{}-{}-{:08x}", last.index, last.term, last.checksum);
+        let bytes = run_blocking(move || encode_snapshot(&image, last)).await;
+        let meta = SnapshotMeta { last_log_id, last_membership, snapshot_id };
+        let snapshot = Snapshot { meta, snapshot: Box::new(bytes) };
+        self.keep(snapshot.clone());
+        snapshot
+    }
+
+    /// Keeps a snapshot, unless it is empty or a newer one was installed while it was encoded.
+    fn keep(&self, snapshot: Snapshot<Types>) {
+        let mut kept = lock(&self.snapshot);
+        if snapshot.meta.last_log_id > kept.as_ref().and_then(|kept| kept.meta.last_log_id) {
+            *kept = Some(snapshot);
+        }
+    }
+}
+
+impl RaftSnapshotBuilder<Types> for CommittedEntries {
+    async fn build_snapshot(&mut self) -> Result<Snapshot<Types>, StorageError> {
+        Ok(self.encode().await)
+    }
+}
+
+/// Entries, and the effects of those that are stored.
+type Storing = (Vec<stored::Entry>, Vec<Effect>);
+
+impl RaftStateMachine<Types> for CommittedEntries {
+    type SnapshotBuilder = Self;
+
+    async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
+        // Raft asks several times while it starts, and must get the same answer.
+        let (image, last) = self.seen().await;
+        Ok((log_id(last), membership(image.voters())))
+    }
+
+    async fn apply<I>(&mut self, entries: I) -> Result<Vec<Applied>, StorageError>
+    where
+        I: IntoIterator<Item = Entry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let mut committed = Vec::new();
+        for entry in entries {
+            let unreadable = |error| StorageIOError::apply(entry.log_id, AnyError::error(error));
+            committed.push(metadata_entry(&entry).map_err(unreadable)?);
+        }
+        let append = |copy: &mut FileMetadataLog, (entries, effects): &mut Storing| {
+            copy.append_entries(entries, effects)
+        };
+        let stored = self.write((committed, Vec::new()), append).await;
+        let (entries, effects) = stored.map_err(|error| refuse(&error))?;
+        if let Some(last) = entries.last() {
+            self.see(last.id.index).await;
+        }
+        let applied = |(entry, effect): (stored::Entry, Effect)| match effect {
+            Effect::Changed => Applied::Changed(entry.id.index),
+            Effect::Superseded => Applied::Superseded,
+            Effect::Misfit(source) => Applied::Misfit { index: entry.id.index, source },
+        };
+        Ok(entries.into_iter().zip(effects).map(applied).collect())
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self {
+        self.clone()
+    }
+
+    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Bytes>, StorageError> {
+        Ok(Box::default())
+    }
+
+    /// Replaces the copy by the snapshot, unless it has all its entries.
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMeta<VoterId, EmptyNode>,
+        snapshot: Box<Bytes>,
+    ) -> Result<(), StorageError> {
+        let Some(last) = meta.last_log_id.map(|id| metadata_index(id.index)) else {
+            return Ok(());
+        };
+        let install = |copy: &mut FileMetadataLog, (last, bytes): &mut (MetadataIndex, Bytes)| {
+            if copy.image().index() >= *last { Ok(()) } else { copy.install_snapshot(bytes) }
+        };
+        let installed = self.write((last, *snapshot), install).await;
+        let (_, bytes) = installed.map_err(|error| refuse(&error))?;
+        self.keep(Snapshot { meta: meta.clone(), snapshot: Box::new(bytes) });
+        self.see(last).await;
+        Ok(())
+    }
+
+    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError> {
+        if lock(&self.snapshot).is_none() {
+            self.encode().await;
+        }
+        Ok(lock(&self.snapshot).clone())
+    }
+}
+
+fn lock<T>(copy: &Mutex<T>) -> MutexGuard<'_, T> {
+    // After a failed write the log refuses every further one, so a panic leaves nothing half changed.
+    copy.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn refuse(error: &MetadataLogError) -> StorageError {
+    StorageIOError::write_state_machine(AnyError::error(error)).into()
+}

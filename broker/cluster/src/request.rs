@@ -1,0 +1,376 @@
+//! All requests that change the metadata, as values that can be forwarded, logged and planned again.
+//!
+//! Brokers exchange requests as bytes that start with the metadata version in which they are encoded, so that other
+//! releases can read them.
+
+use bytes::Bytes;
+use thalweg_protocol::codec::{DecodeError, Reader, Writer};
+use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+use thalweg_storage::defects::{Defect, planted};
+
+use crate::controller::{
+    self, BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic, Plan,
+    ProducerIdBlock, Refusal, Registration, ReplicaReport, Rules, TopicChange, TopicSelector,
+};
+use crate::log::metadata_log::{MetadataPart, MetadataPosition};
+use crate::metadata::field::{Field, variants};
+use crate::metadata::image::Image;
+use crate::metadata::record::{ControllerChanged, METADATA_VERSION, Record};
+use crate::metadata::sickness::Sickness;
+
+/// Random numbers for new ids, from the system or from a test's seed.
+pub type Random<'a> = &'a mut dyn FnMut() -> u128;
+
+variants! {
+    /// A change of the metadata. Requests from brokers contain the epoch of their registration, so that requests from
+    /// an earlier start are refused.
+    pub enum ControllerRequest {
+        /// Registers a broker's start, and creates the cluster if there is none.
+        Register {
+            registration: Registration,
+        } = 1,
+        /// Fences a broker, or unfences it once its logs are open.
+        ChangeFence {
+            broker: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+            fenced: bool,
+            /// Replicas whose logs the controller must know: unclean and recovering ones, those that lack records, and
+            /// those whose last epoch is not below the leader epoch in the image.
+            replicas: Vec<ReplicaReport>,
+        } = 2,
+        /// Prepares a broker's shutdown: moves its leaderships to other brokers.
+        StopBroker {
+            broker: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+        } = 3,
+        /// Creates topics. Each succeeds or fails separately.
+        CreateTopics {
+            topics: Vec<NewTopic>,
+            /// Only validates the request; the returned ids are [`TopicId::NONE`].
+            validate_only: bool,
+        } = 4,
+        /// Adds partitions, changes settings and replication factors. Each topic succeeds or fails separately.
+        AlterTopics {
+            changes: Vec<TopicChange>,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 5,
+        /// Deletes topics. Each succeeds or fails separately.
+        DeleteTopics {
+            topics: Vec<TopicSelector>,
+        } = 6,
+        /// Registers another log directory of a running broker.
+        RegisterDirectory {
+            broker: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+            directory: DirectoryId,
+        } = 7,
+        /// Reports problems with log directories of a running broker. Replaces the previous report.
+        ReportDirectories {
+            broker: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+            /// Unusable directories.
+            offline: Vec<DirectoryId>,
+            /// Directories that are full or whose syncs take too long.
+            troubled: Vec<DirectoryId>,
+        } = 8,
+        /// Reports the directories in which a broker has created and synced the folders of its replicas. Nothing may be
+        /// appended to a replica before the response has arrived.
+        AssignDirectories {
+            broker: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+            /// The replicas. Each succeeds or fails separately.
+            replicas: Vec<CreatedReplica>,
+        } = 9,
+        /// Changes the ISRs of partitions that a broker leads.
+        ChangeIsr {
+            leader: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+            /// The changes. Each succeeds or fails separately.
+            changes: Vec<IsrChange>,
+        } = 10,
+        /// Reserves producer ids for one start of a broker.
+        ReserveProducerIds {
+            broker: BrokerId,
+        } = 11,
+        /// Elects leaders manually. An empty list of partitions means all.
+        Elect {
+            partitions: Vec<TopicPartition>,
+            /// The broker to elect; [`BrokerId::NONE`] elects the best replica.
+            leader: BrokerId,
+            /// Whether a partition without a leader gets one that may lack committed records, which are then lost.
+            unclean: bool,
+        } = 12,
+        /// Orders a broker to create the folders of lost replicas again and to copy them.
+        Rebuild {
+            broker: BrokerId,
+            /// The partitions. An empty list means all in directories that the broker no longer has.
+            partitions: Vec<TopicPartition>,
+        } = 13,
+        /// Makes the broker that the voters have elected the controller.
+        TakeControl {
+            broker: BrokerId,
+        } = 14,
+        /// Sets the voters that an operator wants.
+        ChooseVoters {
+            /// An empty list leaves the choice to the controller.
+            brokers: Vec<BrokerId>,
+            /// Whether a cluster of several brokers may have a single voter.
+            accept_single: bool,
+        } = 15,
+        /// Removes a broker that never comes back.
+        RemoveBroker {
+            broker: BrokerId,
+            /// Whether to do so although records are lost of which no other broker has a complete copy.
+            accept_loss: bool,
+        } = 16,
+        /// Like `Rebuild`, but the only replica of an internal partition begins empty, and its records are lost.
+        ReplaceLost {
+            broker: BrokerId,
+            /// The partitions, each with a leader epoch in which its replica was lost.
+            partitions: Vec<(TopicPartition, LeaderEpoch)>,
+        } = 17,
+        /// Like `Register`, after the controller has asked the broker to confirm that a disk is an older copy.
+        RegisterOlderCopy {
+            registration: Registration,
+            /// The epoch of the start that it replaces, from the controller's reply.
+            former: BrokerEpoch,
+        } = 18,
+        /// Raises the metadata version. Sent only if all brokers support that version.
+        Upgrade {
+            version: u16,
+        } = 22,
+        /// Records why a broker is in quarantine. Only the controller itself submits this.
+        ReportSickness {
+            broker: BrokerId,
+            /// The epoch of its registration.
+            broker_epoch: BrokerEpoch,
+            /// `None` at the end of the quarantine.
+            sickness: Option<Sickness>,
+        } = 24,
+        /// Fences brokers that have crashed together with the controller. Only the controller itself submits it, so it is
+        /// never sent and works in every metadata version.
+        FenceTogether {
+            /// The brokers, each with the epoch of its registration.
+            starts: Vec<(BrokerId, BrokerEpoch)>,
+        } = 26,
+    }
+
+    /// The result of a request. Lists are in the order of the request.
+    pub enum ControllerResponse {
+        /// The change took effect.
+        Done = 1,
+        /// The broker is registered.
+        Registered {
+            broker: BrokerId,
+            epoch: BrokerEpoch,
+        } = 2,
+        /// The broker may shut down.
+        Stopping {
+            /// The number of partitions that it still leads because no other in-sync replica can.
+            leaderships: u32,
+        } = 3,
+        /// Topics were created.
+        TopicsCreated {
+            topics: Each<CreatedTopic>,
+        } = 4,
+        /// Topics were altered, replicas assigned, or ISRs changed.
+        Each {
+            results: Each<()>,
+        } = 5,
+        /// Topics were deleted.
+        TopicsDeleted {
+            topics: Each<TopicId>,
+        } = 6,
+        /// The ids are reserved for the caller.
+        ProducerIds {
+            block: ProducerIdBlock,
+        } = 7,
+        /// Leaders were elected.
+        Elected {
+            leaders: Each<BrokerId>,
+        } = 8,
+        /// Replicas are being copied again.
+        Rebuilding {
+            partitions: Each<TopicPartition>,
+        } = 9,
+        /// The broker was removed, unless records would be lost.
+        BrokerRemoved {
+            removal: BrokerRemoval,
+        } = 10,
+    }
+}
+
+impl ControllerRequest {
+    /// Plans the request: returns the records that change `image`, and the response for when they are committed.
+    #[expect(clippy::too_many_lines, reason = "a flat table with one arm for each request")]
+    pub fn plan(
+        &self,
+        image: &Image,
+        rules: &Rules,
+        random: Random<'_>,
+    ) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
+        let done = |records| (records, ControllerResponse::Done);
+        match self {
+            Self::Register { registration } | Self::RegisterOlderCopy { registration, .. } => {
+                let (records, broker, epoch) = controller::register(image, registration, rules)?;
+                Ok((records, ControllerResponse::Registered { broker, epoch }))
+            }
+            Self::ChangeFence { broker, broker_epoch, fenced, replicas } => {
+                let (broker, epoch) = (*broker, *broker_epoch);
+                controller::change_fence(image, broker, epoch, *fenced, replicas, rules).map(done)
+            }
+            Self::FenceTogether { starts } => controller::fence_together(image, starts).map(done),
+            Self::StopBroker { broker, broker_epoch } => {
+                let (records, leaderships) = controller::stop(image, *broker, *broker_epoch)?;
+                Ok((records, ControllerResponse::Stopping { leaderships }))
+            }
+            Self::CreateTopics { topics, validate_only } => {
+                create_topics(image, rules, topics, *validate_only, random)
+            }
+            Self::AlterTopics { changes, validate_only } => {
+                alter_topics(image, rules, changes, *validate_only)
+            }
+            Self::DeleteTopics { topics } => {
+                let mut plan = Plan::on(image);
+                let topics = plan.each(topics, controller::delete)?;
+                Ok((plan.into_records(), ControllerResponse::TopicsDeleted { topics }))
+            }
+            Self::RegisterDirectory { broker, broker_epoch, directory } => {
+                controller::register_directory(image, *broker, *broker_epoch, *directory).map(done)
+            }
+            Self::ReportDirectories { broker, broker_epoch, offline, troubled } => {
+                let (broker, epoch) = (*broker, *broker_epoch);
+                controller::report_directories(image, broker, epoch, offline, troubled).map(done)
+            }
+            Self::ReportSickness { broker, broker_epoch, sickness } => {
+                controller::report_sickness(image, *broker, *broker_epoch, *sickness).map(done)
+            }
+            Self::AssignDirectories { broker, broker_epoch, replicas } => {
+                let (records, results) =
+                    controller::assign_directories(image, *broker, *broker_epoch, replicas)?;
+                Ok((records, ControllerResponse::Each { results }))
+            }
+            Self::ChangeIsr { leader, broker_epoch, changes } => {
+                let (records, results) =
+                    controller::change_isr(image, *leader, *broker_epoch, changes)?;
+                Ok((records, ControllerResponse::Each { results }))
+            }
+            Self::ReserveProducerIds { broker } => reserve_producer_ids(image, *broker),
+            Self::Elect { partitions, leader, unclean } => {
+                let (records, leaders) = controller::elect(image, partitions, *leader, *unclean);
+                Ok((records, ControllerResponse::Elected { leaders }))
+            }
+            Self::TakeControl { broker } => {
+                let is_known = image.controller() == *broker;
+                let changed = ControllerChanged { controller: *broker }.into();
+                Ok(done(if is_known { Vec::new() } else { vec![changed] }))
+            }
+            Self::Rebuild { broker, partitions } => {
+                let (records, partitions) = controller::rebuild(image, *broker, partitions)?;
+                Ok((records, ControllerResponse::Rebuilding { partitions }))
+            }
+            Self::ReplaceLost { broker, partitions } => {
+                let (records, partitions) = controller::replace_lost(image, *broker, partitions)?;
+                Ok((records, ControllerResponse::Rebuilding { partitions }))
+            }
+            Self::ChooseVoters { brokers, accept_single } => {
+                controller::choose_voters(image, brokers, *accept_single).map(done)
+            }
+            Self::Upgrade { version } => controller::upgrade(image, *version).map(done),
+            Self::RemoveBroker { broker, accept_loss } => {
+                remove_broker(image, *broker, *accept_loss)
+            }
+        }
+    }
+}
+
+fn create_topics(
+    image: &Image,
+    rules: &Rules,
+    topics: &[NewTopic],
+    validate_only: bool,
+    random: Random<'_>,
+) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
+    let mut plan = Plan::on(image);
+    let topics = plan.each(topics, |now, topic| {
+        let id = TopicId::from_bytes(random().to_be_bytes());
+        let (records, mut created) = controller::create(now, topic, id, rules)?;
+        if validate_only {
+            created.id = TopicId::NONE;
+        }
+        Ok((records, created))
+    })?;
+    let records = if validate_only { Vec::new() } else { plan.into_records() };
+    Ok((records, ControllerResponse::TopicsCreated { topics }))
+}
+
+fn alter_topics(
+    image: &Image,
+    rules: &Rules,
+    changes: &[TopicChange],
+    validate_only: bool,
+) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
+    let mut plan = Plan::on(image);
+    let results =
+        plan.each(changes, |now, change| Ok((controller::alter(now, change, rules)?, ())))?;
+    let records = if validate_only { Vec::new() } else { plan.into_records() };
+    Ok((records, ControllerResponse::Each { results }))
+}
+
+fn reserve_producer_ids(
+    image: &Image,
+    broker: BrokerId,
+) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
+    let (mut records, block) = controller::reserve(image, broker)?;
+    if planted(Defect::ProducerIdTwice) {
+        records.clear();
+    }
+    Ok((records, ControllerResponse::ProducerIds { block }))
+}
+
+fn remove_broker(
+    image: &Image,
+    broker: BrokerId,
+    accept_loss: bool,
+) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
+    let (records, removal) = controller::remove_broker(image, broker, accept_loss)?;
+    Ok((records, ControllerResponse::BrokerRemoved { removal }))
+}
+
+/// Messages are sent as opaque bytes: the metadata version in which they are encoded, then the value.
+macro_rules! messages {
+    ($($name:ident),*) => {$(
+        impl $name {
+            /// Encodes the message in this metadata version, which the other broker must support.
+            pub fn encode(&self, version: u16) -> Bytes {
+                let mut writer = Writer::new();
+                writer.u16(version);
+                writer.set_version(version);
+                Field::encode(self, &mut writer);
+                writer.into_bytes()
+            }
+
+            /// Decodes a message from a broker of this or an earlier release.
+            pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
+                let mut reader = Reader::new(bytes);
+                let what = concat!("metadata version of a ", stringify!($name));
+                let version = reader.u16(what)?;
+                if version > METADATA_VERSION {
+                    return Err(DecodeError::Value { what, found: i64::from(version) });
+                }
+                let mut reader = reader.in_version(version);
+                let value = Field::decode(&mut reader, stringify!($name))?;
+                reader.finish(stringify!($name))?;
+                Ok(value)
+            }
+        }
+    )*};
+}
+messages!(ControllerRequest, ControllerResponse, MetadataPart, MetadataPosition);

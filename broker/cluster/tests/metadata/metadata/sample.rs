@@ -1,0 +1,289 @@
+//! Records and folders that the tests share.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use thalweg_cluster::{
+    AnsweredRequest, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
+    BrokerRemoved, ClusterCreated, ClusterRecovered, Configs, ControllerChanged,
+    ControllerResponse, DirectoryAssigned, DirectoryRegistered, Endpoint, FileMetadataLog,
+    FileMetadataLogOptions, LeaderEpochsRaised, MetadataIndex, MetadataLog, MetadataLogError,
+    MetadataVersionRaised, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded,
+    ProducerIdsReserved, Proposal, Record, RemovedBroker, Replica, ReplicaEnd, RequestId,
+    RequestsAnswered, Sickness, SicknessChanged, Term, TopicConfigChanged, TopicCreated,
+    TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged, VotersChosen,
+};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
+    TimestampMs, TopicId, TopicName,
+};
+use thalweg_storage::fs::FileSystem;
+use thalweg_storage::fs::sim::SimDisk;
+
+pub(crate) fn folder() -> PathBuf {
+    PathBuf::from("/data/metadata")
+}
+
+/// A disk with a durable `/data`, like a log directory before the metadata folder is created.
+pub(crate) fn disk(seed: u64) -> SimDisk {
+    let disk = SimDisk::new(seed);
+    disk.create_folder(Path::new("/data")).unwrap();
+    disk.sync_folder(Path::new("/")).unwrap();
+    disk
+}
+
+pub(crate) fn open(
+    disk: &(impl FileSystem + Clone),
+    snapshot_log_bytes: u64,
+) -> Result<FileMetadataLog, MetadataLogError> {
+    open_at(disk, &folder(), snapshot_log_bytes)
+}
+
+pub(crate) fn open_at(
+    disk: &(impl FileSystem + Clone),
+    folder: &Path,
+    snapshot_log_bytes: u64,
+) -> Result<FileMetadataLog, MetadataLogError> {
+    let options = FileMetadataLogOptions { folder: folder.to_owned(), snapshot_log_bytes };
+    FileMetadataLog::open(Arc::new(disk.clone()), options)
+}
+
+pub(crate) const BROKER: BrokerId = BrokerId::new(1);
+
+pub(crate) fn directory(number: u8) -> DirectoryId {
+    DirectoryId::from_bytes([number; 16])
+}
+
+pub(crate) fn topic_id(number: u8) -> TopicId {
+    TopicId::from_bytes([number; 16])
+}
+
+pub(crate) fn cluster() -> Record {
+    let cluster = ClusterId::from_bytes([0xc1; 16]);
+    ClusterCreated { cluster, metadata_version: 1, controller: BrokerId::NONE }.into()
+}
+
+pub(crate) fn registered(epoch: i64) -> Record {
+    BrokerRegistered {
+        broker: BROKER,
+        epoch: BrokerEpoch::new(epoch),
+        endpoints: vec![Endpoint {
+            listener: "auto".to_owned(),
+            host: "broker-1.example".to_owned(),
+            port: 9092,
+        }],
+        rack: Some("r1".to_owned()),
+        release: "0.1.0".to_owned(),
+        directories: vec![directory(0xd1)],
+        fenced: false,
+        incarnation: 0,
+        metadata_version_max: 1,
+        marks: Vec::new(),
+        offline: Vec::new(),
+        troubled: Vec::new(),
+        stopping: false,
+        older_copies: Vec::new(),
+    }
+    .into()
+}
+
+pub(crate) fn partition(index: i32) -> Arc<Partition> {
+    let replica = Replica { broker: BROKER, directory: DirectoryId::NONE };
+    Arc::new(Partition::new(PartitionIndex::new(index), vec![replica]))
+}
+
+pub(crate) fn propose(
+    log: &mut impl MetadataLog,
+    records: &[Record],
+) -> Result<MetadataIndex, MetadataLogError> {
+    let planned_on = log.image().changed();
+    log.propose(Proposal { planned_on, time: TimestampMs::new(1_800_000_000_000), records })
+}
+
+pub(crate) fn topic(number: u8, name: &str) -> Record {
+    TopicCreated {
+        topic: topic_id(number),
+        name: TopicName::new(name).unwrap(),
+        internal: false,
+        configs: Configs::from([("retention.ms".to_owned(), "60000".to_owned())]),
+        partitions: vec![partition(0), partition(1)],
+    }
+    .into()
+}
+
+/// Entries that contain every kind of record.
+pub(crate) fn every_kind() -> Vec<Vec<Record>> {
+    let epoch = BrokerEpoch::new(1);
+    let assigned = |index: i32| AssignedReplica {
+        topic: topic_id(0xa1),
+        partition: PartitionIndex::new(index),
+        directory: directory(0xd1),
+    };
+    vec![
+        vec![cluster(), registered(1)],
+        vec![topic(0xa1, "events")],
+        vec![DirectoryAssigned { broker: BROKER, replicas: vec![assigned(0), assigned(1)] }.into()],
+        vec![topic(0xa2, "short.lived")],
+        vec![ProducerIdsReserved { broker: BROKER, next: ProducerId::new(1000) }.into()],
+        vec![PartitionsAdded { topic: topic_id(0xa1), partitions: vec![partition(2)] }.into()],
+        vec![
+            TopicConfigChanged {
+                topic: topic_id(0xa1),
+                changes: [
+                    ("retention.ms".to_owned(), None),
+                    ("durability".to_owned(), Some("replicated".to_owned())),
+                ]
+                .into(),
+            }
+            .into(),
+        ],
+        vec![TopicDeleted { topic: topic_id(0xa2) }.into()],
+        vec![DirectoryRegistered { broker: BROKER, directory: directory(0xd2) }.into()],
+        vec![BrokerFenceChanged { broker: BROKER, epoch, fenced: true }.into()],
+        vec![
+            PartitionChanged {
+                topic: topic_id(0xa1),
+                partition: PartitionIndex::new(2),
+                leader: BrokerId::NONE,
+                leader_epoch: LeaderEpoch::new(1),
+                isr: vec![BROKER],
+                partition_epoch: PartitionEpoch::new(1),
+                eligible: Vec::new(),
+                unclean: Vec::new(),
+                recovering: Vec::new(),
+                unclean_ends: Vec::new(),
+                unclean_epoch: LeaderEpoch::UNCHECKED,
+                awaits_sync: false,
+                replicas: None,
+            }
+            .into(),
+        ],
+        vec![registered(2), LeaderEpochsRaised { broker: BROKER }.into()],
+    ]
+}
+
+/// Entries to follow [`every_kind`], with the records and fields of metadata version 2.
+pub(crate) fn later_kinds() -> Vec<Vec<Record>> {
+    let (other, epoch) = (BrokerId::new(2), BrokerEpoch::new(3));
+    let registered = BrokerRegistered {
+        broker: other,
+        epoch,
+        endpoints: Vec::new(),
+        rack: None,
+        release: "0.2.0".to_owned(),
+        directories: vec![directory(0xd3), directory(0xd4)],
+        fenced: true,
+        incarnation: 0x1234_5678_9abc_def0,
+        metadata_version_max: 2,
+        marks: vec![(directory(0xd3), 7)],
+        offline: vec![directory(0xd4)],
+        troubled: Vec::new(),
+        stopping: false,
+        older_copies: vec![directory(0xd3)],
+    };
+    let changed = BrokerChanged {
+        broker: other,
+        epoch,
+        stopping: true,
+        offline: Vec::new(),
+        troubled: vec![directory(0xd3)],
+    };
+    let replica = |broker| Replica { broker, directory: DirectoryId::NONE };
+    let partition = PartitionChanged {
+        topic: topic_id(0xa1),
+        partition: PartitionIndex::new(2),
+        leader: BrokerId::NONE,
+        leader_epoch: LeaderEpoch::new(3),
+        isr: Vec::new(),
+        partition_epoch: PartitionEpoch::new(4),
+        eligible: vec![BROKER],
+        unclean: vec![other],
+        recovering: vec![BROKER],
+        unclean_ends: vec![ReplicaEnd {
+            broker: other,
+            last_epoch: LeaderEpoch::new(2),
+            log_end: Offset::new(1_000),
+        }],
+        unclean_epoch: LeaderEpoch::new(1),
+        awaits_sync: true,
+        replicas: Some(vec![replica(BROKER), replica(other)]),
+    };
+    let recovered = ClusterRecovered {
+        controller: other,
+        recovery: 1,
+        broker_epoch: BrokerEpoch::new(1_000_003),
+    };
+    let answered = RequestsAnswered {
+        answers: vec![AnsweredRequest {
+            id: RequestId { broker: other, incarnation: 7, sequence: 1 },
+            response: ControllerResponse::Done.encode(2),
+        }],
+    };
+    vec![
+        vec![
+            MetadataVersionRaised { version: 2 }.into(),
+            ControllerChanged { controller: BROKER }.into(),
+            registered.into(),
+        ],
+        vec![changed.into()],
+        vec![partition.into(), recovered.into()],
+        vec![TopicsGone { topics: vec![topic_id(0xa2)] }.into(), answered.into()],
+    ]
+}
+
+/// Entries to follow [`later_kinds`], with the records of metadata version 3.
+pub(crate) fn quorum_kinds() -> Vec<Vec<Record>> {
+    let other = BrokerId::new(2);
+    let voter = |broker| VoterId { broker, number: 0x1234_5678_9abc_def0 };
+    let voters = Voters {
+        named_by: MetadataIndex::new(17),
+        term: Term::FIRST,
+        groups: vec![vec![voter(BROKER)], vec![voter(BROKER), voter(other)]],
+        learners: vec![voter(BrokerId::new(3))],
+    };
+    let removed = RemovedBroker {
+        id: other,
+        epoch: BrokerEpoch::new(3),
+        directories: vec![directory(0xd3), directory(0xd4)],
+    };
+    vec![
+        vec![MetadataVersionRaised { version: 3 }.into()],
+        vec![VotersChanged { voters }.into()],
+        vec![VotersChosen { brokers: vec![BROKER, other] }.into()],
+        vec![BrokerRemoved { removed }.into()],
+    ]
+}
+
+/// Entries to follow [`quorum_kinds`], with the records that metadata version 4 adds or changes.
+pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
+    let topic = topic_id(0xa4);
+    let replicas = || vec![Replica { broker: BROKER, directory: directory(0xd1) }];
+    let [first, second] =
+        [0, 1].map(|index| Partition::new(PartitionIndex::new(index), replicas()));
+    let leaderless = Partition {
+        leader: BrokerId::NONE,
+        leader_epoch: first.leader_epoch.next(),
+        partition_epoch: PartitionEpoch::new(7),
+        recovering: vec![BROKER],
+        ..first.clone()
+    };
+    let changed = PartitionChanged::between(topic, &first, &leaderless);
+    let created = TopicCreated {
+        topic,
+        name: TopicName::new("later").unwrap(),
+        internal: false,
+        configs: Configs::new(),
+        partitions: vec![Arc::new(first)],
+    };
+    let added = PartitionsAdded { topic, partitions: vec![Arc::new(second)] };
+    let sick = |sickness| {
+        Record::from(SicknessChanged { broker: BROKER, epoch: BrokerEpoch::new(2), sickness })
+    };
+    let reasons =
+        [None, Some(Sickness::Unreachable), Some(Sickness::SlowDisk), Some(Sickness::Flapping)];
+    vec![
+        vec![MetadataVersionRaised { version: 4 }.into()],
+        vec![created.into(), added.into(), changed.into()],
+        reasons.map(sick).into(),
+    ]
+}

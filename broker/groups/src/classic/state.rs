@@ -1,0 +1,204 @@
+//! The state of one classic group: what its records say, and what is kept only in memory.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::GroupEpoch;
+
+use super::request::MemberProtocol;
+use super::stored::{StoredAssignment, StoredClassicMember, StoredGeneration};
+use crate::record::Name;
+use crate::request::{GroupState, PendingId};
+
+/// The classic members of a group, and their rebalance. A group with other members has none.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Classic {
+    /// `None` if the group never had classic members.
+    pub(crate) generation: Option<StoredGeneration>,
+    /// The members of the current generation.
+    pub(crate) members: BTreeMap<Name, ClassicMember>,
+    /// The member of each instance id.
+    pub(crate) instances: HashMap<String, Name>,
+    /// The joins for the next generation.
+    pub(super) rebalance: Option<Rebalance>,
+    /// The time until which the members must fetch their assignments.
+    pub(super) sync_until: Option<Monotonic>,
+}
+
+/// A member of the current generation.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct ClassicMember {
+    /// `None` only while its records are being read.
+    pub(crate) stored: Option<StoredClassicMember>,
+    pub(crate) assignment: Option<StoredAssignment>,
+    /// The time at which its session expires.
+    pub(super) deadline: Monotonic,
+    /// The time of its last request.
+    pub(super) last_heartbeat: Monotonic,
+    /// Whether it has sent no request since the group was loaded.
+    pub(super) is_absent: bool,
+    /// Its pending request for its assignment.
+    pub(super) syncing: Option<PendingId>,
+    /// Whether it has joined this generation but not fetched its assignment.
+    pub(super) must_sync: bool,
+}
+
+/// A running rebalance.
+#[derive(Clone, Debug)]
+pub(super) struct Rebalance {
+    pub(super) began: Monotonic,
+    /// The first rebalance waits until then for more members.
+    pub(super) delayed_until: Option<Monotonic>,
+    pub(super) joiners: BTreeMap<Name, Joiner>,
+    /// The joining member of each instance id.
+    pub(super) instances: HashMap<String, Name>,
+}
+
+/// A member with a pending join.
+#[derive(Clone, Debug)]
+pub(super) struct Joiner {
+    pub(super) stored: StoredClassicMember,
+    pub(super) pending: PendingId,
+    /// Whether its client knows its id, and can join again if the connection is lost.
+    pub(super) knows_id: bool,
+}
+
+impl Rebalance {
+    pub(super) fn new(began: Monotonic) -> Self {
+        Self { began, delayed_until: None, joiners: BTreeMap::new(), instances: HashMap::new() }
+    }
+
+    /// Removes a joining member.
+    pub(super) fn take(&mut self, id: &Name) -> Option<Joiner> {
+        let joiner = self.joiners.remove(id)?;
+        if let Some(instance) = &joiner.stored.instance
+            && self.instances.get(instance) == Some(id)
+        {
+            self.instances.remove(instance);
+        }
+        Some(joiner)
+    }
+}
+
+impl ClassicMember {
+    pub(super) fn session_timeout(&self) -> Duration {
+        self.stored.as_ref().map_or(Duration::ZERO, StoredClassicMember::session_timeout)
+    }
+
+    pub(super) fn instance(&self) -> Option<&str> {
+        self.stored.as_ref()?.instance.as_deref()
+    }
+
+    /// Extends its session.
+    pub(crate) fn touch(&mut self, now: Monotonic) {
+        self.last_heartbeat = now;
+        self.is_absent = false;
+        self.deadline = now.plus(self.session_timeout());
+    }
+
+    /// Its assignment, if the leader has sent it in this generation.
+    pub(super) fn assigned(&self, generation: GroupEpoch) -> Option<&StoredAssignment> {
+        self.assignment.as_ref().filter(|assignment| assignment.generation == generation)
+    }
+
+    /// The size of its subscriptions and its assignment.
+    pub(crate) fn bytes(&self) -> usize {
+        self.stored.as_ref().map_or(0, StoredClassicMember::bytes)
+            + self.assignment.as_ref().map_or(0, |assignment| assignment.assignment.len())
+    }
+}
+
+impl Classic {
+    /// Whether it has no members, not even joining ones.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.members.is_empty() && self.joiners().next().is_none()
+    }
+
+    /// Ends a rebalance that has no members left.
+    pub(crate) fn reset(&mut self) {
+        self.rebalance = None;
+        self.sync_until = None;
+    }
+
+    /// The number of members, including joining ones.
+    pub(crate) fn count(&self) -> usize {
+        self.members.len()
+            + self.joiners().filter(|(id, _)| !self.members.contains_key(*id)).count()
+    }
+
+    pub(super) fn joiners(&self) -> impl Iterator<Item = (&Name, &Joiner)> {
+        self.rebalance.iter().flat_map(|rebalance| &rebalance.joiners)
+    }
+
+    pub(super) fn is_rebalancing(&self) -> bool {
+        self.generation.as_ref().is_some_and(|stored| stored.is_rebalancing)
+    }
+
+    /// The purpose of the group; empty if it never had classic members.
+    pub(crate) fn protocol_type(&self) -> &str {
+        self.generation.as_ref().map_or("", |stored| &stored.protocol_type)
+    }
+
+    pub(super) fn leader(&self) -> &str {
+        self.generation.as_ref().map_or("", |stored| &stored.leader)
+    }
+
+    /// The state in the terms that both kinds of groups share.
+    pub(crate) fn state(&self, generation: GroupEpoch) -> GroupState {
+        if self.is_empty() {
+            GroupState::Empty
+        } else if self.is_rebalancing() {
+            GroupState::Assigning
+        } else if self.members.values().all(|member| member.assigned(generation).is_some()) {
+            GroupState::Stable
+        } else {
+            GroupState::Reconciling
+        }
+    }
+
+    /// The newest properties of each member: those of its pending join, or the stored ones.
+    pub(super) fn newest(&self) -> impl Iterator<Item = (&Name, &StoredClassicMember)> {
+        let others = self.members.iter().filter(|(id, member)| !self.has_joined(id, member));
+        let others = others.filter_map(|(id, member)| Some((id, member.stored.as_ref()?)));
+        others.chain(self.joiners().map(|(id, joiner)| (id, &joiner.stored)))
+    }
+
+    /// Whether a member of the current generation has joined the next one, maybe with a new id and its old instance id.
+    pub(super) fn has_joined(&self, id: &Name, member: &ClassicMember) -> bool {
+        self.rebalance.as_ref().is_some_and(|rebalance| {
+            let returns = |instance| rebalance.instances.contains_key(instance);
+            rebalance.joiners.contains_key(id) || member.instance().is_some_and(returns)
+        })
+    }
+
+    /// The member that has this instance id now.
+    pub(super) fn holder(&self, instance: &str) -> Option<&Name> {
+        let joining = self.rebalance.as_ref().and_then(|r| r.instances.get(instance));
+        joining.or_else(|| self.instances.get(instance))
+    }
+
+    /// Takes a member's pending requests to join and to sync.
+    pub(super) fn take_pending(&mut self, id: &Name) -> impl Iterator<Item = PendingId> + use<> {
+        let joining = self.rebalance.as_mut().and_then(|rebalance| rebalance.take(id));
+        let syncing = self.members.get_mut(id).and_then(|member| member.syncing.take());
+        joining.map(|joiner| joiner.pending).into_iter().chain(syncing)
+    }
+
+    /// The longest rebalance timeout of its members.
+    pub(super) fn rebalance_timeout(&self) -> Duration {
+        let timeouts = self.newest().map(|(_, stored)| stored.rebalance_timeout_ms);
+        Duration::from_millis(timeouts.max().unwrap_or(0).into())
+    }
+}
+
+impl StoredClassicMember {
+    pub(super) fn session_timeout(&self) -> Duration {
+        Duration::from_millis(self.session_timeout_ms.into())
+    }
+
+    /// Its subscription for a protocol.
+    pub(super) fn protocol(&self, name: &str) -> Option<&MemberProtocol> {
+        self.protocols.iter().find(|protocol| protocol.name == name)
+    }
+}

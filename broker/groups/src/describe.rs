@@ -1,0 +1,167 @@
+//! Descriptions and figures of groups.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{GroupEpoch, Offset, PartitionIndex, TopicPartition};
+
+use crate::error::GroupError;
+use crate::member::Member;
+use crate::options::{GroupContext, Topics};
+use crate::partitions::Partitions;
+use crate::rebalance::by_topic;
+use crate::record::Name;
+use crate::request::{
+    CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupState, ListedGroup,
+    Subscription,
+};
+use crate::state::{Group, Groups};
+
+/// The figures of one group, for the metrics.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupFigures {
+    pub group: Name,
+    pub state: GroupState,
+    pub members: usize,
+    /// The number of times that its partitions were reassigned.
+    pub rebalances: u64,
+    /// The total time for which partitions had no owner.
+    pub stall: Duration,
+    pub commits: u64,
+    /// The committed offset of each partition that it reads; [`Offset::NONE`] if there is none.
+    pub offsets: Vec<(TopicPartition, Offset)>,
+}
+
+impl Groups {
+    /// Lists the groups in one of these states, by name. An empty list means all states.
+    pub(crate) fn list(&self, states: &[GroupState]) -> Vec<ListedGroup> {
+        let wanted = |state: GroupState| states.is_empty() || states.contains(&state);
+        let listed = self.groups.iter().map(|(name, group)| ListedGroup {
+            group: name.to_string(),
+            kind: group.kind(),
+            state: group.state(),
+            epoch: group.epoch(),
+            protocol_type: group.classic.protocol_type().to_owned(),
+            members: group.count(),
+        });
+        let mut listed: Vec<_> = listed.filter(|group| wanted(group.state)).collect();
+        listed.sort_by(|a, b| a.group.cmp(&b.group));
+        listed
+    }
+
+    /// Describes one group, without its lag.
+    pub(crate) fn describe(
+        &mut self,
+        name: &str,
+        context: &GroupContext<'_>,
+    ) -> Result<DescribedGroup, GroupError> {
+        crate::limits::check_group(name)?;
+        let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
+        let group = self.groups.get_mut(name).ok_or_else(unknown)?;
+        let commits_per_minute = group.figures.commits_per_minute(context.now);
+        let stall_ms = group.figures.stall(context.now).as_millis();
+        let described = |(id, member): (&Name, &Member)| describe_member(id, member, context);
+        let assignor = group.stored.as_ref().map(|stored| stored.assignor.clone());
+        let members = group.members.iter().map(described);
+        Ok(DescribedGroup {
+            group: name.to_owned(),
+            kind: group.kind(),
+            state: group.state(),
+            epoch: group.epoch(),
+            assignor: assignor.unwrap_or_default(),
+            protocol_type: group.classic.protocol_type().to_owned(),
+            members: members.chain(group.describe_classic(context)).collect(),
+            offsets: group.describe_offsets(context.topics),
+            rebalances: group.figures.rebalances,
+            stall_ms: u64::try_from(stall_ms).unwrap_or(u64::MAX),
+            commits_per_minute,
+        })
+    }
+
+    /// The figures of all groups.
+    pub fn figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
+        let figures = |(name, group): (&Name, &Group)| GroupFigures {
+            group: Arc::clone(name),
+            state: group.state(),
+            members: group.count(),
+            rebalances: group.figures.rebalances,
+            stall: group.figures.stall(context.now),
+            commits: group.figures.commits,
+            offsets: group
+                .read_partitions(&group.classic_owners(context.topics), context.topics)
+                .iter()
+                .map(|at| (at, group.committed(at).map_or(Offset::NONE, |it| it.offset)))
+                .collect(),
+        };
+        self.groups.iter().map(figures).collect()
+    }
+}
+
+impl Group {
+    /// The partitions that the group reads: those with an offset, an owner or a target member. A group that has ever
+    /// had members reads whole topics, so this includes partitions that were added while it had none. Deleted topics
+    /// are excluded.
+    fn read_partitions(
+        &self,
+        classic_owners: &HashMap<TopicPartition, Name>,
+        topics: &dyn Topics,
+    ) -> Partitions {
+        let owned = self.owners.keys().chain(classic_owners.keys());
+        let known = self.offsets.keys().chain(owned).copied();
+        let awaited = self.members.values().flat_map(|member| member.target.iter());
+        let mut all: Vec<TopicPartition> = known.chain(awaited).collect();
+        let mut ids: Vec<_> = all.iter().map(|at| at.topic).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        let has_had_members = self.epoch() > GroupEpoch::new(0);
+        for id in ids {
+            match topics.with_id(id) {
+                Some(topic) if has_had_members => {
+                    let count = i32::try_from(topic.partitions).unwrap_or(i32::MAX);
+                    let partitions = (0..count).map(PartitionIndex::new);
+                    all.extend(partitions.map(|partition| TopicPartition::new(id, partition)));
+                }
+                Some(_) => {}
+                None => all.retain(|at| at.topic != id),
+            }
+        }
+        all.into_iter().collect()
+    }
+
+    fn describe_offsets(&self, topics: &dyn Topics) -> Vec<DescribedOffset> {
+        let classic_owners = self.classic_owners(topics);
+        let owner = |at: &TopicPartition| {
+            let own = self.owners.get(at).map(|owner| &owner.member);
+            own.or_else(|| classic_owners.get(at)).map_or_else(String::new, ToString::to_string)
+        };
+        let described = |at| DescribedOffset {
+            partition: at,
+            topic: topics.name_of(at.topic).unwrap_or_default().to_owned(),
+            committed: self.committed(at).cloned().unwrap_or(CommittedOffset::NONE),
+            log_start: Offset::NONE,
+            high_watermark: Offset::NONE,
+            lag_records: -1,
+            lag_ms: -1,
+            owner: owner(&at),
+        };
+        self.read_partitions(&classic_owners, topics).iter().map(described).collect()
+    }
+}
+
+fn describe_member(id: &Name, member: &Member, context: &GroupContext<'_>) -> DescribedMember {
+    let stored = member.stored.as_ref();
+    let age = context.now.since(member.last_heartbeat).as_millis();
+    DescribedMember {
+        member: id.to_string(),
+        instance: member.instance().map(str::to_owned),
+        client: stored.map(|stored| stored.client.clone()).unwrap_or_default(),
+        epoch: member.current.epoch,
+        session_timeout_ms: stored.map_or(0, |stored| stored.session_timeout_ms),
+        heartbeat_age_ms: u64::try_from(age).unwrap_or(u64::MAX),
+        subscription: stored.map_or_else(Subscription::default, |s| s.subscription.clone()),
+        owned: by_topic(&member.owned(), context.topics),
+        target: by_topic(&member.target, context.topics),
+        classic: None,
+    }
+}

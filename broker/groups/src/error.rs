@@ -1,0 +1,216 @@
+//! Reasons for which a coordinator refuses requests, with the codes on which clients act.
+
+use thalweg_protocol::{ErrorCode, GroupEpoch, MemberEpoch, Offset, TopicPartition};
+
+use crate::kind::GroupKind;
+
+/// Why a request to a group was refused. The group has not changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum GroupError {
+    /// The name is empty or too long.
+    #[error("a group's name must have 1 to {max} bytes, this one has {found}")]
+    InvalidGroup {
+        /// The length of the name, in bytes.
+        found: usize,
+        max: usize,
+    },
+    /// A value is out of range.
+    #[error("group {group:?}: {what}")]
+    InvalidRequest {
+        group: String,
+        /// The problem, with the values.
+        what: String,
+    },
+    /// The group does not exist.
+    #[error("there is no group {group:?}")]
+    UnknownGroup { group: String },
+    /// The member is not in the group: it never joined, has left, or was fenced.
+    #[error("group {group:?} has no member {member:?}; join again")]
+    UnknownMember { group: String, member: String },
+    /// The member cannot have this epoch.
+    #[error(
+        "group {group:?}: member {member:?} sent epoch {found}, but has epoch {current}; join again"
+    )]
+    FencedMemberEpoch {
+        group: String,
+        member: String,
+        /// The request's epoch.
+        found: MemberEpoch,
+        /// The member's epoch.
+        current: MemberEpoch,
+    },
+    /// The member's epoch has increased since.
+    #[error(
+        "group {group:?}: member {member:?} sent epoch {found}, but now has epoch {current}; \
+         send a heartbeat and retry"
+    )]
+    StaleMemberEpoch {
+        group: String,
+        member: String,
+        /// The request's epoch.
+        found: MemberEpoch,
+        /// The member's epoch.
+        current: MemberEpoch,
+    },
+    /// The request requires a group without members.
+    #[error("group {group:?} has members: {}", members.join(", "))]
+    NotEmpty {
+        group: String,
+        /// Some of its members, with their clients.
+        members: Vec<String>,
+    },
+    /// The group has the maximum number of members.
+    #[error("group {group:?} has {members} members, which is the maximum")]
+    GroupFull { group: String, members: usize },
+    /// All groups together have the maximum number of members.
+    #[error(
+        "group {group:?}: the groups of this coordinator have {members} members, which is the maximum"
+    )]
+    TooManyMembers {
+        group: String,
+        /// The number of members in all groups.
+        members: usize,
+    },
+    /// The coordinator has the maximum number of groups.
+    #[error(
+        "cannot create group {group:?}: this coordinator has {groups} groups, which is the maximum"
+    )]
+    TooManyGroups { group: String, groups: usize },
+    /// The commit metadata is too long.
+    #[error("{name}: the commit metadata has {bytes} bytes, the maximum is {max}")]
+    MetadataTooLarge {
+        /// The partition, with its topic's name.
+        name: String,
+        bytes: usize,
+        max: usize,
+    },
+    /// The pattern is not a regular expression, or too large.
+    #[error("pattern {pattern:?}: {reason}")]
+    InvalidPattern {
+        /// The pattern, shortened for the message.
+        pattern: String,
+        reason: String,
+    },
+    /// Another live member has this instance id.
+    #[error(
+        "group {group:?}: instance {instance:?} is used by the live member {member:?}, \
+         which is fenced {timeout_ms} ms after its last heartbeat"
+    )]
+    InstanceInUse {
+        group: String,
+        instance: String,
+        /// The member that uses it.
+        member: String,
+        timeout_ms: u32,
+    },
+    /// The offset is above the log end.
+    #[error("{name}: offset {offset} is beyond the end of the log, {log_end}")]
+    OffsetBeyondEnd {
+        name: String,
+        offset: Offset,
+        /// The log end offset.
+        log_end: Offset,
+    },
+    /// The member does not own the partition.
+    #[error(
+        "{name}: member {member:?} does not own it in epoch {epoch}; the group has epoch {group_epoch}"
+    )]
+    NotOwned {
+        name: String,
+        member: String,
+        /// The member's epoch.
+        epoch: MemberEpoch,
+        /// The group's epoch.
+        group_epoch: GroupEpoch,
+    },
+    /// The topic does not exist.
+    #[error("{at}: the topic does not exist")]
+    UnknownTopic { at: TopicPartition },
+    /// The topic has fewer partitions.
+    #[error("{name}: the topic has no such partition")]
+    UnknownPartition {
+        /// The partition, with its topic's name.
+        name: String,
+    },
+    /// The group has members that are subscribed to the topic.
+    #[error("group {group:?} has members and is subscribed to topic {topic}; stop them first")]
+    Subscribed { group: String, topic: String },
+    /// The group has members that use the other protocol.
+    #[error("group {group:?} has members that use the {kind} protocol; stop them first")]
+    Kind {
+        group: String,
+        /// The protocol of its members.
+        kind: GroupKind,
+    },
+    /// The classic members have no common protocol with this one.
+    #[error("group {group:?}: {what}")]
+    Protocols {
+        group: String,
+        /// The problem, with the names.
+        what: String,
+    },
+    /// A classic member's session timeout is out of range.
+    #[error(
+        "group {group:?}: session timeout {found_ms} ms is not between {min_ms} and {max_ms} ms"
+    )]
+    SessionTimeout { group: String, found_ms: u32, min_ms: u32, max_ms: u32 },
+    /// The members of a classic group must join again.
+    #[error("group {group:?} is rebalancing; join again")]
+    Rebalancing { group: String },
+    /// The classic member is not in the current generation.
+    #[error(
+        "group {group:?}: member {member:?} sent generation {found}, but the group has generation \
+         {current}; join again"
+    )]
+    WrongGeneration {
+        group: String,
+        member: String,
+        /// The request's generation.
+        found: GroupEpoch,
+        /// The group's generation.
+        current: GroupEpoch,
+    },
+    /// Another process has joined with the instance id of this classic member.
+    #[error("group {group:?}: instance {instance:?} is now used by member {member:?}")]
+    FencedInstance {
+        group: String,
+        instance: String,
+        /// The member that uses it.
+        member: String,
+    },
+    /// The subscriptions and assignments of all classic members are too large.
+    #[error(
+        "group {group:?}: the subscriptions and assignments of this coordinator have {bytes} bytes, \
+         which is the maximum"
+    )]
+    TooManyBytes { group: String, bytes: usize },
+}
+
+impl GroupError {
+    /// The error code, on which clients act.
+    pub const fn code(&self) -> ErrorCode {
+        match self {
+            Self::InvalidGroup { .. } => ErrorCode::InvalidGroup,
+            Self::InvalidRequest { .. } => ErrorCode::InvalidRequest,
+            Self::UnknownGroup { .. } => ErrorCode::UnknownGroup,
+            Self::UnknownMember { .. } => ErrorCode::UnknownMember,
+            Self::FencedMemberEpoch { .. } => ErrorCode::FencedMemberEpoch,
+            Self::WrongGeneration { .. } => ErrorCode::IllegalGeneration,
+            Self::StaleMemberEpoch { .. } => ErrorCode::StaleMemberEpoch,
+            Self::NotEmpty { .. } | Self::Subscribed { .. } => ErrorCode::GroupNotEmpty,
+            Self::GroupFull { .. } | Self::TooManyMembers { .. } => ErrorCode::GroupFull,
+            Self::TooManyGroups { .. } => ErrorCode::TooManyGroups,
+            Self::MetadataTooLarge { .. } => ErrorCode::OffsetMetadataTooLarge,
+            Self::InvalidPattern { .. } => ErrorCode::InvalidPattern,
+            Self::InstanceInUse { .. } | Self::FencedInstance { .. } => ErrorCode::InstanceInUse,
+            Self::OffsetBeyondEnd { .. } => ErrorCode::OffsetBeyondEnd,
+            Self::NotOwned { .. } => ErrorCode::NotOwned,
+            Self::UnknownTopic { .. } => ErrorCode::UnknownTopic,
+            Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
+            Self::Kind { .. } | Self::Protocols { .. } => ErrorCode::GroupKind,
+            Self::SessionTimeout { .. } => ErrorCode::InvalidSessionTimeout,
+            Self::Rebalancing { .. } => ErrorCode::RebalanceInProgress,
+            Self::TooManyBytes { .. } => ErrorCode::Overloaded,
+        }
+    }
+}

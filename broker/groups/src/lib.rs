@@ -1,0 +1,57 @@
+//! The groups of one shard, as a pure state machine: it gets requests with the current time, and returns records to
+//! write and responses.
+//!
+//! Does not read a clock, send or store anything. Only `replay` changes groups, by applying records, both live and when
+//! loading. Sessions, drain timers and counters restart with each load.
+//!
+//! Invariants: a partition has at most one owner in a group, and gets a new one only after the old one has released it
+//! or was fenced; a commit is accepted only in its member's current epoch; loading restores exactly the stored state.
+
+pub mod assignor;
+mod classic;
+mod client_info;
+mod describe;
+mod error;
+mod figures;
+mod kind;
+mod limits;
+mod member;
+mod membership;
+mod offsets;
+mod options;
+mod partitions;
+mod pattern;
+mod pending;
+mod rebalance;
+mod record;
+mod replaced_topics;
+mod request;
+mod round;
+mod sessions;
+mod shards;
+mod state;
+mod stored;
+mod subscription;
+
+pub use classic::{
+    ClassicHeartbeat, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver, MemberProtocol,
+    StoredAssignment, StoredClassicMember, StoredGeneration, SyncGroup, Synced,
+};
+pub use client_info::ClientInfo;
+pub use describe::GroupFigures;
+pub use error::GroupError;
+pub use kind::GroupKind;
+pub use limits::check_group;
+pub use options::{GroupContext, GroupOptions, TopicFacts, Topics};
+pub use partitions::Partitions;
+pub use record::{Name, Record, RecordError};
+pub use request::{
+    Answer, AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, DeleteOffsets,
+    DescribedGroup, DescribedMember, DescribedOffset, Each, FetchOffsets, GroupState, Heartbeat,
+    HeartbeatAnswer, ListedGroup, PendingId, Request, Subscription,
+};
+pub use round::Round;
+pub use sessions::{Fenced, SESSION_CHECK};
+pub use shards::shard_of;
+pub use state::Groups;
+pub use stored::{Current, StoredGroup, StoredMember};

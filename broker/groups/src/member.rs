@@ -1,0 +1,98 @@
+//! One member: its stored state, and the state that is kept only in memory.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{MemberEpoch, TopicId};
+
+use crate::partitions::Partitions;
+use crate::pattern::Pattern;
+use crate::stored::{Current, StoredMember};
+
+/// A member. The first three fields come from its records; the others are reset when a shard is loaded.
+#[derive(Clone, Debug)]
+pub(crate) struct Member {
+    /// `None` only while its records are being read.
+    pub(crate) stored: Option<StoredMember>,
+    pub(crate) target: Partitions,
+    pub(crate) current: Current,
+    /// The time at which its session expires.
+    pub(crate) deadline: Monotonic,
+    /// The time of its last heartbeat.
+    pub(crate) last_heartbeat: Monotonic,
+    /// The deadline for releasing revoked partitions.
+    pub(crate) drain: Option<Monotonic>,
+    /// The partitions that it last reported as owned.
+    pub(crate) reported: Option<Partitions>,
+    /// Whether its assignment was repeated because its report lacked a part of it.
+    pub(crate) is_repeated: bool,
+    /// Its compiled pattern. Compiled when the member joins, or after a load when it is first needed.
+    pub(crate) pattern: Option<Arc<Pattern>>,
+    /// The existing topics to which it is subscribed, in ascending order.
+    pub(crate) topics: Vec<TopicId>,
+}
+
+impl Default for Member {
+    fn default() -> Self {
+        Self {
+            stored: None,
+            target: Partitions::NONE,
+            current: Current {
+                epoch: MemberEpoch::JOIN,
+                previous: MemberEpoch::JOIN,
+                assigned: Partitions::NONE,
+                revoking: Partitions::NONE,
+            },
+            deadline: Monotonic::ZERO,
+            last_heartbeat: Monotonic::ZERO,
+            drain: None,
+            reported: None,
+            is_repeated: false,
+            pattern: None,
+            topics: Vec::new(),
+        }
+    }
+}
+
+impl Member {
+    /// All partitions that no other member may read.
+    pub(crate) fn owned(&self) -> Partitions {
+        self.current.owned()
+    }
+
+    /// Whether it owns exactly its target.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.current.revoking.is_empty() && self.current.assigned == self.target
+    }
+
+    /// Whether a report lacks assigned partitions, because the response with them was lost.
+    pub(crate) fn has_missed(&self, reported: &Partitions) -> bool {
+        let Current { assigned, revoking, .. } = &self.current;
+        revoking.is_empty() && !self.is_repeated && !assigned.minus(reported).is_empty()
+    }
+
+    /// Whether it is a static member that has left temporarily.
+    pub(crate) fn is_away(&self) -> bool {
+        self.current.epoch == MemberEpoch::LEAVE_FOR_A_WHILE
+    }
+
+    /// The instance id of a static member.
+    pub(crate) fn instance(&self) -> Option<&str> {
+        self.stored.as_ref()?.instance.as_deref()
+    }
+
+    pub(crate) fn session_timeout(&self) -> Duration {
+        Duration::from_millis(self.stored.as_ref().map_or(0, |s| s.session_timeout_ms).into())
+    }
+
+    pub(crate) fn drain_timeout(&self) -> Duration {
+        Duration::from_millis(self.stored.as_ref().map_or(0, |s| s.drain_timeout_ms).into())
+    }
+
+    /// Extends its session after a heartbeat.
+    pub(crate) fn touch(&mut self, now: Monotonic) {
+        self.last_heartbeat = now;
+        self.deadline = now.plus(self.session_timeout());
+    }
+}

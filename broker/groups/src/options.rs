@@ -1,0 +1,131 @@
+//! Limits for groups, and the context in which requests are processed.
+
+use std::time::Duration;
+
+use thalweg_base::config::GroupsConfig;
+use thalweg_base::{Millis, Monotonic};
+use thalweg_protocol::{Offset, TimestampMs, TopicId, TopicPartition};
+
+/// Limits and defaults for groups.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GroupOptions {
+    pub session_timeout_ms: u32,
+    pub session_timeout_ms_min: u32,
+    pub session_timeout_ms_max: u32,
+    pub classic_session_timeout_ms_min: u32,
+    /// The time for which the first rebalance of a classic group waits for more members.
+    pub initial_delay: Duration,
+    /// The interval in which members should send heartbeats.
+    pub heartbeat_interval_ms: u32,
+    /// The default time for releasing revoked partitions.
+    pub drain_timeout_ms: u32,
+    /// The maximum of that time.
+    pub drain_timeout_ms_max: u32,
+    /// The maximum number of members of one group.
+    pub members_max: usize,
+    /// The maximum number of members of all groups of one broker.
+    pub members_all_max: usize,
+    /// The maximum number of groups of one broker.
+    pub groups_max: usize,
+    /// The maximum length of commit metadata, in bytes.
+    pub metadata_bytes_max: usize,
+    /// The retention time of offsets in a group without members.
+    pub offsets_retention: Duration,
+    /// Retention times of single groups. A name that ends in `*` is a prefix. The first match applies.
+    pub offsets_retention_overrides: Vec<(String, Duration)>,
+}
+
+impl Default for GroupOptions {
+    fn default() -> Self {
+        Self::of(&GroupsConfig::default())
+    }
+}
+
+impl GroupOptions {
+    pub fn of(config: &GroupsConfig) -> Self {
+        let ms = |time: Millis| u32::try_from(time.ms()).unwrap_or(u32::MAX);
+        let count = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
+        let own = config.offsets_retention_overrides.iter();
+        Self {
+            session_timeout_ms: ms(config.session_timeout_ms),
+            session_timeout_ms_min: ms(config.session_timeout_ms_min),
+            session_timeout_ms_max: ms(config.session_timeout_ms_max),
+            classic_session_timeout_ms_min: ms(config.classic_session_timeout_ms_min),
+            initial_delay: config.initial_delay_ms.duration(),
+            heartbeat_interval_ms: ms(config.heartbeat_interval_ms),
+            drain_timeout_ms: ms(config.drain_timeout_ms),
+            drain_timeout_ms_max: ms(config.drain_timeout_ms_max),
+            members_max: count(config.members_max),
+            members_all_max: count(config.members_all_max),
+            groups_max: count(config.groups_max),
+            metadata_bytes_max: count(config.metadata_bytes_max),
+            offsets_retention: config.offsets_retention_ms.duration(),
+            offsets_retention_overrides: own
+                .map(|own| (own.group.clone(), own.time.duration()))
+                .collect(),
+        }
+    }
+
+    /// The retention time of the offsets of `group` once it has no members.
+    pub fn retention_of(&self, group: &str) -> Duration {
+        let fits = |(name, _): &&(String, Duration)| match name.strip_suffix('*') {
+            Some(start) => group.starts_with(start),
+            None => group == name,
+        };
+        let own = self.offsets_retention_overrides.iter().find(fits);
+        own.map_or(self.offsets_retention, |(_, time)| *time)
+    }
+}
+
+/// The properties of a topic that matter to groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TopicFacts {
+    pub id: TopicId,
+    pub partitions: usize,
+}
+
+/// The current topics of the cluster.
+pub trait Topics: Sync {
+    fn named(&self, name: &str) -> Option<TopicFacts>;
+
+    fn with_id(&self, id: TopicId) -> Option<TopicFacts>;
+
+    fn name_of(&self, id: TopicId) -> Option<&str>;
+
+    /// Whether the topic was deleted. One that is only missing may be newer than this broker's metadata.
+    fn was_deleted(&self, id: TopicId) -> bool;
+
+    /// Visits all topics that are not internal, by name.
+    fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts));
+
+    /// The log end offset of a partition; `None` if this broker does not lead it.
+    fn log_end(&self, at: TopicPartition) -> Option<Offset>;
+}
+
+/// The context of a request: the time, the topics, and the sizes of other shards.
+#[derive(Clone, Copy)]
+pub struct GroupContext<'a> {
+    /// The time for sessions.
+    pub now: Monotonic,
+    /// The time for commits and the age of offsets.
+    pub wall: TimestampMs,
+    pub topics: &'a dyn Topics,
+    /// The number of groups in other shards of this broker.
+    pub groups_elsewhere: usize,
+    /// The number of members in other shards of this broker.
+    pub members_elsewhere: usize,
+    /// The size of subscriptions and assignments of classic members in other shards of this broker.
+    pub classic_bytes_elsewhere: usize,
+}
+
+impl GroupContext<'_> {
+    /// The topic's name, or its id if it was deleted.
+    pub(crate) fn name_of_topic(&self, id: TopicId) -> String {
+        self.topics.name_of(id).map_or_else(|| id.to_string(), str::to_owned)
+    }
+
+    /// `<topic>:<partition>`, for messages.
+    pub(crate) fn name_of_partition(&self, at: TopicPartition) -> String {
+        format!("{}:{}", self.name_of_topic(at.topic), at.partition)
+    }
+}

@@ -1,0 +1,73 @@
+//! An ordered set of partitions.
+
+use thalweg_protocol::{PartitionIndex, TopicId, TopicPartition};
+
+use crate::options::Topics;
+
+/// Distinct partitions, ordered by topic id and number.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Partitions(Vec<TopicPartition>);
+
+impl Partitions {
+    pub const NONE: Self = Self(Vec::new());
+
+    pub fn contains(&self, at: TopicPartition) -> bool {
+        self.0.binary_search(&at).is_ok()
+    }
+
+    pub const fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub const fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = TopicPartition> + '_ {
+        self.0.iter().copied()
+    }
+
+    /// The partitions that are not in `other`.
+    #[must_use]
+    pub fn minus(&self, other: &Self) -> Self {
+        Self(self.iter().filter(|at| !other.contains(*at)).collect())
+    }
+
+    /// The partitions that are also in `other`.
+    #[must_use]
+    pub fn shared_with(&self, other: &Self) -> Self {
+        Self(self.iter().filter(|at| other.contains(*at)).collect())
+    }
+
+    /// The partitions of both sets.
+    #[must_use]
+    pub fn with(&self, other: &Self) -> Self {
+        self.iter().chain(other.iter()).collect()
+    }
+
+    /// Whether the sets have a common partition.
+    pub fn touches(&self, other: &Self) -> bool {
+        self.iter().any(|at| other.contains(at))
+    }
+
+    /// Whether the set is not empty, and all of its topics were deleted.
+    pub fn were_deleted(&self, topics: &dyn Topics) -> bool {
+        !self.is_empty() && self.by_topic().all(|(topic, _)| topics.was_deleted(topic))
+    }
+
+    pub fn by_topic(&self) -> impl Iterator<Item = (TopicId, Vec<PartitionIndex>)> + '_ {
+        self.0.chunk_by(|a, b| a.topic == b.topic).filter_map(|chunk| {
+            let topic = chunk.first()?.topic;
+            Some((topic, chunk.iter().map(|at| at.partition).collect()))
+        })
+    }
+}
+
+impl FromIterator<TopicPartition> for Partitions {
+    fn from_iter<I: IntoIterator<Item = TopicPartition>>(partitions: I) -> Self {
+        let mut sorted: Vec<_> = partitions.into_iter().collect();
+        sorted.sort_unstable();
+        sorted.dedup();
+        Self(sorted)
+    }
+}

@@ -1,0 +1,284 @@
+//! Rebalances: computes targets, revokes partitions, and assigns those that are free.
+//!
+//! ```text
+//! revoked:   the member's epoch increases, and `revoking` contains the partitions to release; nothing is assigned
+//! released:  the member reported it in that epoch, has left, or was fenced; or it knows that epoch, and the topic was deleted
+//! assigned:  the partitions of its target that have no owner
+//! ```
+//! A member's epoch increases with each revocation, and its reports count only in its current epoch. So a report from
+//! before the revocation cannot be mistaken for the release. Members whose partitions remain are not notified.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{GroupEpoch, MemberEpoch, TopicPartition};
+use thalweg_storage::defects::{Defect, planted};
+
+use crate::assignor::{Assignor, Candidate, assignor, default_assignor};
+use crate::error::GroupError;
+use crate::member::Member;
+use crate::membership::EpochClaim;
+use crate::options::{GroupContext, Topics};
+use crate::partitions::Partitions;
+use crate::pattern::Matched;
+use crate::record::{Name, Record};
+use crate::request::{AssignedTopic, Heartbeat, HeartbeatAnswer};
+use crate::state::{Group, Groups};
+use crate::stored::{Current, StoredGroup};
+
+impl Groups {
+    /// Computes the targets of all changed groups, once for all changes of a round. Removes groups without members and
+    /// offsets.
+    pub(crate) fn settle(&mut self, context: &GroupContext<'_>) {
+        let mut matched = Matched::new();
+        for name in std::mem::take(&mut self.dirty) {
+            self.try_complete_rebalance(&name, context);
+            let Some(group) = self.groups.get(&name) else { continue };
+            if group.is_empty() {
+                self.settle_empty(&name, context);
+            } else if !group.members.is_empty() {
+                self.resolve(&name, context.topics, &mut matched);
+                self.make_target(&name);
+            }
+            if let Some(group) = self.groups.get_mut(&name) {
+                group.changed = false;
+            }
+            self.count_unowned(&name, context);
+        }
+    }
+
+    fn settle_empty(&mut self, name: &Name, context: &GroupContext<'_>) {
+        let Some(group) = self.groups.get_mut(name) else { return };
+        group.topics.clear();
+        group.classic.reset();
+        if group.offsets.is_empty() {
+            return self.forget_group(name);
+        }
+        let Some(stored) = group.stored.clone() else { return };
+        if stored.empty_since.is_none() {
+            let epoch = after(stored.epoch);
+            let stored = StoredGroup { epoch, empty_since: Some(context.wall), ..stored };
+            self.write(Record::Group(Arc::clone(name), Some(stored)));
+        }
+    }
+
+    /// Removes a group without members and offsets.
+    pub(crate) fn forget_group(&mut self, name: &Name) {
+        if self.groups.get(name).is_some_and(|group| group.classic.generation.is_some()) {
+            self.write(Record::Generation(Arc::clone(name), None));
+        }
+        self.write(Record::Group(Arc::clone(name), None));
+    }
+
+    fn make_target(&mut self, name: &Name) {
+        let Some(group) = self.groups.get_mut(name) else { return };
+        let Some(stored) = group.stored.clone() else { return };
+        let assignor = group.preferred_assignor();
+        let targets = group.assign(assignor);
+        let moved = !targets.is_empty();
+        if moved || group.changed || stored.empty_since.is_some() {
+            group.figures.rebalances += u64::from(moved);
+            let (epoch, assignor) = (after(stored.epoch), assignor.name().to_owned());
+            let stored = StoredGroup { epoch, assignor, empty_since: None, ..stored };
+            self.write(Record::Group(Arc::clone(name), Some(stored)));
+        }
+        for (id, target) in targets {
+            self.write(Record::Target(Arc::clone(name), Arc::clone(&id), Some(target)));
+            self.release_of_absent(name, &id);
+        }
+    }
+
+    /// Releases partitions outside the target of an absent static member immediately, because it reads nothing.
+    fn release_of_absent(&mut self, group: &Name, id: &Name) {
+        let Some(member) = self.member(group, id).filter(|member| member.is_away()) else { return };
+        let assigned = member.current.assigned.shared_with(&member.target);
+        if assigned != member.current.assigned {
+            let current = Current { assigned, ..member.current.clone() };
+            self.write(Record::Current(Arc::clone(group), Arc::clone(id), Some(current)));
+        }
+    }
+
+    /// Brings a member one step closer to its target, and returns its assignment.
+    pub(crate) fn advance(
+        &mut self,
+        beat: &Heartbeat,
+        claim: EpochClaim,
+        context: &GroupContext<'_>,
+    ) -> Result<HeartbeatAnswer, GroupError> {
+        let unknown =
+            || GroupError::UnknownMember { group: beat.group.clone(), member: beat.member.clone() };
+        let group = self.groups.get_mut(beat.group.as_str()).ok_or_else(unknown)?;
+        let epoch = group.epoch();
+        let (id, member) = group.members.get_key_value(beat.member.as_str()).ok_or_else(unknown)?;
+        let id = Arc::clone(id);
+        let counts = claim == EpochClaim::Current || planted(Defect::TrustStaleReport);
+        let reported = beat.owned.as_ref().filter(|_| counts);
+        let reported: Option<Partitions> = reported.map(|owned| owned.iter().copied().collect());
+        let has_released = |owned: &Partitions| !owned.touches(&member.current.revoking);
+        let released = match &reported {
+            Some(owned) => has_released(owned),
+            // librdkafka ignores a partition whose topic was deleted before it learned the name, and never reports its release.
+            None => counts && member.current.revoking.were_deleted(context.topics),
+        };
+        // A join of a known member may be an old message: only return its current state, and continue with its next
+        // heartbeat.
+        let fresh = member.current.epoch == MemberEpoch::JOIN;
+        // Kafka's clients report only changes. One that never received a partition would not report its release, so repeat
+        // the assignment first; but only once, because the client may be unable to use the partition.
+        let repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned))
+            && !planted(Defect::RevokeLostAssignment);
+        let advances = (counts && !repeats) || fresh;
+        let next =
+            if advances { group.next(&id, member, epoch, released, context.topics) } else { None };
+        if let Some(member) = group.members.get_mut(&id) {
+            if let Some(reported) = reported {
+                // Do not store a report with more partitions than the member owns: it could use unlimited memory.
+                let has = member.current.assigned.len() + member.current.revoking.len();
+                member.reported = Some(reported).filter(|reported| reported.len() <= has);
+            }
+            member.is_repeated = repeats || (member.is_repeated && next.is_none());
+            if let Some(next) = &next {
+                let revokes = !next.revoking.is_empty() && next.revoking != member.current.revoking;
+                if revokes {
+                    member.drain = Some(context.now.plus(member.drain_timeout()));
+                } else if next.revoking.is_empty() {
+                    member.drain = None;
+                }
+            }
+        }
+        if let Some(next) = next {
+            let name: Name = beat.group.as_str().into();
+            self.write(Record::Current(Arc::clone(&name), id, Some(next)));
+            self.count_unowned(&name, context);
+        }
+        self.assignment(beat, context.topics).ok_or_else(unknown)
+    }
+
+    /// The current state of a member. Contains its partitions until it reports that it owns them.
+    fn assignment(&self, beat: &Heartbeat, topics: &dyn Topics) -> Option<HeartbeatAnswer> {
+        let member = self.groups.get(beat.group.as_str())?.members.get(beat.member.as_str())?;
+        let assigned = &member.current.assigned;
+        let is_known = member.reported.as_ref() == Some(assigned);
+        Some(HeartbeatAnswer {
+            epoch: member.current.epoch,
+            heartbeat_interval_ms: self.options.heartbeat_interval_ms,
+            is_settled: member.is_settled(),
+            target: (!is_known).then(|| by_topic(assigned, topics)),
+        })
+    }
+
+    /// Computes new targets for groups whose topics were created, deleted or extended.
+    pub(crate) fn resolve_topics(&mut self, context: &GroupContext<'_>) {
+        if planted(Defect::IgnoreTopicGrowth) {
+            return;
+        }
+        let live = self.groups.iter().filter(|(_, group)| !group.members.is_empty());
+        let names: Vec<Name> = live.map(|(name, _)| Arc::clone(name)).collect();
+        let mut matched = Matched::new();
+        for name in names {
+            if self.resolve(&name, context.topics, &mut matched) {
+                self.change(&name);
+            }
+        }
+    }
+
+    fn count_unowned(&mut self, name: &Name, context: &GroupContext<'_>) {
+        if let Some(group) = self.groups.get_mut(name) {
+            let unowned = group.unowned();
+            group.figures.unowned(unowned, context.now);
+        }
+    }
+}
+
+impl Group {
+    /// The next state of a member; `None` if it does not change.
+    fn next(
+        &self,
+        id: &Name,
+        member: &Member,
+        epoch: GroupEpoch,
+        released: bool,
+        topics: &dyn Topics,
+    ) -> Option<Current> {
+        let before = &member.current;
+        let mut next = before.clone();
+        if released {
+            next.revoking = Partitions::NONE;
+        }
+        if next.revoking.is_empty() {
+            let mut kept = next.assigned.shared_with(&member.target);
+            if planted(Defect::RevokeWhatStays) && kept != member.target {
+                kept = Partitions::NONE;
+            }
+            let revoking = next.assigned.minus(&kept);
+            if revoking.is_empty() {
+                let is_free = |at: &TopicPartition| match self.owners.get(at) {
+                    Some(owner) => owner.member == *id || planted(Defect::AssignBeforeRelease),
+                    // The previous owner may not have released a partition of a deleted topic.
+                    None => !topics.was_deleted(at.topic),
+                };
+                let given = member.target.iter().filter(is_free).collect();
+                next.assigned = next.assigned.with(&given);
+            } else {
+                next.assigned = kept;
+                next.revoking = revoking;
+            }
+        }
+        if next != *before || before.epoch == MemberEpoch::JOIN {
+            let epoch = MemberEpoch::new(epoch.get());
+            let revokes = !next.revoking.is_empty() && next.revoking != before.revoking;
+            assert!(
+                !revokes || epoch > before.epoch || planted(Defect::RevokeWhatStays),
+                "a revocation increases the epoch"
+            );
+            if epoch > before.epoch {
+                next.previous = before.epoch;
+                next.epoch = epoch;
+            }
+        }
+        (next != *before).then_some(next)
+    }
+
+    /// The assignor that most members request, the first by name if there is a tie. Without requests, the default one.
+    fn preferred_assignor(&self) -> &'static dyn Assignor {
+        let asked = self.members.values().filter_map(|m| m.stored.as_ref()?.assignor.as_deref());
+        let mut votes = std::collections::BTreeMap::new();
+        for name in asked {
+            *votes.entry(name).or_insert(0_usize) += 1;
+        }
+        let most = votes.into_iter().rev().max_by_key(|(_, votes)| *votes);
+        most.and_then(|(name, _)| assignor(name)).unwrap_or_else(default_assignor)
+    }
+
+    /// The targets that have changed.
+    fn assign(&self, assignor: &dyn Assignor) -> Vec<(Name, Partitions)> {
+        let candidate = |(id, member)| candidate(id, member);
+        let candidates: Vec<Candidate<'_>> = self.members.iter().map(candidate).collect();
+        let shares = assignor.assign(&candidates, &self.topics);
+        let members = candidates.iter().zip(shares);
+        let moved = members.filter(|(candidate, share)| candidate.before != share);
+        moved.map(|(candidate, share)| (Arc::clone(candidate.member), share)).collect()
+    }
+}
+
+fn candidate<'a>(id: &'a Name, member: &'a Member) -> Candidate<'a> {
+    Candidate {
+        member: id,
+        instance: member.instance(),
+        topics: &member.topics,
+        before: &member.target,
+    }
+}
+
+/// Groups partitions by topic and adds the names, for members and descriptions.
+pub(crate) fn by_topic(partitions: &Partitions, topics: &dyn Topics) -> Vec<AssignedTopic> {
+    let named = |(topic, partitions)| AssignedTopic {
+        topic,
+        name: topics.name_of(topic).unwrap_or_default().to_owned(),
+        partitions,
+    };
+    partitions.by_topic().map(named).collect()
+}
+
+const fn after(epoch: GroupEpoch) -> GroupEpoch {
+    GroupEpoch::new(epoch.get().saturating_add(1))
+}

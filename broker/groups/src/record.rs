@@ -1,0 +1,203 @@
+//! The keyed records of a shard. The last record of each key is valid; one without a value deletes the key.
+//!
+//! A key starts with its kind, a value with its version, each a `u16`. `docs/disk-format.md` describes them, and golden
+//! files pin them. Both kinds of groups share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_protocol::TopicPartition;
+use thalweg_protocol::codec::{DecodeError, Reader, Writer};
+
+use crate::classic::{
+    StoredAssignment, StoredClassicMember, StoredGeneration, put_assignment, put_classic_member,
+    put_generation, take_assignment, take_classic_member, take_generation,
+};
+use crate::partitions::Partitions;
+use crate::request::CommittedOffset;
+use crate::stored::{
+    Current, StoredGroup, StoredMember, put_current, put_group, put_member, put_offset,
+    put_partition, put_partitions, take_current, take_group, take_member, take_offset,
+    take_partition, take_partitions,
+};
+
+/// The name of a group or a member. Cheap to clone.
+pub type Name = Arc<str>;
+
+/// One record: its key, and the new value, or `None` if the key is deleted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Record {
+    /// A committed offset of a group in a partition.
+    Offset(Name, TopicPartition, Option<CommittedOffset>),
+    /// A group.
+    Group(Name, Option<StoredGroup>),
+    /// A member: its properties and its subscription.
+    Member(Name, Name, Option<StoredMember>),
+    /// The partitions that a member will own once the others have released them.
+    Target(Name, Name, Option<Partitions>),
+    /// The partitions that a member owns.
+    Current(Name, Name, Option<Current>),
+    /// A classic member: its properties and its subscriptions.
+    ClassicMember(Name, Name, Option<StoredClassicMember>),
+    /// The assignment of a classic member.
+    Assignment(Name, Name, Option<StoredAssignment>),
+    /// The state of a classic group beside its members.
+    Generation(Name, Option<StoredGeneration>),
+}
+
+/// Why a record cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RecordError {
+    /// The key or the value does not match its version.
+    #[error(transparent)]
+    Decode(#[from] DecodeError),
+    /// A later release wrote the value.
+    #[error("a record of kind {kind} has version {version}; this release knows up to 0")]
+    Version { kind: u16, version: u16 },
+}
+
+const OFFSET: u16 = 1;
+const GROUP: u16 = 2;
+const MEMBER: u16 = 3;
+const TARGET: u16 = 4;
+const CURRENT: u16 = 5;
+const CLASSIC_MEMBER: u16 = 6;
+const ASSIGNMENT: u16 = 7;
+const GENERATION: u16 = 8;
+
+/// The version of all values so far.
+const VERSION: u16 = 0;
+
+impl Record {
+    pub const fn group(&self) -> &Name {
+        match self {
+            Self::Offset(group, ..)
+            | Self::Group(group, _)
+            | Self::Member(group, ..)
+            | Self::Target(group, ..)
+            | Self::Current(group, ..)
+            | Self::ClassicMember(group, ..)
+            | Self::Assignment(group, ..)
+            | Self::Generation(group, _) => group,
+        }
+    }
+
+    /// Whether it deletes its key.
+    pub const fn is_tombstone(&self) -> bool {
+        matches!(
+            self,
+            Self::Offset(_, _, None)
+                | Self::Group(_, None)
+                | Self::Member(_, _, None)
+                | Self::Target(_, _, None)
+                | Self::Current(_, _, None)
+                | Self::ClassicMember(_, _, None)
+                | Self::Assignment(_, _, None)
+                | Self::Generation(_, None)
+        )
+    }
+
+    pub fn key(&self) -> Bytes {
+        let mut writer = Writer::with_capacity(64);
+        match self {
+            Self::Offset(group, at, _) => {
+                writer.u16(OFFSET);
+                writer.text(group);
+                put_partition(&mut writer, *at);
+            }
+            Self::Group(group, _) => {
+                writer.u16(GROUP);
+                writer.text(group);
+            }
+            Self::Member(group, member, _) => put_member_key(&mut writer, MEMBER, group, member),
+            Self::Target(group, member, _) => put_member_key(&mut writer, TARGET, group, member),
+            Self::Current(group, member, _) => put_member_key(&mut writer, CURRENT, group, member),
+            Self::ClassicMember(group, member, _) => {
+                put_member_key(&mut writer, CLASSIC_MEMBER, group, member);
+            }
+            Self::Assignment(group, member, _) => {
+                put_member_key(&mut writer, ASSIGNMENT, group, member);
+            }
+            Self::Generation(group, _) => {
+                writer.u16(GENERATION);
+                writer.text(group);
+            }
+        }
+        writer.into_bytes()
+    }
+
+    /// The record's value; `None` deletes the key.
+    pub fn value(&self) -> Option<Bytes> {
+        let mut writer = Writer::with_capacity(64);
+        writer.u16(VERSION);
+        match self {
+            Self::Offset(_, _, value) => put_offset(&mut writer, value.as_ref()?),
+            Self::Group(_, value) => put_group(&mut writer, value.as_ref()?),
+            Self::Member(_, _, value) => put_member(&mut writer, value.as_ref()?),
+            Self::Target(_, _, value) => put_partitions(&mut writer, value.as_ref()?),
+            Self::Current(_, _, value) => put_current(&mut writer, value.as_ref()?),
+            Self::ClassicMember(_, _, value) => put_classic_member(&mut writer, value.as_ref()?),
+            Self::Assignment(_, _, value) => put_assignment(&mut writer, value.as_ref()?),
+            Self::Generation(_, value) => put_generation(&mut writer, value.as_ref()?),
+        }
+        Some(writer.into_bytes())
+    }
+
+    /// Decodes a record. Returns `None` if the kind is unknown to this release.
+    pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Self>, RecordError> {
+        let mut key = Reader::new(key);
+        let kind = key.u16("key.kind")?;
+        if !(OFFSET..=GENERATION).contains(&kind) {
+            return Ok(None);
+        }
+        let group: Name = key.text("key.group")?.into();
+        let mut value = value.map(|value| open(kind, value)).transpose()?;
+        let record = match kind {
+            OFFSET => {
+                Self::Offset(group, take_partition(&mut key)?, take(&mut value, take_offset)?)
+            }
+            GROUP => Self::Group(group, take(&mut value, take_group)?),
+            GENERATION => Self::Generation(group, take(&mut value, take_generation)?),
+            _ => {
+                let member: Name = key.text("key.member")?.into();
+                match kind {
+                    MEMBER => Self::Member(group, member, take(&mut value, take_member)?),
+                    TARGET => Self::Target(group, member, take(&mut value, take_partitions)?),
+                    CLASSIC_MEMBER => {
+                        Self::ClassicMember(group, member, take(&mut value, take_classic_member)?)
+                    }
+                    ASSIGNMENT => {
+                        Self::Assignment(group, member, take(&mut value, take_assignment)?)
+                    }
+                    _ => Self::Current(group, member, take(&mut value, take_current)?),
+                }
+            }
+        };
+        key.finish("key")?;
+        if let Some(value) = value {
+            value.finish("value")?;
+        }
+        Ok(Some(record))
+    }
+}
+
+fn open(kind: u16, value: Bytes) -> Result<Reader, RecordError> {
+    let mut value = Reader::new(value);
+    match value.u16("value.version")? {
+        VERSION => Ok(value),
+        version => Err(RecordError::Version { kind, version }),
+    }
+}
+
+fn take<T>(
+    value: &mut Option<Reader>,
+    read: impl FnOnce(&mut Reader) -> Result<T, DecodeError>,
+) -> Result<Option<T>, DecodeError> {
+    value.as_mut().map(read).transpose()
+}
+
+fn put_member_key(writer: &mut Writer, kind: u16, group: &str, member: &str) {
+    writer.u16(kind);
+    writer.text(group);
+    writer.text(member);
+}

@@ -1,0 +1,323 @@
+//! Requests to a group's coordinator and their responses, independent of the wire protocol.
+
+use bytes::Bytes;
+use thalweg_protocol::{
+    GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId,
+    TopicPartition,
+};
+
+use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced};
+use crate::client_info::ClientInfo;
+use crate::error::GroupError;
+use crate::kind::GroupKind;
+
+/// The state of a group, for both kinds. Kafka's names of a classic group's states are in the docs of each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GroupState {
+    /// It has no members.
+    Empty,
+    /// It has changed, and its target is being computed; or its members must join again (`PreparingRebalance`).
+    Assigning,
+    /// Partitions are moving between owners; or the leader is assigning them (`CompletingRebalance`).
+    Reconciling,
+    /// Every member owns exactly its target.
+    Stable,
+}
+
+/// The topics that a member wants to read.
+#[derive(Clone, Debug, PartialEq, Eq, Default)]
+pub struct Subscription {
+    /// Topics by name; they need not exist yet.
+    pub names: Vec<String>,
+    /// A regular expression that adds every topic whose whole name it matches.
+    pub pattern: Option<String>,
+}
+
+/// A member's heartbeat.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Heartbeat {
+    pub group: String,
+    /// The member's id, chosen by its client.
+    pub member: String,
+    pub instance: Option<String>,
+    /// The epoch of the last response, or [`MemberEpoch::JOIN`], `LEAVE` or `LEAVE_FOR_A_WHILE`.
+    pub epoch: MemberEpoch,
+    /// 0 means the broker's default.
+    pub session_timeout_ms: u32,
+    /// 0 means the broker's default.
+    pub drain_timeout_ms: u32,
+    /// The subscription's topics by name; `None` if they have not changed.
+    pub names: Option<Vec<String>>,
+    /// The subscription's pattern; `None` if it has not changed, empty if there is none anymore.
+    pub pattern: Option<String>,
+    /// `None` leaves the choice to the other members, then to the broker.
+    pub assignor: Option<String>,
+    /// The partitions that the member reads now; `None` if they have not changed since its last report. Sent after each
+    /// response with a target.
+    pub owned: Option<Vec<TopicPartition>>,
+    pub client: ClientInfo,
+}
+
+impl Heartbeat {
+    /// Whether it may change the subscription.
+    pub(crate) const fn has_subscription(&self) -> bool {
+        self.names.is_some() || self.pattern.is_some()
+    }
+
+    /// The subscription `before` this heartbeat, with its changes.
+    pub(crate) fn subscription(&self, before: &Subscription) -> Subscription {
+        let pattern = self.pattern.as_ref().or(before.pattern.as_ref());
+        Subscription {
+            names: self.names.as_ref().unwrap_or(&before.names).clone(),
+            pattern: pattern.filter(|pattern| !pattern.is_empty()).cloned(),
+        }
+    }
+}
+
+/// The response to a heartbeat.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HeartbeatAnswer {
+    /// The member's new epoch; unchanged if the member left.
+    pub epoch: MemberEpoch,
+    /// The time until the next heartbeat.
+    pub heartbeat_interval_ms: u32,
+    /// Whether the member owns exactly the partitions that it should.
+    pub is_settled: bool,
+    /// All partitions that the member should own now; `None` if they have not changed. Repeated until `owned` contains
+    /// the same.
+    pub target: Option<Vec<AssignedTopic>>,
+}
+
+/// Partitions of one topic, with its name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AssignedTopic {
+    pub topic: TopicId,
+    /// Its name; empty if the topic was deleted.
+    pub name: String,
+    /// Its partitions, in ascending order.
+    pub partitions: Vec<PartitionIndex>,
+}
+
+/// Commits offsets. Each partition succeeds or fails separately.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Commit {
+    pub group: String,
+    /// The member's id; empty for clients that are not members.
+    pub member: String,
+    /// The instance id of a static classic member.
+    pub instance: Option<String>,
+    /// The member's epoch, or the generation of a classic member; [`MemberEpoch::NONE`] for clients that are not
+    /// members.
+    pub epoch: MemberEpoch,
+    /// Whether to refuse offsets beyond the log end, and partitions that the member does not own. Kafka's protocol has
+    /// no such rules.
+    pub is_strict: bool,
+    pub items: Vec<CommitItem>,
+}
+
+/// One offset to commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommitItem {
+    pub partition: TopicPartition,
+    /// The offset of the next record to read.
+    pub offset: Offset,
+    /// The leader epoch of the last processed record, or -1.
+    pub leader_epoch: LeaderEpoch,
+    /// Commit metadata of the application.
+    pub metadata: String,
+}
+
+/// A result for each partition of a request, in its order.
+pub type Each<T> = Vec<(TopicPartition, Result<T, GroupError>)>;
+
+/// Fetches committed offsets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FetchOffsets {
+    pub group: String,
+    /// The member's id; empty for clients that are not members.
+    pub member: String,
+    /// The member's epoch; [`MemberEpoch::NONE`] for clients that are not members.
+    pub epoch: MemberEpoch,
+    /// `None` means all partitions with an offset.
+    pub partitions: Option<Vec<TopicPartition>>,
+}
+
+/// The committed offset of a group in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CommittedOffset {
+    /// The offset of the next record to read, or -1 if there is none.
+    pub offset: Offset,
+    /// The leader epoch of the last processed record, or -1.
+    pub leader_epoch: LeaderEpoch,
+    /// The metadata that was committed with it.
+    pub metadata: String,
+    /// The time of the commit by the broker's clock, or -1.
+    pub commit_time: TimestampMs,
+}
+
+impl CommittedOffset {
+    pub const NONE: Self = Self {
+        offset: Offset::NONE,
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        metadata: String::new(),
+        commit_time: TimestampMs::NONE,
+    };
+}
+
+/// Deletes committed offsets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeleteOffsets {
+    pub group: String,
+    pub partitions: Vec<TopicPartition>,
+}
+
+/// One group in a list.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedGroup {
+    pub group: String,
+    pub kind: GroupKind,
+    pub state: GroupState,
+    /// 0 if it never had members.
+    pub epoch: GroupEpoch,
+    /// The purpose of a classic group, such as `consumer`; empty for other groups.
+    pub protocol_type: String,
+    pub members: usize,
+}
+
+/// The description of one group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DescribedGroup {
+    pub group: String,
+    pub kind: GroupKind,
+    pub state: GroupState,
+    /// Increases when members, subscriptions or topics change.
+    pub epoch: GroupEpoch,
+    /// The assignor, or the protocol that the members of a classic group have chosen.
+    pub assignor: String,
+    /// The purpose of a classic group, such as `consumer`; empty for other groups.
+    pub protocol_type: String,
+    pub members: Vec<DescribedMember>,
+    /// The partitions that the group reads, by topic id and number.
+    pub offsets: Vec<DescribedOffset>,
+    /// The number of reassignments since this coordinator loaded the group.
+    pub rebalances: u64,
+    /// The time for which partitions had no owner while the group had members, summed over all partitions since the
+    /// group was loaded.
+    pub stall_ms: u64,
+    /// The number of offsets committed in the last minute.
+    pub commits_per_minute: u64,
+}
+
+/// The description of one member.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DescribedMember {
+    pub member: String,
+    /// The instance id of a static member.
+    pub instance: Option<String>,
+    pub client: ClientInfo,
+    /// The group's epoch when its assignment last changed.
+    pub epoch: MemberEpoch,
+    /// The time without a heartbeat after which it is fenced.
+    pub session_timeout_ms: u32,
+    /// The time since its last heartbeat.
+    pub heartbeat_age_ms: u64,
+    pub subscription: Subscription,
+    /// The partitions that it owns, including revoked ones that it has not released yet.
+    pub owned: Vec<AssignedTopic>,
+    /// The partitions that it will own once the others have released them.
+    pub target: Vec<AssignedTopic>,
+    /// The bytes that a classic member has sent and received.
+    pub classic: Option<ClassicBytes>,
+}
+
+/// The subscription and the assignment of a classic member, which are opaque to the broker.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClassicBytes {
+    pub subscription: Bytes,
+    pub assignment: Bytes,
+}
+
+/// The committed offset and the lag of a group in one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DescribedOffset {
+    pub partition: TopicPartition,
+    /// The topic's name; empty if the topic was deleted.
+    pub topic: String,
+    pub committed: CommittedOffset,
+    /// The first readable offset, or -1 if this broker does not know it.
+    pub log_start: Offset,
+    /// The high watermark, or -1 if this broker does not know it.
+    pub high_watermark: Offset,
+    /// The number of records that are still to be read, or -1.
+    pub lag_records: i64,
+    /// The age of the next record to read: 0 at the end of the log, -1 if unknown.
+    pub lag_ms: i64,
+    /// The member that owns the partition; empty if it has no owner.
+    pub owner: String,
+}
+
+/// A request to a shard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Request {
+    Heartbeat(Heartbeat),
+    Join(Box<JoinGroup>),
+    Sync(SyncGroup),
+    ClassicHeartbeat(ClassicHeartbeat),
+    Leave(LeaveGroup),
+    Commit(Commit),
+    FetchOffsets(FetchOffsets),
+    Describe(String),
+    Delete(String),
+    DeleteOffsets(DeleteOffsets),
+    /// Lists the shard's groups in one of these states. An empty list means all states.
+    List(Vec<GroupState>),
+}
+
+impl Request {
+    /// The group of the request; empty if it concerns the whole shard.
+    pub fn group(&self) -> &str {
+        match self {
+            Self::Heartbeat(beat) => &beat.group,
+            Self::Join(join) => &join.group,
+            Self::Sync(sync) => &sync.group,
+            Self::ClassicHeartbeat(beat) => &beat.group,
+            Self::Leave(leave) => &leave.group,
+            Self::Commit(commit) => &commit.group,
+            Self::FetchOffsets(fetch) => &fetch.group,
+            Self::Describe(group) | Self::Delete(group) => group,
+            Self::DeleteOffsets(delete) => &delete.group,
+            Self::List(_) => "",
+        }
+    }
+
+    /// Whether the response waits for other members, up to the timeouts that they have chosen.
+    pub const fn has_own_deadline(&self) -> bool {
+        matches!(self, Self::Join(_) | Self::Sync(_))
+    }
+}
+
+/// The number of a pending request within its shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct PendingId(pub(crate) u64);
+
+/// The response of a shard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    Heartbeat(HeartbeatAnswer),
+    /// The response comes in a later round under this id. Never leaves the shard.
+    Pending(PendingId),
+    /// The id with which a new classic member must join again.
+    MemberId(String),
+    Joined(Joined),
+    Synced(Synced),
+    /// The classic member's session was extended.
+    Renewed,
+    /// One result for each member that leaves.
+    Left(Vec<Result<(), GroupError>>),
+    /// The response to commits and to deletions of offsets.
+    Done(Each<()>),
+    Offsets(Each<CommittedOffset>),
+    Described(Box<DescribedGroup>),
+    Deleted,
+    Listed(Vec<ListedGroup>),
+}

@@ -1,0 +1,122 @@
+//! One round of a shard: processes all requests since the last round in order, and returns the records to write before
+//! the responses may be sent.
+
+use thalweg_base::Monotonic;
+use thalweg_storage::defects::{Defect, planted};
+
+use crate::error::GroupError;
+use crate::membership::{Entered, EpochClaim};
+use crate::options::GroupContext;
+use crate::record::Record;
+use crate::request::{Answer, GroupState, Heartbeat, PendingId, Request};
+use crate::sessions::Fenced;
+use crate::state::Groups;
+
+/// The result of a round.
+#[derive(Debug, Default)]
+pub struct Round {
+    /// The records to write, in order. They are already applied to the groups.
+    pub records: Vec<Record>,
+    /// The responses, in the order of the requests. None may be sent before all records up to this round are committed.
+    pub answers: Vec<Result<Answer, GroupError>>,
+    /// The responses to earlier requests, or to pending ones of this round. The same condition applies to them.
+    pub completed: Vec<(PendingId, Result<Answer, GroupError>)>,
+    /// The fenced members.
+    pub fenced: Vec<Fenced>,
+}
+
+/// The state of a request within a round.
+enum Step {
+    Answered(Result<Answer, GroupError>),
+    Advance(Box<Heartbeat>, EpochClaim),
+    Describe(String),
+    List(Vec<GroupState>),
+}
+
+impl Groups {
+    /// Processes requests. First members join and leave, then each target is computed once for all changes, then the
+    /// members get their assignments.
+    pub fn round(&mut self, requests: Vec<Request>, context: &GroupContext<'_>) -> Round {
+        let begun: Vec<Step> =
+            requests.into_iter().map(|request| self.begin(request, context)).collect();
+        self.settle(context);
+        let answers = begun.into_iter().map(|step| match step {
+            Step::Answered(answer) => answer,
+            Step::Advance(beat, claim) => {
+                self.advance(&beat, claim, context).map(Answer::Heartbeat)
+            }
+            Step::Describe(name) => {
+                self.describe(&name, context).map(|group| Answer::Described(Box::new(group)))
+            }
+            Step::List(states) => Ok(Answer::Listed(self.list(&states))),
+        });
+        let answers = answers.collect();
+        Round { answers, ..self.take_round() }
+    }
+
+    /// Completes the changes of a round.
+    pub(crate) fn finish_round(&mut self, context: &GroupContext<'_>) -> Round {
+        self.settle(context);
+        self.take_round()
+    }
+
+    fn take_round(&mut self) -> Round {
+        let records = std::mem::take(&mut self.written);
+        Round { records, completed: self.pending.take_completed(), ..Round::default() }
+    }
+
+    fn begin(&mut self, request: Request, context: &GroupContext<'_>) -> Step {
+        match request {
+            Request::Heartbeat(beat) => match self.enter(&beat, context) {
+                Ok(Entered::Left(answer)) => Step::Answered(Ok(Answer::Heartbeat(answer))),
+                Ok(Entered::Member(claim)) => Step::Advance(Box::new(beat), claim),
+                Err(error) => Step::Answered(Err(error)),
+            },
+            Request::Join(join) => Step::Answered(self.join_group(&join, context)),
+            Request::Sync(sync) => Step::Answered(self.sync_group(&sync, context)),
+            Request::ClassicHeartbeat(beat) => {
+                Step::Answered(self.classic_heartbeat(&beat, context).map(|()| Answer::Renewed))
+            }
+            Request::Leave(leave) => {
+                Step::Answered(self.leave_group(&leave, context).map(Answer::Left))
+            }
+            Request::Commit(commit) => {
+                Step::Answered(self.commit(&commit, context).map(Answer::Done))
+            }
+            Request::FetchOffsets(fetch) => {
+                Step::Answered(self.fetch_offsets(&fetch).map(Answer::Offsets))
+            }
+            Request::Delete(name) => Step::Answered(self.delete(&name).map(|()| Answer::Deleted)),
+            Request::DeleteOffsets(delete) => {
+                Step::Answered(self.delete_offsets(&delete, context).map(Answer::Done))
+            }
+            Request::Describe(name) => Step::Describe(name),
+            Request::List(states) => Step::List(states),
+        }
+    }
+
+    /// Expires sessions. All requests received up to `processed_until` were processed, so sessions expire against that time.
+    pub fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
+        self.processed_until = processed_until;
+        let mut fenced = Vec::new();
+        if !planted(Defect::NeverFence) {
+            fenced = self.expire_members(processed_until);
+            fenced.extend(self.expire_classic(context));
+        }
+        Round { fenced, ..self.finish_round(context) }
+    }
+
+    /// Adapts the groups after the cluster's topics have changed.
+    pub fn topics_changed(&mut self, context: &GroupContext<'_>) -> Round {
+        self.follow_replaced_topics(context);
+        self.resolve_topics(context);
+        self.finish_round(context)
+    }
+
+    /// Deletes expired offsets. Checks all groups, so call it rarely.
+    pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
+        self.expire_offsets(context.wall);
+        self.expire_topics(context);
+        self.finish_round(context)
+    }
+}

@@ -1,0 +1,82 @@
+//! The partitions of a group in its description and metrics.
+
+use thalweg_groups::{Answer, CommittedOffset, FetchOffsets, Request};
+use thalweg_protocol::{MemberEpoch, TopicPartition};
+
+use super::rules::{Tester, heartbeat, join};
+use super::world::at;
+
+/// The partitions of the group with their committed offsets.
+fn described(tester: &mut Tester) -> Vec<(TopicPartition, i64)> {
+    let offsets = tester.describe().unwrap().offsets;
+    offsets.iter().map(|one| (one.partition, one.committed.offset.get())).collect()
+}
+
+#[test]
+fn partitions_added_while_group_is_down() {
+    let mut tester = Tester::new();
+    let t = tester.topic("t", 1);
+    let epoch = tester.beat(join("a", &["t"])).unwrap().epoch.get();
+    tester.commit("a", epoch, at(t, 0), 5).unwrap();
+    tester.beat(heartbeat("a", MemberEpoch::LEAVE.get())).unwrap();
+    tester.world.grow("t", 3);
+    tester.look();
+    let expected = [(at(t, 0), 5), (at(t, 1), -1), (at(t, 2), -1)];
+    assert_eq!(described(&mut tester), expected);
+    tester.reload();
+    assert_eq!(described(&mut tester), expected);
+}
+
+/// Offsets of a group without members may belong to a program that reads only some partitions.
+#[test]
+fn partitions_of_group_without_members() {
+    let mut tester = Tester::new();
+    let t = tester.topic("t", 3);
+    tester.commit("", -1, at(t, 1), 5).unwrap();
+    assert_eq!(described(&mut tester), [(at(t, 1), 5)]);
+}
+
+/// The lag of a group without members begins with the new topic.
+#[test]
+fn topic_that_replaced_a_deleted_one() {
+    let mut tester = Tester::new();
+    let t = tester.topic("t", 2);
+    let epoch = tester.beat(join("a", &["t"])).unwrap().epoch.get();
+    tester.commit("a", epoch, at(t, 1), 5).unwrap();
+    tester.beat(heartbeat("a", MemberEpoch::LEAVE.get())).unwrap();
+    tester.world.delete("t");
+    tester.look();
+    assert!(described(&mut tester).is_empty());
+    let replacement = tester.topic("t", 3);
+    tester.look();
+    let expected: Vec<_> = (0..3).map(|number| (at(replacement, number), -1)).collect();
+    assert_eq!(described(&mut tester), expected);
+    tester.reload();
+    // By now, the offsets of the deleted topic would be deleted, too, and the group with them.
+    tester.clean();
+    tester.now += 60_000;
+    tester.clean();
+    assert_eq!(described(&mut tester), expected);
+    // Members start as in any new topic.
+    let fetch = FetchOffsets {
+        group: "g".to_owned(),
+        member: String::new(),
+        epoch: MemberEpoch::NONE,
+        partitions: None,
+    };
+    assert_eq!(tester.ask(Request::FetchOffsets(fetch)), Ok(Answer::Offsets(Vec::new())));
+    assert_eq!(tester.committed(at(replacement, 1)), CommittedOffset::NONE);
+}
+
+/// The offsets of a deleted topic remain for a while, in case the broker's metadata is outdated.
+#[test]
+fn deleted_topic() {
+    let mut tester = Tester::new();
+    let (t, u) = (tester.topic("t", 1), tester.topic("u", 1));
+    for topic in [t, u] {
+        tester.commit("", -1, at(topic, 0), 5).unwrap();
+    }
+    tester.world.delete("t");
+    tester.clean();
+    assert_eq!(described(&mut tester), [(at(u, 0), 5)]);
+}

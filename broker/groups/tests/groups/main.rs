@@ -1,0 +1,14 @@
+//! Tests the state machine of groups with both protocols. Each module says what it proves, and how.
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    clippy::print_stderr,
+    unreachable_pub,
+    reason = "tests fail by panicking"
+)]
+
+mod classic;
+mod groups;
+mod histories;

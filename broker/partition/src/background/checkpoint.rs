@@ -1,0 +1,49 @@
+//! Writes the checkpoints of each directory, from which a restart recovers its logs.
+
+use thalweg_storage::DirState;
+use thalweg_storage::checkpoint::CheckpointError;
+
+use crate::disk::directory::Directory;
+use crate::driver::table::Table;
+
+impl Table {
+    /// Writes the recovery points, log starts and high watermarks of the logs in `directory` if they have changed. After an
+    /// error it tries again next time; until then a restart would have to recover more, but would lose nothing.
+    pub fn checkpoint(&self, directory: &Directory) {
+        let dir = directory.dir();
+        if matches!(dir.state(), DirState::Offline { .. }) {
+            return;
+        }
+        let held = self.held_by(dir.directory_id());
+        // Filter under the checkpoint's lock, under which a deletion removes its rows, too. Otherwise a removed row could be
+        // written again.
+        let living = || held.iter().filter(|partition| !partition.is_deleted());
+        let marks = || living().map(|partition| partition.recovery_mark());
+        let highs = living().map(|partition| (partition.at(), partition.high_watermark()));
+        let starts = living().filter_map(|partition| partition.log_start_row());
+        let written = dir
+            .write_recovery_points(marks)
+            .and_then(|()| dir.write_log_starts(starts))
+            .and_then(|()| dir.write_high_watermarks(highs));
+        report(directory, "checkpoint", written);
+    }
+
+    /// Writes the time of the last append to each segment in `directory` if it has changed. Retention counts from this time.
+    pub fn note_appends(&self, directory: &Directory) {
+        let dir = directory.dir();
+        if matches!(dir.state(), DirState::Offline { .. }) {
+            return;
+        }
+        let held = self.held_by(dir.directory_id());
+        let living = held.iter().filter(|partition| !partition.is_deleted());
+        let appends = living.map(|partition| (partition.at(), partition.segment_appends()));
+        report(directory, "times of last appends", dir.write_last_appends(appends));
+    }
+}
+
+fn report(directory: &Directory, file: &str, written: Result<(), CheckpointError>) {
+    if let Err(error) = written {
+        let dir = directory.dir().path().display();
+        tracing::warn!(%dir, %error, "{file} not written; trying again");
+    }
+}

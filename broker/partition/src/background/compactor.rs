@@ -1,0 +1,297 @@
+//! The thread that compacts logs: chooses the next log, limits the speed, and records the results.
+//!
+//! Owns the order (requested logs first, then the largest dirty share), the throttle, and the state of each compacted log.
+//! `storage` does the work of a run. A log whose run fails is unchanged. It is tried again later, or at once on request,
+//! and does not hold up the others.
+
+mod asked;
+mod stepped;
+mod throttle;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use thalweg_base::metrics::CompactionMetrics;
+use thalweg_base::{Clock, Tasks};
+use thalweg_protocol::{TimestampMs, TopicPartition};
+use thalweg_storage::{
+    CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
+    LogError, compact,
+};
+
+use self::asked::Shared;
+pub use self::asked::{CompactorHandle, Standing};
+pub use self::stepped::SteppedCompactor;
+use self::throttle::Throttle;
+use crate::driver::partition::Partition;
+use crate::driver::table::Table;
+
+/// The pause before a log whose run failed is tried again.
+const RETRY_AFTER: Duration = Duration::from_mins(5);
+
+/// How long a requested run waits until the segment that it has closed is synced and committed.
+const STABLE_WITHIN: Duration = Duration::from_secs(10);
+
+/// The interval at which it checks that.
+const LOOK_AGAIN: Duration = Duration::from_millis(20);
+
+#[derive(Clone, Copy, Debug)]
+pub struct CompactorOptions {
+    /// The interval at which the thread looks for logs that are due.
+    pub interval: Duration,
+    /// The memory limit for the map of keys, in bytes.
+    pub memory_bytes_max: usize,
+    /// The limit for bytes read and written together, per second.
+    pub bytes_per_second_max: u64,
+}
+
+/// The handle of the thread; [`Compactor::stop`] ends it.
+#[derive(Debug)]
+pub struct Compactor {
+    handle: CompactorHandle,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Compactor {
+    /// Starts the thread; `threads` reports its panic.
+    pub fn start(
+        options: CompactorOptions,
+        table: Arc<Table>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<CompactionMetrics>,
+        threads: &Tasks,
+    ) -> std::io::Result<Self> {
+        let shared = Arc::new(Shared::default());
+        let handle = CompactorHandle { shared: Arc::clone(&shared) };
+        let worker = Worker { options, table, clock, metrics, shared };
+        let thread = threads.spawn_thread("compaction", move || worker.run())?;
+        Ok(Self { handle, thread: Some(thread) })
+    }
+
+    /// A handle for requests.
+    pub fn handle(&self) -> CompactorHandle {
+        self.handle.clone()
+    }
+
+    /// Ends the thread. A run in progress stops after its current batch.
+    pub fn stop(mut self) {
+        self.handle.shared.state().stopped = true;
+        self.handle.shared.changed.notify_all();
+        if let Some(thread) = self.thread.take() {
+            // A panic was counted and logged already.
+            drop(thread.join());
+        }
+    }
+}
+
+/// The state of the thread.
+struct Worker {
+    options: CompactorOptions,
+    table: Arc<Table>,
+    clock: Arc<dyn Clock>,
+    metrics: Arc<CompactionMetrics>,
+    shared: Arc<Shared>,
+}
+
+impl Worker {
+    fn run(self) {
+        while self.shared.wait(self.options.interval, true) {
+            self.serve_asked();
+            for partition in self.due() {
+                if !self.shared.wait(Duration::ZERO, false) {
+                    return;
+                }
+                self.compact(&partition, false);
+                self.serve_asked();
+            }
+        }
+    }
+
+    /// Runs the requested compactions.
+    fn serve_asked(&self) {
+        while let Some(at) = self.shared.next_asked() {
+            match self.table.get(at) {
+                Ok(partition) => {
+                    self.make_stable(&partition);
+                    self.compact(&partition, true);
+                }
+                Err(error) => self.note(at, |log| {
+                    log.is_asked = false;
+                    log.failure = Some(error.to_string());
+                }),
+            }
+        }
+    }
+
+    /// The partitions that are due, in descending order of their dirty share.
+    fn due(&self) -> Vec<Arc<Partition>> {
+        let now = self.clock.now();
+        let mut online = self.table.online();
+        online.retain(|partition| partition.is_compacted());
+        self.forget_others(&online);
+        let mut due = Vec::new();
+        for partition in online {
+            if let Err(error) = partition.close_segment(self.clock.wall(), false) {
+                tracing::warn!(%partition, %error, "no segment closed for compaction");
+            }
+            let Some(plan) = partition.plan_compaction(self.clock.wall()) else { continue };
+            let known = self.shared.state().logs.get(&partition.at()).cloned().unwrap_or_default();
+            let (topic, number) = (partition.topic(), partition.at().partition);
+            self.metrics.show(topic, number, plan.dirty_ppm(), known.failure.is_some());
+            if plan.is_due && now >= known.retry_at {
+                due.push((plan.dirty_ppm(), partition));
+            }
+        }
+        due.sort_by_key(|(ppm, _)| std::cmp::Reverse(*ppm));
+        due.into_iter().map(|(_, partition)| partition).collect()
+    }
+
+    fn forget_others(&self, online: &[Arc<Partition>]) {
+        let there: BTreeSet<_> = online.iter().map(|partition| partition.at()).collect();
+        self.shared.state().logs.retain(|at, _| there.contains(at));
+        let named = online.iter().map(|it| (it.topic().clone(), it.at().partition)).collect();
+        self.metrics.keep(&named);
+    }
+
+    /// Closes the active segment and waits until it is synced and committed, so that the run includes everything written
+    /// before the request.
+    fn make_stable(&self, partition: &Arc<Partition>) {
+        let end = partition.reader().log_end();
+        if let Err(error) = partition.close_segment(self.clock.wall(), true) {
+            tracing::warn!(%partition, %error, "no segment closed for compaction");
+            return;
+        }
+        let begun = self.clock.now();
+        let is_stable = || partition.reader().synced_end().min(partition.high_watermark()) >= end;
+        while !is_stable()
+            && self.clock.now().since(begun) < STABLE_WITHIN
+            && self.shared.wait(LOOK_AGAIN, false)
+        {}
+    }
+
+    fn compact(&self, partition: &Arc<Partition>, is_asked: bool) {
+        let (at, begun) = (partition.at(), self.clock.now());
+        let request = partition.request(&self.options, self.clock.wall(), is_asked);
+        let mut throttle = Throttle::new(begun);
+        let mut pace = |bytes| {
+            let until = throttle.spend(bytes, self.options.bytes_per_second_max);
+            until.is_none_or(|until| self.shared.wait(until.since(self.clock.now()), false))
+        };
+        let outcome = partition.compact(&request, &mut pace);
+        let took = self.clock.now().since(begun);
+        match outcome {
+            Ok(sum) => {
+                self.metrics.ran(&sum, took);
+                tell(partition, &sum, took);
+                self.note(at, |log| {
+                    *log = Standing {
+                        runs: log.runs + 1,
+                        before_bytes: sum.before_bytes,
+                        after_bytes: sum.after_bytes,
+                        ..Standing::default()
+                    };
+                });
+            }
+            Err(CompactionError::Interrupted) if is_asked => {
+                let mut state = self.shared.state();
+                if state.logs.entry(at).or_default().begins_again() {
+                    tracing::debug!(%partition, "compaction begins again: the log was truncated meanwhile");
+                    state.asked.insert(at);
+                    drop(state);
+                    self.shared.wait(LOOK_AGAIN, false);
+                } else {
+                    drop(state);
+                    self.metrics.failed();
+                    tracing::warn!(%partition, "compaction was interrupted each time that it began");
+                }
+            }
+            Err(error) if error.is_passing() => self.note(at, |log| log.is_asked = false),
+            Err(error) => {
+                self.metrics.failed();
+                tracing::warn!(%partition, %error, retry_after = ?RETRY_AFTER, "compaction failed");
+                let retry_at = self.clock.now().plus(RETRY_AFTER);
+                self.note(at, |log| {
+                    log.is_asked = false;
+                    log.interruptions = 0;
+                    log.failure = Some(error.to_string());
+                    log.retry_at = retry_at;
+                });
+            }
+        }
+    }
+
+    fn note(&self, at: TopicPartition, change: impl FnOnce(&mut Standing)) {
+        change(self.shared.state().logs.entry(at).or_default());
+    }
+}
+
+fn tell(partition: &Partition, sum: &CompactionStats, took: Duration) {
+    if sum.groups > 0 {
+        let CompactionStats { passes, before_bytes, after_bytes, removed_records, .. } = *sum;
+        tracing::info!(
+            %partition, passes, before_bytes, after_bytes, removed_records, ?took, "log compacted"
+        );
+    }
+}
+
+impl Partition {
+    /// Whether the topic's log is compacted.
+    pub fn is_compacted(&self) -> bool {
+        self.settings().log.compaction.is_some()
+    }
+
+    /// The plan of a run that would start now; `None` if the topic is not compacted.
+    pub fn plan_compaction(&self, now: TimestampMs) -> Option<CompactionPlan> {
+        let rules: CompactionOptions = self.settings().log.compaction?;
+        let request = CompactionRequest {
+            high_watermark: self.high_watermark(),
+            now,
+            memory_bytes_max: 0,
+            is_asked: false,
+        };
+        Some(self.reader.plan_compaction(&rules, &request))
+    }
+
+    /// Compacts the log. Keeps tombstones that a replica still has to copy.
+    pub fn compact(
+        &self,
+        request: &CompactionRequest,
+        pace: &mut dyn FnMut(u64) -> bool,
+    ) -> Result<CompactionStats, CompactionError> {
+        let with_log = |with: &mut dyn FnMut(&mut _)| self.with_log(with);
+        compact(&self.reader, &with_log, &|| self.tombstones_kept_from(), request, pace)
+    }
+
+    fn request(
+        &self,
+        options: &CompactorOptions,
+        now: TimestampMs,
+        is_asked: bool,
+    ) -> CompactionRequest {
+        CompactionRequest {
+            high_watermark: self.high_watermark(),
+            now,
+            memory_bytes_max: options.memory_bytes_max,
+            is_asked,
+        }
+    }
+
+    /// Closes the active segment if it is old enough, or at once on request, and has it synced.
+    pub fn close_segment(
+        self: &Arc<Self>,
+        now: TimestampMs,
+        is_asked: bool,
+    ) -> Result<(), LogError> {
+        let mut closed = Ok(false);
+        self.with_log(&mut |log| {
+            closed =
+                if is_asked { log.roll().map(|()| true) } else { log.roll_for_compaction(now) };
+        });
+        if closed? {
+            self.directory.flusher().dirty(self);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,120 @@
+//! Requested compactions, and the state of each compacted log. The compactor's thread shares them with its callers.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::TopicPartition;
+use thalweg_storage::CompactionError;
+
+/// Maximum number of times that a requested run is started. A log from which records are deleted again and again would
+/// otherwise interrupt each run and delay all other logs.
+const BEGINNINGS_MAX: u32 = 10;
+
+/// The state of one compacted log.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Standing {
+    /// Whether a requested run has not ended yet.
+    pub is_asked: bool,
+    /// The number of successful runs since the broker started.
+    pub runs: u64,
+    /// Size of the segments that the last run replaced.
+    pub before_bytes: u64,
+    /// Size of the segments that replaced them.
+    pub after_bytes: u64,
+    /// The reason why the last run failed.
+    pub failure: Option<String>,
+    /// The log is not tried again before this time.
+    pub(super) retry_at: Monotonic,
+    /// How often the requested run was interrupted.
+    pub(super) interruptions: u32,
+}
+
+impl Standing {
+    /// Counts an interruption of the requested run; returns whether to restart it.
+    pub(super) fn begins_again(&mut self) -> bool {
+        self.interruptions += 1;
+        if self.interruptions < BEGINNINGS_MAX {
+            return true;
+        }
+        self.interruptions = 0;
+        self.is_asked = false;
+        self.failure = Some(format!(
+            "given up: {} each of the {BEGINNINGS_MAX} times that the run began",
+            CompactionError::Interrupted
+        ));
+        false
+    }
+}
+
+/// Requests compactions. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct CompactorHandle {
+    pub(super) shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Shared {
+    state: Mutex<State>,
+    pub(super) changed: Condvar,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    pub(super) stopped: bool,
+    /// The requested partitions, each at most once.
+    pub(super) asked: BTreeSet<TopicPartition>,
+    pub(super) logs: HashMap<TopicPartition, Standing>,
+}
+
+impl CompactorHandle {
+    /// Requests a run for a partition in the table.
+    pub fn ask(&self, at: TopicPartition) {
+        let mut state = self.shared.state();
+        state.asked.insert(at);
+        state.logs.entry(at).or_default().is_asked = true;
+        drop(state);
+        self.shared.changed.notify_all();
+    }
+
+    /// The state of a partition's log.
+    pub fn standing(&self, at: TopicPartition) -> Standing {
+        self.shared.state().logs.get(&at).cloned().unwrap_or_default()
+    }
+}
+
+impl Shared {
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        // Each change is a single step, so a panic elsewhere leaves a consistent state.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Waits up to `duration` for a stop, with `or_asked` also for a request. Returns false after a stop.
+    pub(super) fn wait(&self, duration: Duration, or_asked: bool) -> bool {
+        let quiet = |state: &mut State| !(state.stopped || (or_asked && !state.asked.is_empty()));
+        let waited = self.changed.wait_timeout_while(self.state(), duration, quiet);
+        let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        !state.stopped
+    }
+
+    pub(super) fn next_asked(&self) -> Option<TopicPartition> {
+        let mut state = self.state();
+        if state.stopped { None } else { state.asked.pop_first() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn interrupted_run_is_given_up() {
+        let mut log = Standing { is_asked: true, ..Standing::default() };
+        for _ in 1..BEGINNINGS_MAX {
+            assert!(log.begins_again() && log.is_asked && log.failure.is_none());
+        }
+        assert!(!log.begins_again() && !log.is_asked);
+        assert!(log.failure.is_some_and(|reason| reason.contains("given up")));
+    }
+}

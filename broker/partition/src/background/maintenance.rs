@@ -1,0 +1,135 @@
+//! Periodic work on the logs: free space, checkpoints and retention on one thread, ticks on another, because they must not
+//! wait for a disk.
+
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use thalweg_base::{Clock, Monotonic, Tasks};
+
+use crate::driver::table::Table;
+
+/// How often free space and the lag of followers are checked.
+const TICK: Duration = Duration::from_millis(500);
+
+/// Reads verify the checksums of records that are older than this, or at the latest twice as old.
+const FRESH_FOR: Duration = Duration::from_secs(30);
+
+/// The intervals of periodic work.
+#[derive(Clone, Copy, Debug)]
+pub struct MaintenanceOptions {
+    /// For writing recovery points and high watermarks.
+    pub checkpoint_interval: Duration,
+    /// For deleting segments by retention.
+    pub retention_interval: Duration,
+}
+
+/// The handle of the threads; [`Maintenance::stop`] ends them.
+#[derive(Debug)]
+pub struct Maintenance {
+    /// Each thread ends when its sender is dropped.
+    threads: Vec<(Sender<()>, JoinHandle<()>)>,
+}
+
+impl Maintenance {
+    /// Starts the threads; `tasks` reports their panics.
+    pub fn start(
+        options: MaintenanceOptions,
+        table: Arc<Table>,
+        clock: Arc<dyn Clock>,
+        tasks: &Tasks,
+    ) -> std::io::Result<Self> {
+        let (stop_ticks, stopped) = channel();
+        let (ticked, ticks) = (Arc::clone(&table), Arc::clone(&clock));
+        let run = move || tick(&ticked, &*ticks, &stopped);
+        let ticking = tasks.spawn_thread("ticks", run)?;
+        let (stop, stopped) = channel();
+        let rounds = Rounds {
+            options,
+            table,
+            clock,
+            last_checkpoint: Monotonic::ZERO,
+            last_retention: Monotonic::ZERO,
+            last_expiry: Monotonic::ZERO,
+        };
+        let run = move || rounds.run(&stopped);
+        let working = tasks.spawn_thread("maintenance", run)?;
+        Ok(Self { threads: vec![(stop_ticks, ticking), (stop, working)] })
+    }
+
+    pub fn stop(self) {
+        for (stop, thread) in self.threads {
+            drop(stop);
+            // A panic was counted and logged already.
+            drop(thread.join());
+        }
+    }
+}
+
+/// Tells the partitions the time until the broker stops.
+fn tick(table: &Table, clock: &dyn Clock, stopped: &Receiver<()>) {
+    let mut wait = TICK;
+    while stopped.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
+        let now = clock.now();
+        let due = table.online().iter().filter_map(|partition| partition.tick(now)).min();
+        wait = due.map_or(TICK, |due| due.since(clock.now()).min(TICK));
+    }
+}
+
+struct Rounds {
+    options: MaintenanceOptions,
+    table: Arc<Table>,
+    clock: Arc<dyn Clock>,
+    last_checkpoint: Monotonic,
+    last_retention: Monotonic,
+    last_expiry: Monotonic,
+}
+
+impl Rounds {
+    fn run(mut self, stopped: &Receiver<()>) {
+        let tick = TICK.min(self.options.checkpoint_interval).min(self.options.retention_interval);
+        while stopped.recv_timeout(tick) == Err(RecvTimeoutError::Timeout) {
+            self.round();
+        }
+    }
+
+    /// Does the work that is due.
+    fn round(&mut self) {
+        let now = self.clock.now();
+        for directory in self.table.directories() {
+            directory.dir().check_space();
+        }
+        if now.since(self.last_checkpoint) >= self.options.checkpoint_interval {
+            self.last_checkpoint = now;
+            for directory in self.table.directories() {
+                self.table.checkpoint(directory);
+            }
+        }
+        if now.since(self.last_retention) >= self.options.retention_interval {
+            self.last_retention = now;
+            self.retain();
+        }
+        if now.since(self.last_expiry) >= FRESH_FOR {
+            self.last_expiry = now;
+            for partition in self.table.online() {
+                partition.reader().expire_freshness();
+            }
+        }
+    }
+
+    /// Rolls old segments, and deletes those past their retention.
+    fn retain(&self) {
+        let now = self.clock.wall();
+        for partition in self.table.online() {
+            match partition.clean(now) {
+                Ok(0) => {}
+                Ok(segments) => tracing::info!(%partition, segments, "old segments deleted"),
+                Err(error) => tracing::warn!(%partition, %error, "retention failed; trying again"),
+            }
+        }
+        for directory in self.table.directories() {
+            self.table.note_appends(directory);
+        }
+    }
+}

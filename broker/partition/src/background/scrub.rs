@@ -1,0 +1,125 @@
+//! The thread that slowly checks all synced records for damage, so that it is found before a reader needs the records.
+//!
+//! One pass checks every partition, with a common limit on bytes per second for all log directories. Damage is logged,
+//! counted and then repaired (`replication/healer.rs`). Appends never wait for it.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use metrics::Gauge;
+use thalweg_base::{Clock, Tasks};
+
+use crate::driver::partition::Partition;
+use crate::driver::table::Table;
+
+/// Maximum number of bytes of one read.
+const PIECE_BYTES_MAX: u64 = 1024 * 1024;
+
+/// The settings of the scrub.
+#[derive(Clone, Copy, Debug)]
+pub struct ScrubOptions {
+    /// The speed limit; 0 turns the scrub off.
+    pub bytes_per_second: u64,
+    /// The time between the starts of two passes.
+    pub interval: Duration,
+}
+
+/// The handle of the thread; [`Scrub::stop`] ends it.
+#[derive(Debug)]
+pub struct Scrub {
+    stop: Sender<()>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Scrub {
+    /// Starts the thread, unless the scrub is off. `last_pass` is set to the end of each pass; `tasks` reports a panic.
+    pub fn start(
+        options: ScrubOptions,
+        table: Arc<Table>,
+        clock: Arc<dyn Clock>,
+        last_pass: Gauge,
+        tasks: &Tasks,
+    ) -> io::Result<Self> {
+        let (stop, stopped) = channel();
+        if options.bytes_per_second == 0 {
+            return Ok(Self { stop, thread: None });
+        }
+        let passes = Passes { options, table, clock, last_pass, stopped };
+        let thread = tasks.spawn_thread("scrub", move || passes.run())?;
+        Ok(Self { stop, thread: Some(thread) })
+    }
+
+    pub fn stop(mut self) {
+        // Sending fails if the scrub is off, or after a panic, which was counted and logged.
+        let _ = self.stop.send(());
+        if let Some(thread) = self.thread.take() {
+            drop(thread.join());
+        }
+    }
+}
+
+struct Passes {
+    options: ScrubOptions,
+    table: Arc<Table>,
+    clock: Arc<dyn Clock>,
+    /// The end of the last pass, in seconds since 1970.
+    last_pass: Gauge,
+    stopped: Receiver<()>,
+}
+
+/// The broker is stopping.
+struct Stop;
+
+impl Passes {
+    fn run(self) {
+        while self.pass().is_ok() {}
+    }
+
+    fn pass(&self) -> Result<(), Stop> {
+        let began = self.clock.now();
+        let mut partitions = self.table.online();
+        partitions.sort_unstable_by_key(|partition| partition.at());
+        for partition in partitions {
+            self.scrub(&partition)?;
+        }
+        let wall_ms = u64::try_from(self.clock.wall().get()).unwrap_or_default();
+        self.last_pass.set(Duration::from_millis(wall_ms));
+        let left = self.options.interval.saturating_sub(self.clock.now().since(began));
+        self.wait(left)
+    }
+
+    fn scrub(&self, partition: &Partition) -> Result<(), Stop> {
+        let rate = self.options.bytes_per_second;
+        let piece_bytes = (rate / 4).clamp(1, PIECE_BYTES_MAX);
+        // Records that are appended meanwhile must not keep the scrub from the other logs.
+        let (mut place, mut bytes_left) = (None, partition.reader().bytes_on_disk());
+        loop {
+            let done = match partition.reader().scrub(place, piece_bytes) {
+                Ok(done) => done,
+                Err(error) => {
+                    tracing::warn!(%partition, %error, "cannot be scrubbed; tried again in the next pass");
+                    return Ok(());
+                }
+            };
+            partition.directory.metrics().scrubbed_bytes.increment(done.bytes);
+            partition.report_new_damage();
+            let next = done.next;
+            self.wait(Duration::from_nanos(done.bytes.saturating_mul(1_000_000_000) / rate))?;
+            bytes_left = bytes_left.saturating_sub(done.bytes);
+            if next.is_none() || bytes_left == 0 {
+                return Ok(());
+            }
+            place = next;
+        }
+    }
+
+    fn wait(&self, patience: Duration) -> Result<(), Stop> {
+        match self.stopped.recv_timeout(patience) {
+            Err(RecvTimeoutError::Timeout) => Ok(()),
+            Ok(()) | Err(RecvTimeoutError::Disconnected) => Err(Stop),
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! A log directory at runtime, with its flusher, its preparer and its metrics.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::metrics::{DirectoryMetrics, DirectoryState, amount};
+use thalweg_base::{Clock, Operation, Operations};
+use thalweg_protocol::ErrorCode;
+use thalweg_storage::{DirState, LogDir};
+
+use super::flusher::{Flusher, SteppedFlusher};
+use super::preparer::{Preparer, SteppedPreparer};
+
+/// A write or a sync that takes longer than this counts as a problem of the disk.
+const HANGS_AFTER: Duration = Duration::from_secs(2);
+
+/// The background work of a directory, driven step by step in simulations.
+#[derive(Debug)]
+pub struct SteppedDirectory {
+    pub flusher: SteppedFlusher,
+    pub preparer: SteppedPreparer,
+}
+
+/// A log directory in use.
+#[derive(Debug)]
+pub struct Directory {
+    dir: Arc<LogDir>,
+    flusher: Flusher,
+    preparer: Preparer,
+    metrics: Arc<DirectoryMetrics>,
+    /// Changes of logs, which write to the disk.
+    changes: Operations,
+}
+
+impl Directory {
+    /// Uses a flusher and a preparer that are already running.
+    pub fn new(
+        dir: Arc<LogDir>,
+        flusher: Flusher,
+        preparer: Preparer,
+        metrics: Arc<DirectoryMetrics>,
+    ) -> Self {
+        Self { dir, flusher, preparer, metrics, changes: Operations::default() }
+    }
+
+    /// For single-threaded simulations: background work is done only through the second value.
+    pub fn stepped(
+        dir: Arc<LogDir>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<DirectoryMetrics>,
+    ) -> (Self, SteppedDirectory) {
+        let (flusher, syncs) = Flusher::stepped(&dir, clock, Arc::clone(&metrics.syncs));
+        let (preparer, prepares) = Preparer::stepped();
+        let stepped = SteppedDirectory { flusher: syncs, preparer: prepares };
+        (Self::new(dir, flusher, preparer, metrics), stepped)
+    }
+
+    pub const fn dir(&self) -> &Arc<LogDir> {
+        &self.dir
+    }
+
+    /// The flusher, which syncs its logs.
+    pub const fn flusher(&self) -> &Flusher {
+        &self.flusher
+    }
+
+    /// The preparer, which preallocates blocks and creates segments for its logs.
+    pub const fn preparer(&self) -> &Preparer {
+        &self.preparer
+    }
+
+    /// Called before a log is locked for a change. The change ends when the result is dropped.
+    pub(crate) fn begin_change(&self) -> Operation<'_> {
+        self.changes.begin()
+    }
+
+    /// Whether a write or a sync takes so long that other replicas should lead.
+    pub fn hangs(&self) -> bool {
+        self.waits_for() >= HANGS_AFTER
+    }
+
+    /// For how long the oldest write or sync has been running.
+    pub fn waits_for(&self) -> Duration {
+        let now = self.flusher.now();
+        self.changes.running_for(now).max(self.flusher.hangs_for(now))
+    }
+
+    pub const fn metrics(&self) -> &Arc<DirectoryMetrics> {
+        &self.metrics
+    }
+
+    /// Updates the metrics; `log_bytes` is the size of its logs.
+    pub fn show(&self, log_bytes: u64) {
+        self.metrics.log_bytes.set(amount(log_bytes));
+        self.metrics.pinned_bytes.set(amount(self.dir.pinned_bytes()));
+        self.metrics.set_state(DirectoryState::from(&self.dir.state()));
+        if let Some(space) = self.dir.last_space() {
+            self.metrics.free_bytes.set(amount(space.free));
+            self.metrics.size_bytes.set(amount(space.total));
+        }
+    }
+
+    /// The state's name, and the reason for it.
+    pub fn state_in_words(&self) -> (&'static str, String) {
+        match self.dir.state() {
+            DirState::Online => ("online", String::new()),
+            DirState::ReadOnly { free } => {
+                ("read-only", too_little_space(free, self.dir.free_bytes_min()))
+            }
+            DirState::Offline { reason } => ("offline", reason.to_string()),
+        }
+    }
+}
+
+/// Explains why a directory is read-only, and what to do.
+pub fn too_little_space(free: u64, free_min: u64) -> String {
+    format!(
+        "{free} bytes are free, storage.free_bytes_min asks for {free_min}; make room, or lower the setting"
+    )
+}
+
+/// The reason why no partition can be created on this broker; `None` if a directory accepts one.
+pub fn refusal_of_all(directories: &[Arc<Directory>]) -> Option<(ErrorCode, String)> {
+    let takes_some = directories.iter().any(|it| it.dir().refusal().is_none());
+    (!takes_some && !directories.is_empty()).then(|| no_directory(directories))
+}
+
+/// The reason why no directory accepts new partitions. If one is only full, the error code allows a retry.
+pub fn no_directory(directories: &[Arc<Directory>]) -> (ErrorCode, String) {
+    let refusals: Vec<_> = directories.iter().filter_map(|it| it.dir().refusal()).collect();
+    let is_full = refusals.iter().any(|refusal| refusal.code() == ErrorCode::StorageFull);
+    let code = if is_full { ErrorCode::StorageFull } else { ErrorCode::StorageOffline };
+    let reasons: Vec<_> = refusals.iter().map(ToString::to_string).collect();
+    (code, format!("no log directory takes new partitions: {}", reasons.join("; ")))
+}

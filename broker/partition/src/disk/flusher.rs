@@ -1,0 +1,189 @@
+//! Syncs the logs of one directory, in the order that [`GroupCommit`](thalweg_storage::GroupCommit) decides.
+//!
+//! There are two lanes: one for `synced` topics, whose producers wait, and one for `replicated` topics, whose larger syncs
+//! must not delay them. This includes those of replicas that have to sync their logs to join the ISR: after a restart there may
+//! be many.
+//!
+//! A lane runs one round of syncs at a time; appends meanwhile join the next round. The synced end of each log is published as
+//! soon as its own sync has ended. After a failed sync the directory is offline, and no further log is synced.
+//!
+//! After a change of a topic's durability, its log may be in both lanes. Each sync first clears the log's flag, so it also
+//! covers bytes that were announced to the other lane.
+//!
+//! `flusher/threads.rs` runs the rounds in a broker, `flusher/stepped.rs` in simulations and tests.
+
+mod lane;
+mod stepped;
+mod threads;
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::metrics::SyncMetrics;
+use thalweg_base::{Clock, Monotonic};
+use thalweg_protocol::{Offset, TopicPartition};
+use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::{FlushLimits, LogDir, SyncResult, Urgency};
+
+use self::lane::Lane;
+pub use self::stepped::{DueSync, SteppedFlusher, WrittenSync};
+pub use self::threads::Worker;
+use super::announced::Level;
+use super::sync_target::SyncTarget;
+
+/// Requests syncs for the logs of one directory. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Flusher {
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug)]
+struct Shared {
+    /// Logs whose bytes a request may be waiting for.
+    urgent: Lane,
+    /// Logs for which no request waits.
+    background: Lane,
+    clock: Arc<dyn Clock>,
+    limits: FlushLimits,
+    metrics: Arc<SyncMetrics>,
+}
+
+/// Selects a lane.
+type LaneOf = fn(&Shared) -> &Lane;
+
+impl Flusher {
+    /// Announces that `partition` has unsynced bytes.
+    pub(crate) fn dirty<T: SyncTarget + 'static>(&self, partition: &Arc<T>) {
+        let urgency = partition.urgency();
+        let (level, bytes) = match urgency {
+            Urgency::Now => (Level::Now, 0),
+            Urgency::Within(_) => (Level::Later, partition.reader().unsynced_bytes()),
+        };
+        let news = partition.announced().raise(level);
+        if !news && bytes < self.shared.limits.bytes_max {
+            return;
+        }
+        let now = self.shared.clock.now().get();
+        let Shared { urgent, background, .. } = &*self.shared;
+        let lane = if partition.is_awaited() { urgent } else { background };
+        let mut state = lane.lock();
+        state.commit.appended(partition.at(), partition.reader().log_end(), bytes, urgency, now);
+        let before = state.partitions.len();
+        state.partitions.entry(partition.at()).or_insert_with(|| partition.clone());
+        self.shared.metrics.queued(before, state.partitions.len());
+        drop(state);
+        lane.wake.notify_one();
+    }
+
+    /// How long ago a running round last finished a sync, in the lane where this is longer.
+    pub(crate) fn hangs_for(&self, now: Monotonic) -> Duration {
+        let [urgent, background] = self.shared.lanes().map(|lane| lane.lock().round.hangs_for(now));
+        urgent.max(background)
+    }
+
+    /// The median duration of the recent syncs for which requests wait; `None` if there were too few.
+    pub fn sync_median(&self) -> Option<Duration> {
+        self.shared.urgent.lock().round.sync_median(self.now())
+    }
+
+    pub(crate) fn now(&self) -> Monotonic {
+        self.shared.clock.now()
+    }
+
+    /// Removes a closed or deleted partition. The result of a sync in progress is ignored for it.
+    pub fn forget(&self, partition: TopicPartition) {
+        for lane in self.shared.lanes() {
+            let mut state = lane.lock();
+            state.commit.removed(&partition);
+            let before = state.partitions.len();
+            state.partitions.remove(&partition);
+            self.shared.metrics.queued(before, state.partitions.len());
+        }
+    }
+}
+
+impl Shared {
+    fn new(clock: Arc<dyn Clock>, metrics: Arc<SyncMetrics>) -> Arc<Self> {
+        let limits = FlushLimits::default();
+        let (urgent, background) = (Lane::new(limits), Lane::new(limits));
+        Arc::new(Self { urgent, background, clock, limits, metrics })
+    }
+
+    const fn urgent(&self) -> &Lane {
+        &self.urgent
+    }
+
+    const fn background(&self) -> &Lane {
+        &self.background
+    }
+
+    const fn lanes(&self) -> [&Lane; 2] {
+        [&self.urgent, &self.background]
+    }
+
+    /// Fails all waiting requests, because no log will be synced again.
+    fn abandon(&self) {
+        for lane in self.lanes() {
+            for partition in lane.lock().abandoned(&self.metrics) {
+                partition.fail_waiting();
+            }
+        }
+    }
+
+    /// Publishes the result of a sync. A failure takes the directory offline for good.
+    fn finish(
+        &self,
+        lane: &Lane,
+        dir: &LogDir,
+        partition: &dyn SyncTarget,
+        result: &io::Result<Offset>,
+    ) {
+        let outcome = match result {
+            // The directory has failed meanwhile, for example in a write, so acknowledge nothing.
+            Ok(_) if dir.is_offline() && !planted(Defect::RetryFailedSync) => SyncResult::Failed,
+            Ok(_) => SyncResult::Synced,
+            Err(error) => {
+                self.metrics.failed();
+                dir.failed(&format!("sync of {partition}"), error);
+                SyncResult::Failed
+            }
+        };
+        let at = partition.at();
+        let mut state = lane.lock();
+        // If a replica was removed during its sync, another one of the same partition may exist, with its own sync in
+        // progress.
+        let known = state.partitions.get(&at);
+        let is_known = known.is_some_and(|known| std::ptr::addr_eq(Arc::as_ptr(known), partition));
+        let is_published = is_known && !state.commit.finished([(at, outcome)]).is_empty();
+        let has_failed = state.commit.has_failed();
+        // The log may already be due again without a new announcement, because it has many unsynced bytes.
+        if is_known && !state.commit.is_dirty(&at) {
+            let before = state.partitions.len();
+            state.partitions.remove(&at);
+            self.metrics.queued(before, state.partitions.len());
+        }
+        state.round.done(&self.metrics, &*self.clock);
+        drop(state);
+        if has_failed {
+            // The directory is offline, so no further round will start or succeed. Also fail the requests that have joined in
+            // the meantime.
+            self.abandon();
+        }
+        match result {
+            Ok(end) if is_published => partition.synced(*end),
+            _ => partition.fail_waiting(),
+        }
+    }
+}
+
+/// Syncs the partition's log, and returns its synced end.
+fn sync_one(partition: &dyn SyncTarget) -> io::Result<Offset> {
+    // Clear the flag before the sync reads the log end: later appends are announced again.
+    partition.announced().take();
+    let mut result = partition.reader().sync();
+    if result.is_err() && planted(Defect::RetryFailedSync) {
+        result = partition.reader().sync();
+    }
+    result
+}

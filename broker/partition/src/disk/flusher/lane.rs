@@ -1,0 +1,139 @@
+//! One lane of a flusher: the logs that wait for a sync, and the progress of the current round.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use thalweg_base::metrics::SyncMetrics;
+use thalweg_base::{Clock, Monotonic};
+use thalweg_protocol::TopicPartition;
+use thalweg_storage::{Flush, FlushLimits, GroupCommit};
+
+use crate::disk::sync_target::SyncTarget;
+
+/// The number of syncs by whose median a disk is judged.
+const RECENT_SYNCS: usize = 5;
+
+/// The age after which a sync says nothing about the disk.
+const RECENT_AGE_MAX: Duration = Duration::from_secs(20);
+
+#[derive(Debug)]
+pub(super) struct Lane {
+    state: Mutex<State>,
+    /// Wakes the lane's thread, if it has one.
+    pub(super) wake: Condvar,
+}
+
+#[derive(Debug)]
+pub(super) struct State {
+    pub(super) commit: GroupCommit<TopicPartition>,
+    /// The partitions that have a log in `commit`.
+    pub(super) partitions: BTreeMap<TopicPartition, Arc<dyn SyncTarget>>,
+    pub(super) round: Tally,
+    pub(super) stopping: bool,
+}
+
+/// Progress of the current round, or of the last one.
+#[derive(Debug, Default)]
+pub(super) struct Tally {
+    logs: usize,
+    done: usize,
+    began: Monotonic,
+    /// The time when the last log of the round was synced; at first, when the round began.
+    moved: Monotonic,
+    /// The end and the duration of the first sync of each recent round. The duration of a whole round would depend on its size.
+    recent: VecDeque<(Monotonic, Duration)>,
+}
+
+impl Lane {
+    pub(super) fn new(limits: FlushLimits) -> Self {
+        let commit = GroupCommit::new(limits);
+        let state =
+            State { commit, partitions: BTreeMap::new(), round: Tally::default(), stopping: false };
+        Self { state: Mutex::new(state), wake: Condvar::new() }
+    }
+
+    /// Waits for the next round. `None` when the flusher is stopping and everything is synced.
+    pub(super) fn next_round(&self, clock: &dyn Clock) -> Option<Vec<Arc<dyn SyncTarget>>> {
+        let mut state = self.lock();
+        loop {
+            let now = clock.now();
+            let round = state.begin(now);
+            if !round.is_empty() {
+                return Some(round);
+            }
+            if state.stopping {
+                return None;
+            }
+            state = match state.commit.next_due() {
+                Some(due) => {
+                    let wait = due.saturating_sub(now.get());
+                    self.wake.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0
+                }
+                None => self.wake.wait(state).unwrap_or_else(PoisonError::into_inner),
+            };
+        }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        // Each call changes the pure value as a whole, so a panic elsewhere leaves a consistent state.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl State {
+    /// Begins a round with the logs that are due, or with all of them when the flusher stops. Empty while a round runs.
+    pub(super) fn begin(&mut self, now: Monotonic) -> Vec<Arc<dyn SyncTarget>> {
+        let round =
+            if self.stopping { self.commit.begin_all() } else { self.commit.begin(now.get()) };
+        let partition = |flush: &Flush<_>| self.partitions.get(&flush.log).map(Arc::clone);
+        let round: Vec<_> = round.iter().filter_map(partition).collect();
+        if !round.is_empty() {
+            let recent = std::mem::take(&mut self.round.recent);
+            self.round = Tally { logs: round.len(), done: 0, began: now, moved: now, recent };
+        }
+        round
+    }
+
+    /// Removes and returns all waiting logs.
+    pub(super) fn abandoned(&mut self, metrics: &SyncMetrics) -> Vec<Arc<dyn SyncTarget>> {
+        metrics.queued(self.partitions.len(), 0);
+        let abandoned: Vec<_> = std::mem::take(&mut self.partitions).into_values().collect();
+        for partition in &abandoned {
+            self.commit.removed(&partition.at());
+        }
+        abandoned
+    }
+}
+
+impl Tally {
+    /// Counts a synced log. The size of a round is recorded before the result of its first log is published, and its duration
+    /// before that of its last log.
+    pub(super) fn done(&mut self, metrics: &SyncMetrics, clock: &dyn Clock) {
+        self.done += 1;
+        self.moved = clock.now();
+        if self.done == 1 {
+            metrics.grouped(self.logs);
+            if self.recent.len() == RECENT_SYNCS {
+                self.recent.pop_front();
+            }
+            self.recent.push_back((self.moved, self.moved.since(self.began)));
+        }
+        if self.done == self.logs {
+            metrics.took(self.moved.since(self.began));
+        }
+    }
+
+    /// The median duration of the recent syncs; `None` if there were too few.
+    pub(super) fn sync_median(&self, now: Monotonic) -> Option<Duration> {
+        let recent = self.recent.iter().filter(|(ended, _)| now.since(*ended) < RECENT_AGE_MAX);
+        let mut durations: Vec<Duration> = recent.map(|(_, took)| *took).collect();
+        durations.sort_unstable();
+        durations.get(durations.len() / 2).copied().filter(|_| durations.len() > RECENT_SYNCS / 2)
+    }
+
+    /// How long ago a log of the current round was last synced.
+    pub(super) fn hangs_for(&self, now: Monotonic) -> Duration {
+        if self.done < self.logs { now.since(self.moved) } else { Duration::ZERO }
+    }
+}

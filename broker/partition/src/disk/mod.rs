@@ -1,0 +1,8 @@
+//! A log directory at runtime: the threads that sync its logs and prepare their appends.
+
+pub(crate) mod announced;
+pub(crate) mod directory;
+pub(crate) mod flusher;
+pub(crate) mod preparer;
+pub(crate) mod primitives;
+pub(crate) mod sync_target;

@@ -1,0 +1,35 @@
+//! The idempotent producers that a leader remembers.
+
+use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+
+use super::partition::Partition;
+use crate::error::PartitionError;
+
+/// The last batch of a producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ActiveProducer {
+    pub id: ProducerId,
+    pub epoch: ProducerEpoch,
+    pub last_sequence: Sequence,
+    /// The time of the append, by the broker's clock.
+    pub last_append: TimestampMs,
+}
+
+impl Partition {
+    /// The producers whose state is remembered, by id. Fails if this broker does not lead the partition.
+    /// Waits for appends, unless the disk hangs: the thread also reads from other disks.
+    pub fn active_producers(&self) -> Result<Vec<ActiveProducer>, PartitionError> {
+        self.check_leads(LeaderEpoch::UNCHECKED)?;
+        let mut log = self.lock_log_unless_hanging()?;
+        let known = self.open(&mut log)?.producers();
+        let active = |id| {
+            let (epoch, batches) = known.batches(id)?;
+            let last = batches.last()?;
+            Some(ActiveProducer { id, epoch, last_sequence: last.last, last_append: last.appended })
+        };
+        let mut producers: Vec<_> = known.ids().filter_map(active).collect();
+        drop(log);
+        producers.sort_unstable_by_key(|producer| producer.id);
+        Ok(producers)
+    }
+}

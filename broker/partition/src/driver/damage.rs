@@ -1,0 +1,176 @@
+//! Damaged records of one replica: what clients and the leader are told until they are repaired, the repair itself, and
+//! reads for other replicas that have damage. `replication/healer.rs` drives the repairs.
+
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, MutexGuard, PoisonError};
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
+use thalweg_storage::{BadRange, FindRecords, Read, ReadError, RepairError, repair};
+
+use super::partition::Partition;
+use crate::error::PartitionError;
+use crate::state::following::{FollowerState, LeaderOffsets};
+use crate::state::history::{DamagedRange, ReplicaPosition};
+use crate::state::repair_state::RepairState;
+
+impl Partition {
+    /// The ranges of this log that are known to be damaged, in the order of their offsets.
+    pub fn damage(&self) -> Vec<BadRange> {
+        let mut ranges = self.reader.bad_ranges();
+        ranges.sort_unstable_by_key(|range| range.from);
+        ranges
+    }
+
+    pub fn is_damaged(&self) -> bool {
+        !self.reader.bad_ranges().is_empty()
+    }
+
+    /// Logs and counts the damage that was found since the last call.
+    pub fn report_new_damage(&self) {
+        let found = self.reader.take_new_bad_ranges();
+        let Some(BadRange { from, next_good }) = found.first() else { return };
+        self.directory.metrics().recovery.corrupt_ranges.increment(found.len() as u64);
+        tracing::error!(partition = %self, %from, %next_good, ranges = found.len(), folder = %self.reader.folder().display(), "records are damaged on the disk; check its health");
+    }
+
+    /// Repairs the segment that contains `at` with the records that `find` returns, and returns the number of offsets that
+    /// can be read again. The replica keeps its role and all its intact records meanwhile. Blocks on the disk.
+    pub fn repair(
+        &self,
+        at: Offset,
+        find: FindRecords<'_>,
+        goes_on: &dyn Fn() -> bool,
+    ) -> Result<u64, RepairError> {
+        repair(&self.reader, &|with| self.with_log(with), at, find, goes_on)
+    }
+
+    /// Whether readers that have met this error should wait, because another replica may have the records.
+    pub fn may_repair(&self, error: &ReadError) -> bool {
+        matches!(error, ReadError::Corrupt { from, is_lost: false, .. } if self.may_repair_at(*from))
+    }
+
+    pub(crate) fn may_repair_at(&self, offset: Offset) -> bool {
+        self.has_followers.load(Ordering::Acquire)
+            && !self.repair_state().lost.iter().any(|range| range.contains(offset))
+    }
+
+    /// Sets whether every other replica lacks the records of `range` too.
+    pub fn set_lost(&self, range: BadRange, is_lost: bool) {
+        let mut state = self.repair_state();
+        state.lost.retain(|known| !known.contains(range.from));
+        state.lost.extend(is_lost.then_some(range));
+    }
+
+    /// Asks the leader for a new copy of the whole log, because the damage cannot be repaired in place. The leader first
+    /// takes this replica out of the ISR.
+    pub fn request_copy(&self) {
+        self.repair_state().wants_copy = true;
+    }
+
+    pub fn wants_copy(&self) -> bool {
+        self.is_damaged() && self.repair_state().wants_copy
+    }
+
+    /// Whether this replica must not fetch yet: it would join the ISR, and might be elected while it is damaged.
+    pub fn awaits_repair(&self) -> bool {
+        self.is_joining() && self.is_damaged() && !self.repair_state().may_join
+    }
+
+    /// Lets this replica join the ISR with its damage. Returns false if it may already.
+    pub fn stop_awaiting_repair(&self) -> bool {
+        !std::mem::replace(&mut self.repair_state().may_join, true)
+    }
+
+    /// Ends the wait for the repair if the ISR is below its minimum, because writes fail meanwhile. Returns whether it did.
+    pub fn join_if_needed(&self, in_sync: usize, in_sync_min: usize) -> bool {
+        in_sync < in_sync_min && self.awaits_repair() && self.stop_awaiting_repair()
+    }
+
+    /// Call this when no damage is left.
+    pub fn end_repair(&self) {
+        *self.repair_state() = RepairState::default();
+    }
+
+    fn repair_state(&self) -> MutexGuard<'_, RepairState> {
+        // Independent fields, so a panic cannot leave them inconsistent.
+        self.repair_state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The damaged range that caused `error` for a follower at `from`. `None` for other errors, and if the damaged records
+    /// are not committed: then only a change of leader can help.
+    pub fn damaged_range(&self, from: Offset, error: &PartitionError) -> Option<DamagedRange> {
+        let PartitionError::Read { error: ReadError::Corrupt { next_good, .. }, .. } = error else {
+            return None;
+        };
+        let epoch = self.reader.epoch_at(from)?;
+        let epoch_end = self.reader.epoch_end(epoch)?.end;
+        let high_watermark = self.high_watermark();
+        let next = (*next_good).min(epoch_end).min(high_watermark);
+        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
+        let followers = replica.leader()?.follower_brokers().collect();
+        drop(replica);
+        let tombstones_kept_from = self.tombstones_kept_from();
+        let leaders = LeaderOffsets { high_watermark, tombstones_kept_from };
+        (next > from).then_some(DamagedRange { epoch, next, followers, leaders })
+    }
+
+    /// The follower that goes furthest, if this leader commits nothing because no follower can copy past the damaged `range`.
+    ///
+    /// A commit needs several replicas, so the follower has every committed record. That is known only once every follower's
+    /// history was compared in this epoch.
+    pub fn follower_stopped_by(&self, range: BadRange, now: Monotonic) -> Option<BrokerId> {
+        let replica = self.replica.lock().ok()?;
+        let leader = replica.leader().filter(|leader| !leader.has_enough_in_sync())?;
+        let ends = leader.followers(now).into_iter().map(|it| Some((it.log_end?, it.broker)));
+        let (log_end, broker) = ends.collect::<Option<Vec<_>>>()?.into_iter().max()?;
+        (range.contains(log_end) && log_end >= self.high_watermark()).then_some(broker)
+    }
+
+    /// Reads committed records from `from` on for another replica in the leader epoch `epoch`; `None` if this replica lacks
+    /// them too. May block on the disk.
+    pub fn read_for_replica(
+        &self,
+        epoch: LeaderEpoch,
+        from: Offset,
+        bytes_max: usize,
+    ) -> Result<Option<Read>, PartitionError> {
+        let committed = self.committed_in(epoch)?;
+        let checked = self.reader.check_batch(from);
+        let read =
+            checked.and_then(|()| self.reader.read_replica_below(from, bytes_max, committed, true));
+        match read {
+            // This replica has the records, but does not know yet that they are committed.
+            Ok(read) if read.bytes().is_empty() && from < self.reader.log_end() => {
+                Err(PartitionError::HighWatermarkUnknown { name: self.to_string() })
+            }
+            Ok(read) => Ok(Some(read).filter(|read| !read.bytes().is_empty())),
+            Err(ReadError::Corrupt { .. } | ReadError::OutOfRange { .. }) => Ok(None),
+            Err(error) => Err(PartitionError::Read { name: self.to_string(), error }),
+        }
+    }
+
+    /// The offset below which this replica has the same records as the leader of `epoch`, and knows that they are committed.
+    fn committed_in(&self, epoch: LeaderEpoch) -> Result<Offset, PartitionError> {
+        if self.check_leads(epoch).is_ok() {
+            return Ok(self.high_watermark());
+        }
+        self.check_follows(epoch)?;
+        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
+        let compared = replica.follower().filter(|follower| follower.is_compared());
+        let unknown = || PartitionError::HighWatermarkUnknown { name: self.to_string() };
+        compared.map(FollowerState::high_watermark).ok_or_else(unknown)
+    }
+
+    /// Continues after a damaged range that no replica can read. Reads of this range return an error.
+    pub fn append_lost_range(
+        self: &Arc<Self>,
+        epoch: LeaderEpoch,
+        range: &DamagedRange,
+        now: TimestampMs,
+    ) -> Result<ReplicaPosition, PartitionError> {
+        self.append_as_follower(epoch, range.leaders, |log| {
+            log.append_lost_range(range.epoch, range.next, now)
+        })
+    }
+}

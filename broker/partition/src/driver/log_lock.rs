@@ -1,0 +1,73 @@
+//! The mutex of a partition's log. The directory counts the threads that hold it or wait for it, so that a disk that blocks
+//! one of them is noticed.
+
+use std::ops::{Deref, DerefMut};
+use std::sync::atomic::Ordering;
+use std::sync::{MutexGuard, TryLockError};
+use std::time::Duration;
+
+use thalweg_base::Operation;
+use thalweg_protocol::LeaderEpoch;
+use thalweg_storage::Log;
+
+use super::partition::Partition;
+use crate::error::PartitionError;
+
+/// The pause between two attempts to lock the log for a new role.
+const LOCK_RETRY: Duration = Duration::from_micros(100);
+
+/// The locked log; `None` once it is closed.
+#[derive(Debug)]
+pub(crate) struct LockedLog<'a> {
+    log: MutexGuard<'a, Option<Log>>,
+    _operation: Operation<'a>,
+}
+
+impl Partition {
+    pub(crate) fn lock_log(&self) -> Result<LockedLog<'_>, PartitionError> {
+        let operation = self.directory.begin_change();
+        let log = self.log.lock().map_err(|_| self.poisoned())?;
+        Ok(LockedLog { log, _operation: operation })
+    }
+
+    /// Locks the log for a new role. If its disk hangs, fails instead of waiting, so that the replicas on other disks get
+    /// their roles. Until the next attempt the replica does not lead, and its waiting requests fail.
+    pub(crate) fn lock_log_for_role(&self) -> Result<LockedLog<'_>, PartitionError> {
+        let locked = self.lock_log_unless_hanging();
+        if matches!(locked, Err(PartitionError::DiskHangs { .. })) {
+            self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
+            self.waiters.fail();
+        }
+        locked
+    }
+
+    /// Like [`lock_log`](Self::lock_log), but fails instead of waiting for a disk that hangs.
+    pub(crate) fn lock_log_unless_hanging(&self) -> Result<LockedLog<'_>, PartitionError> {
+        let operation = self.directory.begin_change();
+        loop {
+            match self.log.try_lock() {
+                Ok(log) => return Ok(LockedLog { log, _operation: operation }),
+                Err(TryLockError::Poisoned(_)) => return Err(self.poisoned()),
+                Err(TryLockError::WouldBlock) if self.directory.hangs() => {
+                    return Err(PartitionError::DiskHangs { name: self.to_string() });
+                }
+                // The mutex has no lock with a deadline.
+                Err(TryLockError::WouldBlock) => std::thread::park_timeout(LOCK_RETRY),
+            }
+        }
+    }
+}
+
+impl Deref for LockedLog<'_> {
+    type Target = Option<Log>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.log
+    }
+}
+
+impl DerefMut for LockedLog<'_> {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.log
+    }
+}

@@ -1,0 +1,21 @@
+//! The driver of a replica: appends to its log and reads it, steps its state machine, and executes the effects.
+
+pub(crate) mod active_producers;
+pub(crate) mod append;
+pub(crate) mod damage;
+pub(crate) mod decompressor;
+pub(crate) mod deletion;
+pub(crate) mod doubts;
+pub(crate) mod follower;
+pub(crate) mod growth;
+pub(crate) mod log_lock;
+pub(crate) mod partition;
+pub(crate) mod read;
+pub(crate) mod reader;
+pub(crate) mod recompression;
+pub(crate) mod replicas;
+pub(crate) mod role;
+pub(crate) mod table;
+pub(crate) mod truncation;
+pub(crate) mod until;
+pub(crate) mod waiters;

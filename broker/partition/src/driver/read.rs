@@ -1,0 +1,238 @@
+//! Reads from one partition: records from an offset on, offsets by time, ends of epochs.
+//!
+//! Takes no lock: uses only the log's reader and the published high watermark.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use thalweg_base::metrics::TopicMetrics;
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::{DirState, Read, ReadError, SegmentPin};
+
+use super::partition::Partition;
+use crate::error::PartitionError;
+
+/// A read request.
+#[derive(Clone, Copy, Debug)]
+pub struct ReadRequest {
+    /// The leader epoch that the reader knows, or -1.
+    pub leader_epoch: LeaderEpoch,
+    /// The epoch of the last record that the reader has, or -1.
+    pub last_epoch: LeaderEpoch,
+    /// The first offset to read.
+    pub offset: Offset,
+    /// Maximum number of bytes to return.
+    pub bytes_max: usize,
+    /// Whether to return the first batch even if it is larger.
+    pub at_least_one: bool,
+}
+
+/// The result: slices of the log, which go to the socket without a copy.
+#[derive(Debug)]
+pub struct Fetched {
+    /// Consumers read below it.
+    pub high_watermark: Offset,
+    /// The log start.
+    pub log_start: Offset,
+    read: Option<Read>,
+    traffic: Arc<TopicMetrics>,
+}
+
+/// The offset to find.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OffsetQuery {
+    /// The log start.
+    Earliest,
+    /// The high watermark.
+    Latest,
+    /// The record with the largest timestamp.
+    MaxTimestamp,
+    /// The first record with this timestamp or a later one.
+    AtOrAfter(TimestampMs),
+}
+
+/// An offset found by time; -1 for both if no record is recent enough.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Found {
+    pub offset: Offset,
+    /// The record's timestamp; -1 for the ends of the log.
+    pub timestamp: TimestampMs,
+    /// The epoch of the record, or -1.
+    pub leader_epoch: LeaderEpoch,
+}
+
+impl Partition {
+    /// Reads committed records from an offset on. May block on the disk.
+    pub fn fetch(&self, request: &ReadRequest) -> Result<Fetched, PartitionError> {
+        self.fetch_by(request, |below| {
+            let ReadRequest { offset, bytes_max, at_least_one, .. } = *request;
+            self.reader.read(offset, bytes_max, below, at_least_one)
+        })
+    }
+
+    /// Like [`Partition::fetch`], but returns `None` instead of blocking on the disk or verifying many records.
+    pub fn fetch_now(&self, request: &ReadRequest) -> Result<Option<Fetched>, PartitionError> {
+        let mut is_cold = false;
+        let fetched = self.fetch_by(request, |below| {
+            let ReadRequest { offset, bytes_max, at_least_one, .. } = *request;
+            let read = self.reader.read_nonblocking(offset, bytes_max, below, at_least_one)?;
+            is_cold = read.is_none();
+            Ok(read.unwrap_or_else(|| Read::empty(offset)))
+        })?;
+        Ok((!is_cold).then_some(fetched))
+    }
+
+    fn fetch_by(
+        &self,
+        request: &ReadRequest,
+        read: impl FnOnce(Offset) -> Result<Read, ReadError>,
+    ) -> Result<Fetched, PartitionError> {
+        self.check_leads(request.leader_epoch)?;
+        self.check_history(request)?;
+        let high_watermark = if planted(Defect::ReadAboveHighWatermark) {
+            self.reader.log_end()
+        } else {
+            self.readable_end()
+        };
+        let log_start = self.reader.log_start();
+        // A new leader's high watermark lags at first, so consumers may have read beyond it. Let them wait.
+        let waits =
+            request.offset <= self.reader.log_end() && !planted(Defect::RefuseAboveHighWatermark);
+        if request.offset < log_start || request.offset > high_watermark && !waits {
+            return Err(PartitionError::OutOfRange {
+                name: self.to_string(),
+                offset: request.offset,
+                log_start,
+                high_watermark,
+            });
+        }
+        let wanted =
+            request.offset < high_watermark && (request.bytes_max > 0 || request.at_least_one);
+        let read = wanted.then(|| read(high_watermark)).transpose();
+        let read = read.map_err(|error| self.read_failed(error))?;
+        let traffic = Arc::clone(self.traffic.figures());
+        Ok(Fetched { high_watermark, log_start, read, traffic })
+    }
+
+    /// Finds an offset by time. May block on the disk.
+    pub fn find_offset(
+        &self,
+        query: OffsetQuery,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<Found, PartitionError> {
+        self.check_leads(leader_epoch)?;
+        if query != OffsetQuery::Earliest && !self.knows_high_watermark() {
+            return Err(PartitionError::HighWatermarkUnknown { name: self.to_string() });
+        }
+        let end = |offset| Found {
+            offset,
+            timestamp: TimestampMs::NONE,
+            leader_epoch: self.epoch_at(offset),
+        };
+        let found = match query {
+            OffsetQuery::Earliest => return Ok(end(self.reader.log_start())),
+            OffsetQuery::Latest => return Ok(end(self.readable_end())),
+            OffsetQuery::MaxTimestamp => self.reader.max_timestamp(self.readable_end()),
+            OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, self.readable_end()),
+        };
+        if let Err(ReadError::Corrupt { from, .. }) = &found {
+            // Record the damage for its repair. The search has failed in any case.
+            drop(self.reader.check_batch(*from));
+        }
+        let found = found.map_err(|error| self.read_failed(error))?;
+        // The search skips damaged ranges, and one of them may have the record that it should find.
+        let skipped_end = match (query, found) {
+            (OffsetQuery::AtOrAfter(_), Some(found)) => found.offset,
+            _ => self.readable_end(),
+        };
+        let mut damaged = self.damage().into_iter().map(|range| range.from);
+        if let Some(offset) = damaged.find(|it| *it < skipped_end && self.may_repair_at(*it)) {
+            return Err(PartitionError::Repairing { name: self.to_string(), offset });
+        }
+        Ok(found.map_or(
+            Found {
+                offset: Offset::NONE,
+                timestamp: TimestampMs::NONE,
+                leader_epoch: LeaderEpoch::UNCHECKED,
+            },
+            |found| Found {
+                offset: found.offset,
+                timestamp: found.timestamp,
+                leader_epoch: found.leader_epoch,
+            },
+        ))
+    }
+
+    /// The largest epoch in the log that is not above `wanted`, and its end.
+    pub fn epoch_end(
+        &self,
+        wanted: LeaderEpoch,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<Option<(LeaderEpoch, Offset)>, PartitionError> {
+        self.check_leads(leader_epoch)?;
+        Ok(self.reader.epoch_end(wanted).map(|found| (found.epoch, found.end)))
+    }
+
+    /// Detects that the reader's last record was truncated in this log since it was read: its epoch ends earlier here.
+    fn check_history(&self, request: &ReadRequest) -> Result<(), PartitionError> {
+        if request.last_epoch == LeaderEpoch::UNCHECKED {
+            return Ok(());
+        }
+        match self.reader.epoch_end(request.last_epoch) {
+            Some(found) if found.epoch < request.last_epoch || found.end < request.offset => {
+                Err(PartitionError::Truncated {
+                    name: self.to_string(),
+                    epoch: found.epoch,
+                    end: found.end,
+                })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// The end for readers. A failed directory is trusted only up to its last sync.
+    fn readable_end(&self) -> Offset {
+        let high_watermark = self.high_watermark();
+        match self.dir().state() {
+            DirState::Offline { .. } => high_watermark.min(self.reader.synced_end()),
+            _ => high_watermark,
+        }
+    }
+
+    fn epoch_at(&self, offset: Offset) -> LeaderEpoch {
+        self.reader.epoch_at(offset).unwrap_or(LeaderEpoch::UNCHECKED)
+    }
+
+    fn read_failed(&self, error: ReadError) -> PartitionError {
+        let name = self.to_string();
+        match error {
+            ReadError::Corrupt { from, .. } if self.may_repair(&error) => {
+                PartitionError::Repairing { name, offset: from }
+            }
+            error => PartitionError::Read { name, error },
+        }
+    }
+}
+
+impl Fetched {
+    /// The size of the records.
+    pub fn bytes(&self) -> usize {
+        self.read.as_ref().map_or(0, |read| read.bytes().len())
+    }
+
+    /// Keeps the records' segment on disk until they are sent.
+    pub fn pin(&self) -> Option<SegmentPin> {
+        self.read.as_ref().and_then(Read::pin)
+    }
+
+    /// The records as whole batches, unchanged from the log. Counts them as sent.
+    pub fn into_records(self) -> Bytes {
+        self.traffic.fetched_bytes.increment(self.bytes() as u64);
+        if self.read.as_ref().is_some_and(Read::was_cold) {
+            self.traffic.cold_fetched_bytes.increment(self.bytes() as u64);
+        }
+        self.traffic.fetched_records.increment(self.read.as_ref().map_or(0, Read::span));
+        self.read.map_or_else(Bytes::new, Read::into_bytes)
+    }
+}

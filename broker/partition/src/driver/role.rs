@@ -1,0 +1,221 @@
+//! The replica's role: leads, follows or has none. Executes each step of the pure replica and its effects.
+
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, PoisonError};
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
+use thalweg_storage::defects::{Defect, planted};
+
+use super::partition::Partition;
+use crate::error::PartitionError;
+use crate::state::effect::Effect;
+use crate::state::following::{Following, LogState};
+use crate::state::high_watermark::Ends;
+use crate::state::leader::Leader;
+use crate::state::leadership::Leadership;
+use crate::state::replica::{Input, Replica};
+
+impl Partition {
+    /// Whether this broker leads in this epoch or a later one.
+    pub fn leads_in(&self, epoch: LeaderEpoch) -> bool {
+        self.leading.load(Ordering::Acquire) >= epoch.get()
+    }
+
+    /// Whether this broker follows in this epoch or a later one.
+    pub fn follows_in(&self, epoch: LeaderEpoch) -> bool {
+        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
+        replica.follower().is_some_and(|follower| follower.following().epoch >= epoch)
+    }
+
+    /// The image names this broker as the leader, or has a new entry for the epoch that it leads.
+    pub fn lead(
+        self: &Arc<Self>,
+        leadership: &Leadership,
+        now: Monotonic,
+    ) -> Result<(), PartitionError> {
+        let log = self.lock_log_for_role()?;
+        let state = self.log_state();
+        let high_watermark = self.high_watermark();
+        let input = Input::Lead { leadership, log: state, high_watermark, now };
+        self.step(&input, |replica| self.publish_role(replica))?;
+        drop(log);
+        if state.ends.synced_end < state.ends.log_end {
+            self.directory.flusher().dirty(self);
+        }
+        // Wake the coordinator's shards that wait until this broker leads.
+        self.waiters.wake_readers();
+        Ok(())
+    }
+
+    /// Sets whether this replica is outside the ISR. It then syncs its log as soon as it has caught up.
+    pub fn set_joining(&self, is_joining: bool) {
+        self.is_joining.store(is_joining, Ordering::Release);
+    }
+
+    pub(crate) fn is_joining(&self) -> bool {
+        self.is_joining.load(Ordering::Acquire)
+    }
+
+    /// The image names another leader or none. Waiting requests fail.
+    pub fn follow(
+        self: &Arc<Self>,
+        following: &Following,
+        _now: Monotonic,
+    ) -> Result<(), PartitionError> {
+        let log = self.lock_log_for_role()?;
+        let state = self.log_state();
+        let high_watermark = self.high_watermark();
+        let input = Input::Follow { following: *following, log: state, high_watermark };
+        self.step(&input, |replica| self.publish_role(replica))?;
+        drop(log);
+        if state.ends.synced_end < state.ends.log_end {
+            self.directory.flusher().dirty(self);
+        }
+        Ok(())
+    }
+
+    /// The replica no longer has a role. Waiting requests fail.
+    pub fn resign(&self) {
+        // A poisoned log has failed its waiting requests already, and leads nothing.
+        let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
+        self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
+        let stepped = self.step(&Input::Resign, |_| {});
+        drop(log);
+        if stepped.is_err() {
+            self.waiters.fail();
+        }
+    }
+
+    fn publish_role(&self, replica: &Replica) {
+        let leader = replica.leader();
+        // If `min.insync.replicas` is above the number of replicas, nothing will ever be committed, so do not let requests
+        // wait.
+        let commits = |leader: &&Leader| leader.has_followers() || leader.has_enough_in_sync();
+        let start = leader.filter(commits).map_or(i64::MIN, |leader| leader.epoch_start().get());
+        self.epoch_start.store(start, Ordering::Release);
+        let has_followers = leader.is_some_and(Leader::has_followers);
+        self.has_followers.store(has_followers, Ordering::Release);
+        let epoch = leader.map_or(LeaderEpoch::UNCHECKED, Leader::epoch);
+        // Store it last: a request that sees the epoch sees the other values, too.
+        self.leading.store(epoch.get(), Ordering::Release);
+    }
+
+    /// The state of the log. Without the `log` lock only its synced end is reliable.
+    pub(crate) fn log_state(&self) -> LogState {
+        // Read the synced end first, so that it is never above the log end.
+        let synced_end = self.reader.synced_end();
+        let ends = Ends { log_end: self.reader.log_end(), synced_end };
+        let last_epoch = self.reader.latest_epoch().unwrap_or(LeaderEpoch::UNCHECKED);
+        LogState { log_start: self.reader.log_start(), ends, last_epoch }
+    }
+
+    /// A sync has ended.
+    pub(crate) fn synced(&self, ended: Offset) {
+        let mut effects = Vec::new();
+        // After a panic the replica commits nothing more, and its waiting requests end at their deadlines.
+        let Ok(mut replica) = self.replica.lock() else { return };
+        // Read the synced end under the lock: since the sync, the log may have been truncated and another leader elected.
+        let old = planted(Defect::CountOldSync);
+        let synced_end = if old { ended } else { self.reader.synced_end() };
+        replica.step(&Input::Synced { synced_end }, &mut effects);
+        self.publish_high_watermark(&replica);
+        drop(replica);
+        self.carry_out(effects);
+    }
+
+    /// Applies the passage of time. Returns when the next tick is due, if that is soon.
+    pub fn tick(&self, now: Monotonic) -> Option<Monotonic> {
+        let mut hold_ends = None;
+        let input = Input::Tick { now };
+        let stepped = self.step(&input, |replica| {
+            hold_ends = replica.leader().and_then(Leader::hold_ends);
+        });
+        stepped.ok().and(hold_ends)
+    }
+
+    /// The epoch in which this broker leads; an error if the request's epoch differs.
+    pub(crate) fn check_leads(&self, found: LeaderEpoch) -> Result<LeaderEpoch, PartitionError> {
+        let current = LeaderEpoch::new(self.leading.load(Ordering::Acquire));
+        if current == LeaderEpoch::UNCHECKED {
+            return Err(self.not_leader());
+        }
+        if found == LeaderEpoch::UNCHECKED || found == current || planted(Defect::IgnoreLeaderEpoch)
+        {
+            return Ok(current);
+        }
+        Err(self.wrong_epoch(found, current))
+    }
+
+    /// An error that names the leader and its epoch, so that the client can go there at once.
+    fn not_leader(&self) -> PartitionError {
+        let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
+        let following = replica.follower().map(|follower| *follower.following());
+        PartitionError::NotLeader {
+            name: self.to_string(),
+            leader: following.map_or(BrokerId::NONE, |it| it.leader),
+            epoch: following.map_or(LeaderEpoch::UNCHECKED, |it| it.epoch),
+        }
+    }
+
+    pub(crate) fn wrong_epoch(&self, found: LeaderEpoch, current: LeaderEpoch) -> PartitionError {
+        let name = self.to_string();
+        if found < current {
+            PartitionError::FencedEpoch { name, found, current }
+        } else {
+            PartitionError::UnknownEpoch { name, found, current }
+        }
+    }
+
+    /// Applies an input to the replica, publishes its high watermark, and calls `then` before the lock is released.
+    pub(crate) fn step(
+        &self,
+        input: &Input<'_>,
+        then: impl FnOnce(&Replica),
+    ) -> Result<(), PartitionError> {
+        let mut effects = Vec::new();
+        let mut replica = self.replica.lock().map_err(|_| self.poisoned())?;
+        replica.step(input, &mut effects);
+        self.publish_high_watermark(&replica);
+        then(&replica);
+        drop(replica);
+        self.carry_out(effects);
+        Ok(())
+    }
+
+    /// Publishes the replica's high watermark, also a lower one after a truncation.
+    fn publish_high_watermark(&self, replica: &Replica) {
+        if let Some(high_watermark) = replica.high_watermark()
+            && high_watermark != self.high_watermark()
+            && (high_watermark > self.high_watermark() || !planted(Defect::KeepHighWatermark))
+        {
+            self.high_watermark.store(high_watermark.get(), Ordering::Release);
+        }
+    }
+
+    /// Executes the effects after the lock was released. Late execution does no harm, because the current state decides.
+    pub(crate) fn carry_out(&self, effects: Vec<Effect>) {
+        for effect in effects {
+            match effect {
+                Effect::AdvanceHighWatermark { to } => {
+                    let old = AtomicI64::new(to.get());
+                    let by_old = planted(Defect::AckByOldHighWatermark);
+                    let published = if by_old { &old } else { &self.high_watermark };
+                    let answered = self.waiters.committed(published);
+                    self.traffic.acknowledged_batches.increment(answered);
+                    self.waiters.wake_readers();
+                }
+                Effect::LogStartsChanged => self.waiters.wake_readers(),
+                Effect::FailWaiters if planted(Defect::AckOnResigning) => {
+                    self.waiters.committed(&AtomicI64::new(i64::MAX));
+                }
+                Effect::RefuseWaiters => self.waiters.not_enough_replicas(),
+                Effect::FailWaiters => self.waiters.fail(),
+                Effect::ProposeIsr(proposal) => self.isr_requests.propose(self.at(), proposal),
+                Effect::ReportSynced { epoch, synced_end } => {
+                    self.follower_events.synced(self.at(), epoch, synced_end);
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! The partitions that this broker holds, by topic id and number.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, PoisonError, RwLock};
+
+use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+use tokio::sync::watch;
+
+use super::doubts::Doubts;
+use super::partition::Partition;
+use super::reader::Reader;
+use crate::disk::directory::Directory;
+use crate::error::PartitionError;
+use crate::placement::Placement;
+
+/// The state of a replica that this broker should hold.
+#[derive(Clone, Debug)]
+enum Entry {
+    Online(Arc<Partition>),
+    /// Its disk, folder or log cannot be used, with the reason.
+    Offline {
+        name: String,
+        reason: String,
+    },
+    /// It is not created yet, because no log directory has space, with the reason.
+    NoSpace {
+        name: String,
+        reason: String,
+    },
+}
+
+/// The partitions of this broker. Read by every request, changed when the metadata changes.
+#[derive(Debug)]
+pub struct Table {
+    me: BrokerId,
+    directories: Vec<Arc<Directory>>,
+    entries: RwLock<BTreeMap<TopicPartition, Entry>>,
+    /// The number of known partitions of each topic, to tell an unknown topic from an unknown partition.
+    topics: RwLock<HashMap<TopicId, usize>>,
+    /// The index of the last image that was applied to the partitions.
+    image_applied: watch::Sender<u64>,
+    /// Changes whenever a partition is added, usable or not.
+    inserted: watch::Sender<()>,
+    placement: Option<Arc<dyn Placement>>,
+    doubts: Doubts,
+}
+
+impl Table {
+    /// An empty table of broker `me`.
+    pub fn new(me: BrokerId, directories: Vec<Arc<Directory>>) -> Self {
+        let (entries, topics, image_applied, doubts) = Default::default();
+        let inserted = watch::Sender::new(());
+        Self { me, directories, entries, topics, image_applied, inserted, placement: None, doubts }
+    }
+
+    /// Sets the source for leaders of partitions that the table does not have.
+    #[must_use]
+    pub fn with_placement(mut self, placement: Arc<dyn Placement>) -> Self {
+        self.placement = Some(placement);
+        self
+    }
+
+    pub const fn me(&self) -> BrokerId {
+        self.me
+    }
+
+    pub fn directories(&self) -> &[Arc<Directory>] {
+        &self.directories
+    }
+
+    /// The leaderships that another broker may have taken over.
+    pub const fn doubts(&self) -> &Doubts {
+        &self.doubts
+    }
+
+    /// The partition, or why it cannot be used.
+    pub fn get(&self, at: TopicPartition) -> Result<Arc<Partition>, PartitionError> {
+        match self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&at) {
+            Some(Entry::Online(partition)) => Ok(Arc::clone(partition)),
+            Some(Entry::Offline { name, reason }) => {
+                Err(PartitionError::Offline { name: name.clone(), reason: reason.clone() })
+            }
+            Some(Entry::NoSpace { name, reason }) => {
+                Err(PartitionError::NoSpace { name: name.clone(), reason: reason.clone() })
+            }
+            None => Err(self.not_here(at)),
+        }
+    }
+
+    fn not_here(&self, at: TopicPartition) -> PartitionError {
+        let elsewhere = self.placement.as_ref().and_then(|placement| placement.find(at));
+        match elsewhere.filter(|found| found.leader != self.me) {
+            Some(found) => PartitionError::NotLeader {
+                name: found.name,
+                leader: found.leader,
+                epoch: found.epoch,
+            },
+            None if self.knows(at.topic) => PartitionError::UnknownPartition { at },
+            None => PartitionError::UnknownTopic { at },
+        }
+    }
+
+    /// Calls `ask` with the partition. If the partition is removed meanwhile, returns the error for a missing partition
+    /// instead of an error of its files.
+    pub fn ask<T>(
+        &self,
+        at: TopicPartition,
+        question: impl FnOnce(&Arc<Partition>) -> Result<T, PartitionError>,
+    ) -> Result<T, PartitionError> {
+        question(&self.get(at)?).map_err(|error| self.get(at).err().unwrap_or(error))
+    }
+
+    /// Waits until the partition can be used and this broker leads it in `epoch` or a later one. Passes the reason to
+    /// `unusable` while it is here and cannot be used.
+    pub async fn wait_until_led(
+        &self,
+        at: TopicPartition,
+        epoch: LeaderEpoch,
+        unusable: impl Fn(&PartitionError),
+    ) -> Arc<Partition> {
+        let mut inserted = self.inserted.subscribe();
+        loop {
+            inserted.mark_unchanged();
+            let partition = match self.get(at) {
+                Ok(partition) => partition,
+                Err(error) => {
+                    if self.contains(at) {
+                        unusable(&error);
+                    }
+                    inserted.changed().await.expect("the table has the sender");
+                    continue;
+                }
+            };
+            let reader = Reader::new(vec![Arc::clone(&partition)]);
+            if partition.leads_in(epoch) {
+                return partition;
+            }
+            tokio::select! {
+                () = reader.changed() => {}
+                // The partition may have been removed and created again.
+                changed = inserted.changed() => changed.expect("the table has the sender"),
+            }
+        }
+    }
+
+    /// Whether the partition is here, usable or not.
+    pub fn contains(&self, at: TopicPartition) -> bool {
+        self.entries.read().unwrap_or_else(PoisonError::into_inner).contains_key(&at)
+    }
+
+    /// Whether the partition is here, but its disk, folder or log cannot be used.
+    pub fn is_offline(&self, at: TopicPartition) -> bool {
+        let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
+        matches!(entries.get(&at), Some(Entry::Offline { .. }))
+    }
+
+    /// Whether the partition is led or followed here in this epoch or a later one, or is known to be offline.
+    pub fn is_served(&self, at: TopicPartition, epoch: LeaderEpoch) -> bool {
+        match self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&at) {
+            Some(Entry::Online(partition)) => {
+                partition.leads_in(epoch) || partition.follows_in(epoch)
+            }
+            Some(Entry::Offline { .. } | Entry::NoSpace { .. }) => true,
+            None => false,
+        }
+    }
+
+    /// Announces that the image with this index was applied to the partitions, as far as possible.
+    pub fn notify_image_applied(&self, index: u64) {
+        self.image_applied.send_replace(index);
+    }
+
+    /// The index of the last image that was applied. Notifies after each [`Table::notify_image_applied`].
+    pub fn watch_image_applied(&self) -> watch::Receiver<u64> {
+        self.image_applied.subscribe()
+    }
+
+    /// All usable partitions in the order of their ids, so that simulations are reproducible.
+    pub fn online(&self) -> Vec<Arc<Partition>> {
+        let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
+        let online = entries.values().filter_map(|entry| match entry {
+            Entry::Online(partition) => Some(Arc::clone(partition)),
+            Entry::Offline { .. } | Entry::NoSpace { .. } => None,
+        });
+        online.collect()
+    }
+
+    /// The usable partitions in this directory.
+    pub fn held_by(&self, directory: DirectoryId) -> Vec<Arc<Partition>> {
+        let mut held = self.online();
+        held.retain(|partition| partition.dir().directory_id() == directory);
+        held
+    }
+
+    /// The unusable partitions, with the reason.
+    pub fn offline(&self) -> Vec<(String, String)> {
+        let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
+        let offline = entries.values().filter_map(|entry| match entry {
+            Entry::Offline { name, reason } | Entry::NoSpace { name, reason } => {
+                Some((name.clone(), reason.clone()))
+            }
+            Entry::Online(_) => None,
+        });
+        offline.collect()
+    }
+
+    /// Adds a usable partition.
+    pub fn insert(&self, partition: Arc<Partition>) {
+        self.put(partition.at(), Entry::Online(partition));
+    }
+
+    /// Marks a partition as unusable.
+    pub fn insert_offline(&self, at: TopicPartition, name: String, reason: String) {
+        self.put(at, Entry::Offline { name, reason });
+    }
+
+    /// Marks a partition as waiting for space in a log directory.
+    pub fn insert_without_space(&self, at: TopicPartition, name: String, reason: String) {
+        self.put(at, Entry::NoSpace { name, reason });
+    }
+
+    /// Removes a partition.
+    pub fn remove(&self, at: TopicPartition) -> Option<Arc<Partition>> {
+        let removed = self.entries.write().unwrap_or_else(PoisonError::into_inner).remove(&at)?;
+        let mut topics = self.topics.write().unwrap_or_else(PoisonError::into_inner);
+        if let Some(count) = topics.get_mut(&at.topic) {
+            *count -= 1;
+            if *count == 0 {
+                topics.remove(&at.topic);
+            }
+        }
+        match removed {
+            Entry::Online(partition) => Some(partition),
+            Entry::Offline { .. } | Entry::NoSpace { .. } => None,
+        }
+    }
+
+    fn put(&self, at: TopicPartition, entry: Entry) {
+        let before = self.entries.write().unwrap_or_else(PoisonError::into_inner).insert(at, entry);
+        if before.is_none() {
+            let mut topics = self.topics.write().unwrap_or_else(PoisonError::into_inner);
+            *topics.entry(at.topic).or_default() += 1;
+        }
+        self.inserted.send_replace(());
+    }
+
+    fn knows(&self, topic: TopicId) -> bool {
+        self.topics.read().unwrap_or_else(PoisonError::into_inner).contains_key(&topic)
+    }
+}

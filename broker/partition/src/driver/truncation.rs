@@ -1,0 +1,127 @@
+//! Truncates followers to the ends of their leaders' epochs.
+//!
+//! Lowers first the high watermark, then its checkpoint, then the log end. Otherwise a restart could treat records as
+//! committed that another leader has replaced. After an election a broker may have to truncate hundreds of logs: they take
+//! each step together and share the writes of their directory's checkpoints.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_storage::{EpochEnd, LogError, Truncation, truncate_logs};
+
+use super::log_lock::LockedLog;
+use super::partition::Partition;
+use crate::error::PartitionError;
+use crate::state::history::ReplicaPosition;
+use crate::state::replica::Input;
+
+/// A follower whose history diverges from its leader's.
+#[derive(Clone, Debug)]
+pub struct Divergence {
+    pub partition: Arc<Partition>,
+    /// The epoch of the leader that found the divergence.
+    pub epoch: LeaderEpoch,
+    /// The last epoch that the leader shares, and its end in the leader's log.
+    pub leaders: EpochEnd,
+}
+
+/// One locked log during its truncation.
+struct Step<'a> {
+    partition: &'a Arc<Partition>,
+    log: LockedLog<'a>,
+    to: Offset,
+}
+
+type Answer = Result<ReplicaPosition, PartitionError>;
+
+/// Truncates each log to the end of the last shared epoch, here or at the leader, whichever is lower. The next fetch compares
+/// again, until the histories match. The results have the order of `diverged`, which contains each partition at most once.
+pub fn truncate_diverged(diverged: &[Divergence], now: TimestampMs) -> Vec<Answer> {
+    let mut order: Vec<_> = diverged.iter().enumerate().collect();
+    // Lock the logs in one order, so that two calls cannot deadlock.
+    order.sort_by_key(|(_, divergence)| divergence.partition.at());
+    let (mut answers, mut steps) = (BTreeMap::new(), Vec::new());
+    for (place, divergence) in order {
+        match Step::begin(divergence) {
+            Ok(step) => steps.push((place, step)),
+            Err(error) => drop(answers.insert(place, Err(error))),
+        }
+    }
+    lower_high_watermarks(&mut steps, &mut answers);
+    let (places, steps): (Vec<_>, Vec<_>) = steps.into_iter().unzip();
+    answers.extend(places.into_iter().zip(truncate(steps, now)));
+    answers.into_values().collect()
+}
+
+impl<'a> Step<'a> {
+    fn begin(divergence: &'a Divergence) -> Result<Self, PartitionError> {
+        let Divergence { partition, epoch, leaders } = divergence;
+        let mut log = partition.lock_log()?;
+        partition.check_follows(*epoch)?;
+        let to = partition.truncation(*leaders)?;
+        partition.step(&Input::Truncating { to }, |_| {})?;
+        // The replica has halted if committed records would be lost.
+        partition.check_follows(*epoch)?;
+        partition.open(&mut log)?;
+        Ok(Self { partition, log, to })
+    }
+
+    /// Starts the log over if the new end is below the log start, because then no record is shared.
+    fn start_over(&mut self, now: TimestampMs) -> Option<Result<(), LogError>> {
+        let log = self.log.as_mut().filter(|log| self.to < log.log_start())?;
+        Some(log.reset(self.to, now))
+    }
+
+    /// Tells the replica where its log ends. Call it even after an error, because the high watermark may be below the log
+    /// start now.
+    fn end(self, truncated: Result<(), PartitionError>) -> Answer {
+        let Self { partition, log, .. } = self;
+        let state = partition.log_state();
+        partition.step(&Input::Truncated { log: state }, |_| {})?;
+        drop(log);
+        truncated?;
+        // The truncation has ended a sync that was under way, and this replica joins the ISR only with a synced log.
+        if state.ends.synced_end < state.ends.log_end {
+            partition.directory.flusher().dirty(partition);
+        }
+        Ok(partition.position())
+    }
+}
+
+/// Lowers the checkpoints of the high watermarks, with one write for each directory. If that fails, its logs are not truncated.
+fn lower_high_watermarks(
+    steps: &mut Vec<(usize, Step<'_>)>,
+    answers: &mut BTreeMap<usize, Answer>,
+) {
+    let mut directories = BTreeMap::new();
+    for (_, Step { partition, .. }) in &*steps {
+        let (_, rows) = directories
+            .entry(partition.dir().directory_id())
+            .or_insert_with(|| (Arc::clone(partition.dir()), Vec::new()));
+        rows.push((partition.at(), partition.high_watermark()));
+    }
+    for (id, (dir, rows)) in directories {
+        let Err(error) = dir.lower_high_watermarks(rows) else { continue };
+        let is_in_dir = |(_, step): &mut (_, Step<'_>)| step.partition.dir().directory_id() == id;
+        for (place, step) in steps.extract_if(.., is_in_dir) {
+            let (name, reason) = (step.partition.to_string(), error.to_string());
+            answers.insert(place, step.end(Err(PartitionError::Offline { name, reason })));
+        }
+    }
+}
+
+fn truncate(mut steps: Vec<Step<'_>>, now: TimestampMs) -> Vec<Answer> {
+    let started_over: Vec<_> = steps.iter_mut().map(|step| step.start_over(now)).collect();
+    let left = steps.iter_mut().zip(&started_over).filter(|(_, done)| done.is_none());
+    let left =
+        left.filter_map(|(step, _)| Some(Truncation { log: step.log.as_mut()?, to: step.to }));
+    let mut truncated = truncate_logs(left.collect(), now).into_iter();
+    let steps = steps.into_iter().zip(started_over);
+    let end = |(step, done): (Step<'_>, Option<_>)| {
+        let truncated = || truncated.next().expect("one answer for each log").map(drop);
+        let done = done.unwrap_or_else(truncated).map_err(|error| step.partition.log_failed(error));
+        step.end(done)
+    };
+    steps.map(end).collect()
+}

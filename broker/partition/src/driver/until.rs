@@ -1,0 +1,70 @@
+//! Waits for conditions of a partition, for requests that can be answered only then.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use thalweg_protocol::{LeaderEpoch, Offset};
+use tokio::sync::Notify;
+
+use super::partition::Partition;
+use super::waiters::Waiters;
+use crate::error::PartitionError;
+use crate::state::leader::Leader;
+
+impl Partition {
+    /// Whether the high watermark is known. At first, that of a new leader may be lower than that of its predecessor; it is
+    /// known once it has passed the start of the epoch.
+    pub fn knows_high_watermark(&self) -> bool {
+        // A failed directory commits nothing more, but its synced records can still be read.
+        self.high_watermark().get() >= self.epoch_start.load(Ordering::Acquire)
+            || self.dir().is_offline()
+    }
+
+    /// Waits until [`Partition::knows_high_watermark`]. The caller has to set a deadline.
+    pub async fn high_watermark_known(&self) {
+        self.until(|| self.knows_high_watermark()).await;
+    }
+
+    /// Waits until every in-sync replica has deleted the records below `log_start`, or until this one no longer leads. The
+    /// caller has to set a deadline.
+    pub async fn deleted_in_sync(&self, log_start: Offset) -> Result<(), PartitionError> {
+        let starts_there = |leader: &Leader| leader.all_start_at(log_start);
+        let is_over = || {
+            let replica = self.replica.lock();
+            replica.map_or(true, |replica| replica.leader().is_none_or(starts_there))
+        };
+        self.until(is_over).await;
+        self.check_leads(LeaderEpoch::UNCHECKED).map(drop)
+    }
+
+    async fn until(&self, holds: impl Fn() -> bool) {
+        if holds() {
+            return;
+        }
+        let waiter = WaiterGuard::join(&self.waiters);
+        // Check again after each registration: a change may have come just before it.
+        while !holds() {
+            waiter.woken.notified().await;
+        }
+    }
+}
+
+/// A registration as a reader to wake; ends when it is dropped.
+struct WaiterGuard<'a> {
+    waiters: &'a Waiters,
+    woken: Arc<Notify>,
+}
+
+impl<'a> WaiterGuard<'a> {
+    fn join(waiters: &'a Waiters) -> Self {
+        let woken = Arc::new(Notify::new());
+        waiters.join(&woken);
+        Self { waiters, woken }
+    }
+}
+
+impl Drop for WaiterGuard<'_> {
+    fn drop(&mut self) {
+        self.waiters.leave(&self.woken);
+    }
+}

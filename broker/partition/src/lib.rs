@@ -1,0 +1,61 @@
+//! One replica of each partition on this broker: its role, its offsets, and its ISR.
+//!
+//! Owns the decision when a record is committed ([`Replica`], pure), the log, and the thread that syncs logs.
+//! A partition has two short mutexes, `log` and `replica`, taken in this order and never held across an await;
+//! fetches, the flusher and timers never take `log`.
+//!
+//! ```text
+//!     40 41 42 43 44 45 46 47 48 | 49 50 51 52 | 53
+//!     ^ log start                  ^ high watermark
+//!                                                ^ log end
+//! ```
+//!
+//! Invariants: log start <= high watermark <= log end; consumers read only below the high watermark; an
+//! append under an older leader epoch than the current one changes nothing.
+
+mod background;
+mod disk;
+mod driver;
+mod error;
+mod peers;
+mod placement;
+mod settings;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub use background::compactor::{
+    Compactor, CompactorHandle, CompactorOptions, Standing, SteppedCompactor,
+};
+pub use background::maintenance::{Maintenance, MaintenanceOptions};
+pub use background::scrub::{Scrub, ScrubOptions};
+pub use disk::directory::{
+    Directory, SteppedDirectory, no_directory, refusal_of_all, too_little_space,
+};
+pub use disk::flusher::{DueSync, Flusher, SteppedFlusher, Worker as FlusherWorker, WrittenSync};
+pub use disk::preparer::{Preparer, PreparerWorker, SteppedPreparer};
+pub use driver::active_producers::ActiveProducer;
+pub use driver::append::Accepted;
+pub use driver::decompressor::{Decompressor, DecompressorWorker};
+pub use driver::deletion::{Deletion, delete_as_leaders};
+pub use driver::doubts::{Doubted, Doubts};
+pub use driver::growth::{Growth, GrowthListener};
+pub use driver::partition::{Description, Partition, Parts};
+pub use driver::read::{Fetched, Found, OffsetQuery, ReadRequest};
+pub use driver::reader::Reader;
+pub use driver::recompression::Recompression;
+pub use driver::table::Table;
+pub use driver::truncation::{Divergence, truncate_diverged};
+pub use driver::waiters::{Commit, Outcome, Waiters};
+pub use error::PartitionError;
+pub use peers::{FollowerEvents, IsrRequests, NoPeers};
+pub use placement::{Elsewhere, Placement};
+pub use settings::{Codec, Settings};
+pub use state::effect::Effect;
+pub use state::following::{FollowerState, Following, LeaderOffsets, LogState};
+pub use state::high_watermark::{Durability, Ends};
+pub use state::history::{DamagedRange, Follower, HistoryCheck, ReplicaPosition, ReplicaRecords};
+pub use state::isr::{IsrProposal, Member, RemovalReason};
+pub use state::leader::{FollowerStatus, Leader, Progress};
+pub use state::leadership::Leadership;
+pub use state::replica::{Input, Replica};

@@ -1,0 +1,116 @@
+//! The settings of a partition, from those of its topic and its broker.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use thalweg_base::config::{self, BrokerConfig, StoredCompression, TopicConfig, TopicOverrides};
+use thalweg_protocol::batch::{Compression, TimestampType};
+use thalweg_storage::{CompactionOptions, LogOptions};
+
+use crate::state::high_watermark::Durability;
+
+/// The largest allowed ratio between decompressed and compressed size of a batch: far above that of real records, far below
+/// that of a decompression bomb.
+const COMPRESSION_RATIO_MAX: usize = 1_000;
+
+/// Maximum number of bytes to which one batch may decompress, and so the memory that its validation may use.
+const UNCOMPRESSED_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// A codec and its level.
+pub type Codec = (Compression, Option<i32>);
+
+/// The settings of a partition; replaced when the topic is altered.
+#[derive(Clone, Debug)]
+pub struct Settings {
+    /// Options of the log.
+    pub log: LogOptions,
+    /// When a replica counts as having a record.
+    pub durability: Durability,
+    /// The longest time until a record of a `replicated` topic is synced. The flusher has a limit of its own.
+    pub sync_within: Duration,
+    /// Nothing is committed while fewer replicas than this are in sync.
+    pub insync_replicas_min: usize,
+    /// The largest batch, in bytes.
+    pub batch_bytes_max: usize,
+    /// Maximum number of bytes to which a compressed batch may decompress.
+    pub uncompressed_bytes_max: usize,
+    /// The largest allowed ratio between decompressed and compressed size.
+    pub compression_ratio_max: usize,
+    /// How far a record's timestamp may be before the broker's clock, in milliseconds.
+    pub timestamp_before_ms_max: i64,
+    /// How far a record's timestamp may be after the broker's clock, in milliseconds.
+    pub timestamp_after_ms_max: i64,
+    /// Whether each record must have a key: the topic is compacted.
+    pub keys_required: bool,
+    /// The codec in which batches are stored, and its level; `None` if they stay as the producer compressed them.
+    pub codec: Option<Codec>,
+}
+
+impl Settings {
+    /// Resolves the settings: the topic's own ones, then the broker's defaults.
+    pub fn of_topic(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Self {
+        let own = TopicOverrides::stored(own);
+        let topic = TopicConfig::resolve(&broker.topic_defaults, &own);
+        let durability = match topic.durability {
+            config::Durability::Synced => Durability::Synced,
+            config::Durability::Replicated => Durability::Replicated,
+        };
+        let log = log_options(broker, &topic);
+        Self {
+            durability,
+            sync_within: Duration::from_millis(u64::try_from(topic.flush_ms).unwrap_or(u64::MAX)),
+            insync_replicas_min: usize::try_from(topic.min_insync_replicas).unwrap_or(1),
+            batch_bytes_max: usize::try_from(log.batch_bytes_max).unwrap_or(usize::MAX),
+            // A batch that would be allowed without compression is also allowed with it.
+            uncompressed_bytes_max: usize::try_from(log.batch_bytes_max)
+                .map_or(usize::MAX, |bytes| bytes.max(UNCOMPRESSED_BYTES_MAX)),
+            compression_ratio_max: COMPRESSION_RATIO_MAX,
+            timestamp_before_ms_max: topic.message_timestamp_before_max_ms,
+            timestamp_after_ms_max: topic.message_timestamp_after_max_ms,
+            keys_required: topic.cleanup_policy.compacts(),
+            codec: match topic.compression_type {
+                StoredCompression::Producer => None,
+                StoredCompression::Uncompressed => Some((Compression::None, None)),
+                StoredCompression::Gzip => {
+                    Some((Compression::Gzip, Some(topic.compression_gzip_level)))
+                }
+                StoredCompression::Snappy => Some((Compression::Snappy, None)),
+                StoredCompression::Lz4 => Some((Compression::Lz4, None)),
+                StoredCompression::Zstd => {
+                    Some((Compression::Zstd, Some(topic.compression_zstd_level)))
+                }
+            },
+            log,
+        }
+    }
+}
+
+fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
+    let deletes = topic.cleanup_policy.deletes();
+    let compaction = topic.cleanup_policy.compacts().then(|| CompactionOptions {
+        dirty_ppm_min: topic.min_cleanable_dirty_ratio.ppm(),
+        lag_ms_min: topic.min_compaction_lag_ms,
+        lag_ms_max: topic.max_compaction_lag_ms,
+        delete_retention_ms: topic.delete_retention_ms,
+    });
+    LogOptions {
+        segment_bytes: topic.segment_bytes,
+        segment_ms: compaction
+            .map_or(topic.segment_ms, |it| topic.segment_ms.min(it.lag_ms_half())),
+        index_interval_bytes: topic.index_interval_bytes,
+        // As in Kafka, a batch is never larger than a segment.
+        batch_bytes_max: topic.max_message_bytes.min(topic.segment_bytes),
+        retention_ms: (deletes && topic.retention_ms >= 0).then_some(topic.retention_ms),
+        retention_bytes: u64::try_from(topic.retention_bytes).ok().filter(|_| deletes),
+        compaction,
+        timestamp_type: match topic.message_timestamp_type {
+            config::TimestampType::CreateTime => TimestampType::CreateTime,
+            config::TimestampType::LogAppendTime => TimestampType::LogAppendTime,
+        },
+        preallocate: topic.preallocate,
+        producers_max: usize::try_from(broker.limits.producers_per_partition_max)
+            .unwrap_or(usize::MAX),
+        producer_expiration_ms: topic.producer_id_expiration_ms,
+        ..LogOptions::default()
+    }
+}

@@ -1,0 +1,78 @@
+//! One broker of the [`Cluster`](super::cluster::Cluster): a pure replica with a log that is a list of records.
+
+use thalweg_protocol::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
+use thalweg_storage::EpochTable;
+
+use crate::state::following::LogState;
+use crate::state::high_watermark::{Durability, Ends};
+use crate::state::history::{Follower, HistoryCheck, LeaderLog, ReplicaPosition};
+use crate::state::isr::{IsrProposal, Member};
+use crate::state::replica::Replica;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Record {
+    pub(super) epoch: LeaderEpoch,
+    pub(super) id: usize,
+}
+
+#[derive(Debug)]
+pub(super) struct Broker {
+    pub(super) me: Member,
+    pub(super) replica: Replica,
+    pub(super) log: Vec<Record>,
+    pub(super) synced: usize,
+    /// The last published value.
+    pub(super) high_watermark: Offset,
+    /// The last ISR that it proposed.
+    pub(super) proposed: Option<IsrProposal>,
+}
+
+impl Broker {
+    pub(super) fn new(broker: BrokerId, durability: Durability) -> Self {
+        let me = Member { broker, broker_epoch: BrokerEpoch::new(0) };
+        let (replica, log) = (Replica::new(me, durability), Vec::new());
+        Self { me, replica, log, synced: 0, high_watermark: Offset::ZERO, proposed: None }
+    }
+
+    pub(super) fn follower(&self) -> Follower {
+        Follower { broker: self.me.broker, epoch: self.me.broker_epoch }
+    }
+
+    pub(super) fn ends(&self) -> Ends {
+        let offset = |length| Offset::new(i64::try_from(length).expect("a short log"));
+        Ends { log_end: offset(self.log.len()), synced_end: offset(self.synced) }
+    }
+
+    pub(super) fn epochs(&self) -> EpochTable {
+        let mut epochs = EpochTable::new();
+        for (record, offset) in self.log.iter().zip(0..) {
+            epochs.assign(record.epoch, Offset::new(offset)).expect("epochs rise");
+        }
+        epochs
+    }
+
+    pub(super) fn log_state(&self) -> LogState {
+        let last_epoch = self.log.last().map_or(LeaderEpoch::UNCHECKED, |record| record.epoch);
+        LogState { log_start: Offset::ZERO, ends: self.ends(), last_epoch }
+    }
+
+    pub(super) fn position(&self, leader_epoch: LeaderEpoch) -> ReplicaPosition {
+        let LogState { log_start, ends: Ends { log_end, synced_end }, last_epoch } =
+            self.log_state();
+        ReplicaPosition {
+            leader_epoch,
+            last_epoch,
+            last_checksum: None,
+            log_start,
+            log_end,
+            synced_end,
+            removed_tombstones_end: Offset::ZERO,
+            is_damaged: false,
+        }
+    }
+
+    pub(super) fn compare(&self, follower: &ReplicaPosition) -> HistoryCheck {
+        let (log_start, log_end, epochs) = (Offset::ZERO, self.ends().log_end, self.epochs());
+        LeaderLog { log_start, log_end, epochs: &epochs }.compare(follower)
+    }
+}

@@ -1,0 +1,149 @@
+//! Runs random schedules of [`Cluster`] and checks that every electable replica has every committed record. Also breaks each
+//! rule on purpose and checks that a schedule fails.
+
+use fastrand::Rng;
+use thalweg_storage::defects::{Defect, plant};
+
+use super::cluster::{Cluster, Fate, Step};
+use crate::state::high_watermark::Durability;
+
+/// Number of schedules without a defect.
+const SCHEDULES: u64 = 2_000;
+
+/// Maximum number of schedules in which a broken rule must be found. Each one is found much earlier.
+const SCHEDULES_MAX: u64 = 50_000;
+
+/// A random sequence of events in one partition.
+#[derive(Clone, Debug)]
+struct Schedule {
+    durability: Durability,
+    insync_replicas_min: usize,
+    steps: Vec<Step>,
+}
+
+impl Schedule {
+    fn random(seed: u64) -> Self {
+        let mut rng = Rng::with_seed(seed);
+        Self {
+            durability: if rng.bool() { Durability::Synced } else { Durability::Replicated },
+            insync_replicas_min: [1, 1, 2, 2, 2, 3][rng.usize(..6)],
+            steps: (0..200).map(|_| step(&mut rng)).collect(),
+        }
+    }
+
+    fn run(&self) -> Result<Cluster, String> {
+        let mut cluster = Cluster::new(self.durability, self.insync_replicas_min);
+        self.steps.iter().try_for_each(|step| cluster.take(*step))?;
+        Ok(cluster)
+    }
+
+    /// Removes all steps without which the schedule still fails.
+    fn shortest(mut self) -> Self {
+        let mut count = self.steps.len();
+        while count > 0 {
+            let mut from = 0;
+            while from < self.steps.len() {
+                let mut shorter = self.clone();
+                shorter.steps.drain(from..self.steps.len().min(from + count));
+                if shorter.run().is_err() {
+                    self = shorter;
+                } else {
+                    from += count;
+                }
+            }
+            count /= 2;
+        }
+        self
+    }
+}
+
+/// Chooses a random step. Most steps replicate records; some are faults and elections.
+fn step(rng: &mut Rng) -> Step {
+    let choice = rng.usize(..60);
+    match rng.u8(..100) {
+        0..12 => Step::Append(choice),
+        12..26 => Step::Sync(choice),
+        26..30 => Step::Fetch(choice),
+        30..32 => Step::Answer(choice),
+        32..58 => Step::Copy(choice),
+        58..66 => Step::Report(choice),
+        66..72 => Step::Request(choice, Fate::Arrives),
+        72..74 => Step::Request(choice, Fate::Repeated),
+        74 => Step::Request(choice, Fate::Lost),
+        75..84 => Step::Image(choice),
+        84..87 => Step::Fence(choice),
+        87..91 => Step::Unfence(choice),
+        91..95 => Step::Elect(choice),
+        95 => Step::Restart(choice, rng.bool()),
+        96 => Step::SetMinimum(choice),
+        _ => Step::Wait([600, 1_100, 11_000][rng.usize(..3)]),
+    }
+}
+
+/// The first failing schedule among this number of schedules.
+fn search(schedules: u64) -> Option<(u64, Schedule)> {
+    let mut all = (0..schedules).map(|seed| (seed, Schedule::random(seed)));
+    all.find(|(_, schedule)| schedule.run().is_err())
+}
+
+#[test]
+fn electable_replicas_hold_all_committed_records() {
+    if let Some((seed, schedule)) = search(SCHEDULES) {
+        let schedule = schedule.shortest();
+        let wrong = schedule.run().expect_err("it fails");
+        panic!("seed {seed}: {wrong}\n{schedule:#?}");
+    }
+}
+
+#[test]
+fn schedules_elect_leaders_and_commit_records() {
+    // Without commits and elections, the property would hold trivially.
+    let clusters = (0..100).map(|seed| Schedule::random(seed).run().unwrap());
+    let counts = clusters.map(|cluster| (cluster.committed(), cluster.epochs()));
+    let (committed, epochs) = counts.fold((0, 0), |sum, it| (sum.0 + it.0, sum.1 + it.1));
+    assert!(committed > 300 && epochs > 100, "{committed} records, {epochs} epochs");
+}
+
+/// A case that random schedules hardly ever reach: broker 2 had a record of leader 1 that leader 3 made it truncate. Its
+/// earlier fetch, which still includes this record, arrives when broker 1 leads again.
+#[test]
+fn fetch_of_an_older_epoch_counts_for_nothing() {
+    let images = [0, 1, 2].map(Step::Image);
+    let first = [Step::Append(0), Step::Copy(1), Step::Fetch(1), Step::Fence(0), Step::Elect(1)];
+    let truncated = [1, 1, 0, 0].map(Step::Copy);
+    let back = [Step::Unfence(0), Step::Copy(0), Step::Request(0, Fate::Arrives)];
+    let again = [Step::Fence(2), Step::Elect(0)];
+    let late = [Step::Image(0), Step::Image(1), Step::Append(0), Step::Answer(0)];
+    let steps = [&images[..], &first, &images, &truncated, &back, &again, &late].concat();
+    let schedule = Schedule { durability: Durability::Replicated, insync_replicas_min: 1, steps };
+    assert_eq!(schedule.run().unwrap().epochs(), 2);
+    let _planted = plant(Defect::CountOldFetch);
+    schedule.run().expect_err("broker 2 may be elected without the new record");
+}
+
+#[test]
+fn broken_rules_are_detected() {
+    let rules = [
+        Defect::AckBeforeFollowers,
+        Defect::CommitBelowMinimum,
+        Defect::CommitByProposedIsr,
+        Defect::JoinUnsynced,
+        Defect::JoinBelowEpochStart,
+        Defect::ForgetProposalOnImage,
+        Defect::ForgetUnansweredProposal,
+        Defect::CountBeforeComparison,
+        Defect::TruncateToHighWatermark,
+        Defect::ShrinkBelowMinimum,
+    ];
+    let missed: Vec<_> = rules.into_iter().filter(|rule| !is_found(*rule)).collect();
+    assert!(missed.is_empty(), "not found in {SCHEDULES_MAX} schedules: {missed:?}");
+}
+
+fn is_found(rule: Defect) -> bool {
+    let _planted = plant(rule);
+    let found = search(SCHEDULES_MAX);
+    if let Some((seed, schedule)) = &found {
+        eprintln!("{rule}: found in schedule {seed}: {}", schedule.run().unwrap_err());
+    }
+    found.is_some()
+}

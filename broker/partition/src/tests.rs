@@ -1,0 +1,544 @@
+//! Tests two replicas of one partition step by step: the parts that locks and the log add to the pure replica.
+
+pub(crate) mod caught;
+mod hanging;
+mod node;
+
+use std::sync::Arc;
+
+use futures_util::FutureExt;
+use thalweg_protocol::{
+    BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition,
+};
+use thalweg_storage::EpochEnd;
+use thalweg_storage::defects::Defect;
+
+use self::caught::assert_caught;
+use self::node::{NOW, Node, leadership};
+use crate::state::effect::Effect;
+use crate::{
+    Deletion, Durability, Elsewhere, Growth, GrowthListener, HistoryCheck, Leadership, OffsetQuery,
+    Outcome, PartitionError, Placement, ReadRequest, RemovalReason, ReplicaPosition, Settings,
+    Table, delete_as_leaders,
+};
+
+/// Broker 1 leads in epoch 1, broker 2 follows; both are in sync.
+fn pair(durability: Durability) -> (Node, Node) {
+    let (leader, follower) = (Node::new(1, durability), Node::new(2, durability));
+    leader.lead(1, &[1, 2]);
+    follower.follow(&leader, 1);
+    (leader, follower)
+}
+
+/// Broker 2 has three records of epoch 1, of which the leader of epoch 2 has one.
+fn diverged(durability: Durability) -> (Node, Node) {
+    let (former, follower) = pair(durability);
+    (0..3).for_each(|sequence| drop(former.append(sequence).unwrap()));
+    follower.fetch(&former);
+    follower.fetch(&former);
+    assert_eq!(follower.log_end(), 3, "vacuous");
+    let leader = Node::new(1, durability);
+    leader.lead(1, &[1]);
+    leader.append(0).unwrap();
+    leader.lead(2, &[1, 2]);
+    leader.append(1).unwrap();
+    follower.follow(&leader, 2);
+    (leader, follower)
+}
+
+fn read(node: &Node, offset: i64) -> Result<usize, PartitionError> {
+    let fetched = node.partition.fetch(&ReadRequest {
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        last_epoch: LeaderEpoch::UNCHECKED,
+        offset: Offset::new(offset),
+        bytes_max: 1 << 20,
+        at_least_one: true,
+    });
+    fetched.map(|fetched| fetched.bytes())
+}
+
+#[test]
+fn records_are_committed_once_the_follower_has_synced() {
+    let (leader, follower) = pair(Durability::Synced);
+    let mut commit = leader.append(0).unwrap().commit.expect("nobody has synced it");
+    leader.sync();
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+    assert!(commit.try_recv().is_err(), "the follower has not synced it");
+    follower.sync();
+    let told = follower.told.synced.lock().unwrap().last().copied();
+    let (epoch, synced_end) = told.expect("a sync between two fetches is reported");
+    let (follower, now) = (follower.me, leader.now());
+    leader.partition.follower_synced(follower, epoch, synced_end, now).unwrap();
+    assert_eq!(commit.try_recv(), Ok(Outcome::Committed));
+}
+
+/// Until then a replica that loses power lacks committed records, and the controller does not expect it.
+#[test]
+fn log_is_synced_at_once_when_the_topic_becomes_synced() {
+    let (leader, _) = pair(Durability::Replicated);
+    drop(leader.append(0).unwrap());
+    leader.sync();
+    assert_eq!(leader.partition.reader().synced_end(), Offset::ZERO, "vacuous: it was due");
+    let mut settings = Settings::clone(&leader.partition.settings());
+    settings.durability = Durability::Synced;
+    leader.partition.alter(settings).unwrap();
+    leader.sync();
+    assert_eq!(leader.partition.reader().synced_end(), Offset::new(1));
+}
+
+#[test]
+fn topic_limits_the_time_to_the_next_sync() {
+    let (leader, _) = pair(Durability::Replicated);
+    let mut settings = Settings::clone(&leader.partition.settings());
+    settings.sync_within = std::time::Duration::ZERO;
+    leader.partition.alter(settings).unwrap();
+    drop(leader.append(0).unwrap());
+    leader.sync();
+    assert_eq!(leader.partition.reader().synced_end(), Offset::new(1));
+}
+
+#[test]
+fn log_is_synced_at_once_outside_the_isr() {
+    let (leader, follower) = pair(Durability::Replicated);
+    drop(leader.append(0).unwrap());
+    follower.fetch(&leader);
+    follower.sync();
+    assert_eq!(follower.partition.reader().synced_end(), Offset::ZERO, "vacuous: it was due");
+    follower.partition.set_joining(true);
+    follower.fetch(&leader);
+    follower.sync();
+    assert_eq!(follower.partition.reader().synced_end(), Offset::new(1));
+}
+
+/// After a restart, many replicas join at about the same time.
+#[test]
+fn sync_of_a_joining_replica_delays_no_producer() {
+    let (leader, follower) = pair(Durability::Replicated);
+    drop(leader.append(0).unwrap());
+    follower.partition.set_joining(true);
+    follower.fetch(&leader);
+    let flusher = &follower.background.flusher;
+    let joining = flusher.begin();
+    assert_eq!(joining.len(), 1, "vacuous: it is not due");
+    let synced = follower.sole_replica(Durability::Synced);
+    let batch = follower.batch(ProducerId::new(9), 0, b"a record").unwrap();
+    let mut appended = synced.append(&batch, LeaderEpoch::UNCHECKED, true, NOW).unwrap();
+    flusher.begin().into_iter().for_each(|due| flusher.sync(due));
+    assert_eq!(appended.commit.as_mut().unwrap().try_recv(), Ok(Outcome::Committed));
+    for due in joining {
+        flusher.sync(due);
+    }
+}
+
+#[test]
+fn published_high_watermark_falls_with_the_log() {
+    let (leader, follower) = diverged(Durability::Replicated);
+    // The former leader had committed records that an unclean election lost.
+    assert_eq!(follower.high_watermark(), 3);
+    let end = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::new(1) };
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Diverges(end));
+    assert_eq!((follower.log_end(), follower.high_watermark()), (1, 1));
+    follower.lead(3, &[1, 2]);
+    assert!(follower.append(1).unwrap().commit.is_some(), "acknowledged without the other replica");
+    assert_eq!(follower.high_watermark(), 1);
+}
+
+#[test]
+fn follower_that_shares_only_deleted_records_copies_all() {
+    let (former, follower) = pair(Durability::Replicated);
+    (0..6).for_each(|sequence| drop(former.append(sequence).unwrap()));
+    follower.fetch(&former);
+    follower.fetch(&former);
+    former.partition.delete_below(None).unwrap();
+    follower.fetch(&former);
+    assert_eq!(follower.partition.reader().log_start(), Offset::new(6), "vacuous");
+    // An unclean election has lost all records but the first.
+    let leader = Node::new(1, Durability::Replicated);
+    leader.lead(1, &[1]);
+    leader.append(0).unwrap();
+    leader.lead(2, &[1, 2]);
+    follower.follow(&leader, 2);
+    follower.fetch(&leader);
+    follower.fetch(&leader);
+    assert_eq!((follower.partition.reader().log_start(), follower.log_end()), (Offset::ZERO, 1));
+    follower.lead(3, &[2]);
+    follower.append(1).expect("it knows the producer");
+}
+
+#[test]
+fn failed_checkpoint_leaves_the_high_watermark_in_the_log() {
+    for starts_over in [false, true] {
+        let (former, follower) = pair(Durability::Replicated);
+        (0..6).for_each(|sequence| drop(former.append(sequence).unwrap()));
+        follower.fetch(&former);
+        follower.fetch(&former);
+        former.partition.delete_below(None).unwrap();
+        follower.fetch(&former);
+        let (partition, epoch) = (&follower.partition, LeaderEpoch::new(1));
+        partition.dir().write_high_watermarks([(partition.at(), Offset::new(6))]).unwrap();
+        follower.disk.fail_write(1);
+        let dropped = if starts_over {
+            partition.start_over(epoch, Offset::ZERO, &bytes::Bytes::new(), NOW)
+        } else {
+            partition.truncate_to(epoch, EpochEnd { epoch, end: Offset::ZERO }, NOW)
+        };
+        dropped.expect_err("vacuous");
+        assert_eq!((partition.reader().log_start().get(), follower.high_watermark()), (6, 6));
+    }
+}
+
+/// After the failed write, the checkpoint's row in memory was low enough, so the second attempt truncated without a write.
+#[test]
+fn truncation_waits_until_the_high_watermark_is_lowered_on_disk() {
+    let (leader, follower) = diverged(Durability::Replicated);
+    let (partition, disk) = (&follower.partition, &follower.disk);
+    partition.dir().write_high_watermarks([(partition.at(), Offset::new(3))]).unwrap();
+    let stored = || disk.durable_bytes("/data/high-watermark.checkpoint".as_ref()).unwrap();
+    let before = stored();
+    disk.set_capacity(Some(0));
+    let leaders = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::new(1) };
+    partition.truncate_to(LeaderEpoch::new(2), leaders, NOW).expect_err("vacuous");
+    disk.set_capacity(None);
+    follower.fetch(&leader);
+    assert_eq!(follower.log_end(), 1);
+    assert_ne!(stored(), before);
+}
+
+/// This leader still has the records that the other one had deleted. The follower could copy one, miss its tombstone while it
+/// is away, and yet claim to lack none.
+#[test]
+fn copy_of_a_log_with_more_removed_tombstones_starts_over() {
+    let (leader, follower) = (Node::new(1, Durability::Synced), Node::new(2, Durability::Synced));
+    leader.lead(1, &[1]);
+    leader.append(0).unwrap();
+    follower.follow(&leader, 1);
+    let removed_tombstones_end = Offset::new(50);
+    let position = ReplicaPosition { removed_tombstones_end, ..follower.partition.position() };
+    let check = leader.partition.follower_fetched(follower.me, &position, leader.now());
+    assert_eq!(check.unwrap(), HistoryCheck::StartOver { at: Offset::ZERO });
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+}
+
+#[test]
+fn sync_that_ended_before_a_truncation_counts_for_nothing() {
+    let (leader, follower) = diverged(Durability::Synced);
+    let synced = follower.partition.reader().sync().unwrap();
+    assert_eq!(synced, Offset::new(3), "vacuous");
+    follower.fetch(&leader);
+    follower.lead(3, &[2]);
+    let mut commit = follower.append(1).unwrap().commit.expect("it is not synced");
+    // The flusher's thread was suspended after the end of the sync.
+    follower.partition.synced(synced);
+    assert!(commit.try_recv().is_err(), "acknowledged before its sync");
+    assert_eq!(follower.high_watermark(), 1);
+    follower.sync();
+    assert_eq!(commit.try_recv(), Ok(Outcome::Committed));
+}
+
+/// Regression: the end of the removed replica's sync also removed the entry of its successor, whose records then counted as
+/// unsynced forever.
+#[test]
+fn sync_of_a_removed_replica_does_not_end_that_of_the_next() {
+    let mut node = Node::new(1, Durability::Synced);
+    let append = |node: &Node| {
+        node.lead(1, &[1]);
+        node.append(0).unwrap().commit.expect("it is not synced")
+    };
+    drop(append(&node));
+    let old = node.background.flusher.begin().remove(0);
+    node.rebuild();
+    let mut commit = append(&node);
+    let new = node.background.flusher.begin().remove(0);
+    node.background.flusher.sync(old);
+    node.background.flusher.sync(new);
+    assert_eq!(commit.try_recv(), Ok(Outcome::Committed));
+}
+
+#[test]
+fn late_wakeup_answers_by_the_present_high_watermark() {
+    let (leader, follower) = diverged(Durability::Synced);
+    follower.fetch(&leader);
+    follower.lead(3, &[1, 2]);
+    let mut commit = follower.append(1).unwrap().commit.expect("it is not synced");
+    // A thread had advanced the high watermark in an earlier epoch, but was suspended before it completed the waiting
+    // requests.
+    follower.partition.carry_out(vec![Effect::AdvanceHighWatermark { to: Offset::new(3) }]);
+    assert!(commit.try_recv().is_err(), "acknowledged by an old high watermark");
+}
+
+#[test]
+fn readers_above_the_high_watermark_wait() {
+    let (former, leader) = pair(Durability::Replicated);
+    drop(former.append(0).unwrap());
+    leader.fetch(&former);
+    leader.lead(2, &[1, 2]);
+    assert_eq!((leader.high_watermark(), leader.log_end()), (0, 1), "vacuous");
+    // The former leader had committed the record, and consumers have read it.
+    assert_eq!(read(&leader, 1).unwrap(), 0);
+    let above = read(&leader, 2).map_err(|error| error.code());
+    assert_eq!(above, Err(ErrorCode::OffsetOutOfRange));
+}
+
+#[test]
+fn latest_offset_is_unknown_until_the_epoch_start_is_committed() {
+    let (former, leader) = pair(Durability::Replicated);
+    drop(former.append(0).unwrap());
+    leader.fetch(&former);
+    leader.lead(2, &[1, 2]);
+    former.follow(&leader, 2);
+    let latest = || leader.partition.find_offset(OffsetQuery::Latest, LeaderEpoch::UNCHECKED);
+    let known = || leader.partition.high_watermark_known().now_or_never().is_some();
+    assert!(matches!(latest(), Err(PartitionError::HighWatermarkUnknown { .. })) && !known());
+    former.fetch(&leader);
+    assert!(known());
+    assert_eq!(latest().unwrap().offset, Offset::new(1));
+}
+
+#[test]
+fn producers_hear_when_the_isr_falls_below_its_minimum() {
+    let leader = Node::new(1, Durability::Synced);
+    let image = |partition_epoch, isr| Leadership {
+        insync_replicas_min: 2,
+        ..leadership(1, partition_epoch, isr)
+    };
+    leader.lead_by(&image(0, &[1, 2]));
+    let mut commit = leader.append(0).unwrap().commit.expect("nobody has synced it");
+    leader.lead_by(&image(1, &[1]));
+    assert_eq!(commit.try_recv(), Ok(Outcome::NotEnoughReplicas));
+    let refused = leader.append(1).map(drop).map_err(|error| error.code());
+    assert_eq!(refused, Err(ErrorCode::NotEnoughReplicas));
+    assert_eq!(leader.log_end(), 1, "nothing was written");
+}
+
+#[test]
+fn deletion_ends_when_in_sync_replicas_have_deleted() {
+    let (leader, follower) = pair(Durability::Replicated);
+    drop(leader.append(0).unwrap());
+    follower.fetch(&leader);
+    follower.fetch(&leader);
+    let log_start = leader.partition.delete_below(None).unwrap();
+    assert_eq!(log_start, Offset::new(1), "vacuous");
+    let deleted = || leader.partition.deleted_in_sync(log_start).now_or_never();
+    assert!(deleted().is_none(), "the follower may bring it back");
+    follower.fetch(&leader);
+    assert_eq!(follower.partition.reader().log_start(), log_start);
+    assert!(deleted().is_none(), "the leader has not heard of it");
+    let noted = follower.partition.dir().log_start(follower.partition.at());
+    assert_eq!(noted, Some(log_start), "a restart of the follower brings it back");
+    follower.fetch(&leader);
+    deleted().expect("all have deleted it").unwrap();
+}
+
+#[test]
+fn high_watermark_is_never_below_the_log_start() {
+    let (leader, follower) = pair(Durability::Synced);
+    leader.lead_by(&leadership(1, 1, &[1]));
+    drop(leader.append(0).unwrap());
+    leader.sync();
+    follower.fetch(&leader);
+    let log_start = leader.partition.delete_below(None).unwrap();
+    // The log is synced, but the replica was not notified yet.
+    follower.partition.reader().sync().unwrap();
+    assert_eq!((follower.high_watermark(), log_start), (0, Offset::new(1)), "vacuous");
+    follower.disk.fail_write(1);
+    let (partition, epoch) = (Arc::clone(&follower.partition), LeaderEpoch::new(1));
+    let deleted = delete_as_leaders(&[Deletion { partition, epoch, log_start }]).remove(0);
+    assert!(matches!(deleted, Err(PartitionError::Offline { .. })), "vacuous: {deleted:?}");
+    assert_eq!(follower.partition.reader().log_start(), log_start);
+    assert_eq!(follower.high_watermark(), 1);
+}
+
+#[test]
+fn replica_joins_once_it_has_deleted_what_was_deleted() {
+    let (leader, follower) = pair(Durability::Replicated);
+    leader.lead_by(&leadership(1, 1, &[1]));
+    follower.partition.set_joining(true);
+    drop(leader.append(0).unwrap());
+    follower.fetch(&leader);
+    follower.sync();
+    let log_start = leader.partition.delete_below(None).unwrap();
+    assert!(leader.partition.deleted_in_sync(log_start).now_or_never().is_some(), "it is alone");
+    let proposals = || leader.told.proposals.lock().unwrap().len();
+    follower.fetch(&leader);
+    assert_eq!(proposals(), 0, "it would bring the record back when it leads");
+    follower.fetch(&leader);
+    assert_eq!(proposals(), 1);
+}
+
+#[test]
+fn followers_hear_of_what_retention_has_deleted() {
+    let leader = Node::new(1, Durability::Replicated);
+    leader.lead(1, &[1]);
+    leader.append(0).unwrap();
+    let mut settings = Settings::clone(&leader.partition.settings());
+    settings.log.retention_ms = Some(1_000);
+    leader.partition.alter(settings).unwrap();
+    let (at, growth) = (leader.partition.at(), Arc::new(Growth::default()));
+    let listener = Arc::new(GrowthListener::new(at, Arc::clone(&growth)));
+    leader.partition.waiters().join_replica(&listener);
+    assert_eq!(leader.partition.clean(NOW.plus(1_000)).unwrap(), 0);
+    assert_eq!(growth.take(), []);
+    assert_eq!(leader.partition.clean(NOW.plus(1_001)).unwrap(), 1);
+    assert_eq!(growth.take(), [at], "an idle follower would keep the records");
+}
+
+#[test]
+fn follower_with_other_bytes_stops_and_keeps_them() {
+    let (leader, follower) = (Node::new(1, Durability::Synced), Node::new(2, Durability::Synced));
+    for (node, value) in [(&leader, b"one"), (&follower, b"two")] {
+        node.lead(1, &[1, 2]);
+        drop(node.append_value(0, value).unwrap());
+    }
+    leader.lead(2, &[1, 2]);
+    follower.follow(&leader, 2);
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Contradicts);
+    let proposed = leader.told.proposals.lock().unwrap().last().cloned();
+    let removed = proposed.expect("it must not be elected").removed;
+    assert_eq!(removed, [(follower.me.broker, RemovalReason::MayLackRecords)]);
+    let position = follower.partition.position();
+    let end = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::ZERO };
+    let refused = follower.partition.truncate_to(position.leader_epoch, end, NOW);
+    assert!(matches!(refused, Err(PartitionError::Halted { .. })), "{refused:?}");
+    assert_eq!(follower.log_end(), 1);
+}
+
+/// A comparison does not verify a large batch until the checksums differ.
+#[test]
+fn damaged_checksum_of_a_large_batch_halts_nobody() {
+    for is_leader_damaged in [true, false] {
+        let (leader, follower) = pair(Durability::Synced);
+        drop(leader.append_value(0, &vec![7; 100_000]).unwrap());
+        follower.fetch(&leader);
+        let damaged = if is_leader_damaged { &leader } else { &follower };
+        let segment = damaged.partition.reader().folder().join(format!("{:020}.log", 0));
+        damaged.disk.flip_bit(&segment, 18, 0).unwrap();
+        leader.lead(2, &[1, 2]);
+        follower.follow(&leader, 2);
+        if !is_leader_damaged {
+            let position = follower.partition.position();
+            let check = leader.partition.follower_fetched(follower.me, &position, leader.now());
+            assert_eq!(check.unwrap(), HistoryCheck::Contradicts, "vacuous");
+            let halted = follower.partition.halt(position.leader_epoch);
+            assert!(matches!(halted, Err(PartitionError::Repairing { .. })), "{halted:?}");
+        }
+        assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+        assert!(damaged.partition.is_damaged());
+    }
+}
+
+#[test]
+fn follower_below_log_start_starts_over_if_not_electable() {
+    let (leader, follower) =
+        (Node::new(1, Durability::Replicated), Node::new(2, Durability::Replicated));
+    leader.lead(1, &[1]);
+    (0..2).for_each(|sequence| drop(leader.append(sequence).unwrap()));
+    let log_start = leader.partition.delete_below(None).unwrap();
+    leader.lead_by(&leadership(1, 1, &[1, 2]));
+    follower.follow(&leader, 1);
+    let (position, now) = (follower.partition.position(), leader.now());
+    let early = leader.partition.follower_fetched(follower.me, &position, now);
+    assert!(matches!(early, Err(PartitionError::StillElectable { .. })), "{early:?}");
+    leader.lead_by(&leadership(1, 2, &[1]));
+    assert_eq!(follower.fetch(&leader), HistoryCheck::StartOver { at: log_start });
+    drop(leader.append(2).unwrap());
+    assert_eq!(follower.fetch(&leader), HistoryCheck::Matches);
+    assert_eq!((follower.partition.reader().log_start(), follower.log_end()), (log_start, 3));
+}
+
+/// The former leader's uncommitted records lay below the new log start, where no histories are compared. It kept the state
+/// of their producer, and after the next election it mistook the retry of a lost record for a duplicate.
+#[test]
+fn former_leader_forgets_uncommitted_records_below_log_start() {
+    let (former, leader) = pair(Durability::Replicated);
+    (0..3).for_each(|sequence| drop(former.append(sequence).unwrap()));
+    leader.lead(2, &[2]);
+    let other = ProducerId::new(5);
+    (0..2).for_each(|sequence| drop(leader.append_by(other, sequence, b"another").unwrap()));
+    let log_start = leader.partition.delete_below(None).unwrap();
+    leader.append_by(other, 2, b"another").unwrap();
+    former.follow(&leader, 2);
+    let checks: Vec<_> = (0..4).map(|_| former.fetch(&leader)).collect();
+    let position = former.partition.position();
+    assert_eq!((position.log_start, position.log_end), (log_start, Offset::new(3)), "{checks:?}");
+    former.lead(3, &[1]);
+    let retried = former.append(0).unwrap();
+    assert_eq!(retried.base_offset, Offset::new(3), "the only copy of the record");
+    former.append_by(other, 3, b"another").expect("it knows the leader's producers");
+}
+
+/// A new replica may copy the log after the batches of a producer are gone. Once it leads, producers continue as before.
+#[test]
+fn producers_discarded_by_the_leader_continue_on_a_follower() {
+    let (one, two) = pair(Durability::Replicated);
+    one.append(0).unwrap();
+    one.partition.clean(NOW.plus(2 * 24 * 60 * 60 * 1000)).unwrap();
+    two.fetch(&one);
+    one.follow(&two, 2);
+    two.lead(2, &[1, 2]);
+    for (producer, may_continue) in [(8, true), (10, false)] {
+        let batch = two.batch(ProducerId::new(producer), 5, b"the next").unwrap().continuing();
+        let appended = two.partition.append(&batch, LeaderEpoch::UNCHECKED, false, NOW);
+        assert_eq!(appended.is_ok(), may_continue, "{producer}: {appended:?}");
+    }
+}
+
+#[test]
+fn partition_of_others_is_refused_with_its_leader() {
+    #[derive(Debug)]
+    struct Others;
+    impl Placement for Others {
+        fn find(&self, _: TopicPartition) -> Option<Elsewhere> {
+            let (leader, epoch) = (BrokerId::new(3), LeaderEpoch::new(8));
+            Some(Elsewhere { name: "events-0".to_owned(), leader, epoch })
+        }
+    }
+    let table = Table::new(BrokerId::new(1), Vec::new()).with_placement(Arc::new(Others));
+    let at = TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0));
+    let refused = table.get(at).map(drop).unwrap_err();
+    let PartitionError::NotLeader { leader, epoch, .. } = refused else { panic!("{refused}") };
+    assert_eq!((leader, epoch), (BrokerId::new(3), LeaderEpoch::new(8)));
+}
+
+#[test]
+fn leader_that_resigns_acknowledges_nothing() {
+    let (leader, other) = pair(Durability::Synced);
+    let mut commit = leader.append(0).unwrap().commit.expect("it is not synced");
+    leader.follow(&other, 2);
+    assert_eq!(commit.try_recv(), Ok(Outcome::Unknown));
+}
+
+#[test]
+fn planted_defects_are_caught() {
+    assert_caught(&[
+        (Defect::AckBeforeFollowers, records_are_committed_once_the_follower_has_synced),
+        (Defect::KeepHighWatermark, published_high_watermark_falls_with_the_log),
+        (
+            Defect::KeepUncomparedProducers,
+            former_leader_forgets_uncommitted_records_below_log_start,
+        ),
+        (Defect::CountOldSync, sync_that_ended_before_a_truncation_counts_for_nothing),
+        (Defect::AckByOldHighWatermark, late_wakeup_answers_by_the_present_high_watermark),
+        (Defect::RefuseAboveHighWatermark, readers_above_the_high_watermark_wait),
+        (Defect::AckOnResigning, leader_that_resigns_acknowledges_nothing),
+    ]);
+}
+
+#[tokio::test]
+async fn wait_until_led_ends_with_leadership_of_epoch() {
+    let node = Node::new(1, Durability::Replicated);
+    let table = Table::new(node.me.broker, Vec::new());
+    let (at, reasons) = (node.partition.at(), std::cell::RefCell::new(Vec::new()));
+    let unusable = |error: &PartitionError| reasons.borrow_mut().push(error.to_string());
+    let mut led = Box::pin(table.wait_until_led(at, LeaderEpoch::new(2), unusable));
+    assert!((&mut led).now_or_never().is_none(), "the partition is not there");
+    table.insert_offline(at, "events-0".to_owned(), "its folder is missing".to_owned());
+    assert!((&mut led).now_or_never().is_none());
+    assert_eq!(*reasons.borrow(), ["events-0: offline: its folder is missing"]);
+    table.insert(Arc::clone(&node.partition));
+    assert!((&mut led).now_or_never().is_none(), "it has no role");
+    node.lead(1, &[1]);
+    assert!((&mut led).now_or_never().is_none(), "it leads in an older epoch");
+    node.lead(2, &[1]);
+    assert!((&mut led).now_or_never().is_some());
+}

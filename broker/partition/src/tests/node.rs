@@ -1,0 +1,245 @@
+//! A replica of one partition on a simulated disk, driven by the test's own thread.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use thalweg_base::config::BrokerConfig;
+use thalweg_base::metrics::Metrics;
+use thalweg_base::{Clock, ManualClock, Monotonic};
+use thalweg_protocol::batch::{BatchBuilder, Compression, Scratch};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
+    Sequence, TimestampMs, TopicId, TopicName, TopicPartition,
+};
+use thalweg_storage::fs::FileSystem;
+use thalweg_storage::fs::sim::SimDisk;
+use thalweg_storage::{
+    CheckedBatch, Log, LogDir, LogDirOptions, OpenFiles, Owner, PartitionMetadata,
+};
+
+use crate::{
+    Accepted, Deletion, Directory, Durability, Follower, FollowerEvents, Following, HistoryCheck,
+    IsrProposal, IsrRequests, Leadership, Member, Partition, PartitionError, Parts, Replica,
+    Settings, SteppedDirectory, delete_as_leaders,
+};
+
+pub(super) const NOW: TimestampMs = TimestampMs::new(1_000_000);
+
+/// One broker with its replica.
+#[derive(Debug)]
+pub(super) struct Node {
+    pub(super) partition: Arc<Partition>,
+    pub(super) me: Follower,
+    pub(super) told: Arc<Told>,
+    pub(super) clock: Arc<ManualClock>,
+    pub(super) disk: SimDisk,
+    pub(super) background: SteppedDirectory,
+}
+
+/// The messages that the replica has sent to other brokers.
+#[derive(Debug, Default)]
+pub(super) struct Told {
+    pub(super) proposals: Mutex<Vec<IsrProposal>>,
+    /// Epochs and synced ends.
+    pub(super) synced: Mutex<Vec<(LeaderEpoch, Offset)>>,
+}
+
+impl IsrRequests for Told {
+    fn propose(&self, _: TopicPartition, proposal: IsrProposal) {
+        self.proposals.lock().unwrap().push(proposal);
+    }
+}
+
+impl FollowerEvents for Told {
+    fn synced(&self, _: TopicPartition, epoch: LeaderEpoch, synced_end: Offset) {
+        self.synced.lock().unwrap().push((epoch, synced_end));
+    }
+}
+
+impl Node {
+    /// An empty replica without a role.
+    pub(super) fn new(broker: i32, durability: Durability) -> Self {
+        let (config, broker) = (BrokerConfig::default(), BrokerId::new(broker));
+        let metrics = Metrics::new(&config);
+        let clock = Arc::new(ManualClock::new(NOW));
+        let owner = Owner { node: broker, cluster: None };
+        let options =
+            LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(64) };
+        let disk = SimDisk::new(1);
+        let fs: Arc<dyn FileSystem> = Arc::new(disk.clone());
+        let dir = LogDir::open(fs, Path::new("/data"), &owner, options).unwrap();
+        let figures = metrics.directory(dir.path());
+        let ticks: Arc<dyn Clock> = Arc::clone(&clock) as _;
+        let (directory, background) = Directory::stepped(dir, ticks, figures);
+        let me = Follower { broker, epoch: BrokerEpoch::new(1) };
+        let told = Arc::new(Told::default());
+        let partition = replica(me, 0, durability, &Arc::new(directory), &told);
+        Self { partition, me, told, clock, disk, background }
+    }
+
+    /// Starts with an empty log in a new folder, to copy everything again.
+    pub(super) fn rebuild(&mut self) {
+        let (old, durability) = (Arc::clone(&self.partition), self.partition.durability());
+        old.delete().unwrap();
+        old.dir().delete_folder(old.at()).unwrap();
+        self.partition = replica(self.me, 0, durability, &old.directory, &self.told);
+    }
+
+    /// The sole replica of another partition, in the same directory.
+    pub(super) fn sole_replica(&self, durability: Durability) -> Arc<Partition> {
+        let directory = &self.partition.directory;
+        let partition = replica(self.me, 1, durability, directory, &self.told);
+        let leadership = Leadership::sole(self.me.broker, LeaderEpoch::new(1));
+        partition.lead(&leadership, self.now()).unwrap();
+        partition
+    }
+
+    pub(super) fn now(&self) -> Monotonic {
+        self.clock.now()
+    }
+
+    /// Leads with both brokers in sync.
+    pub(super) fn lead(&self, epoch: i32, isr: &[i32]) {
+        self.lead_by(&leadership(epoch, 0, isr));
+    }
+
+    pub(super) fn lead_by(&self, leadership: &Leadership) {
+        self.partition.lead(leadership, self.now()).unwrap();
+    }
+
+    pub(super) fn follow(&self, leader: &Self, epoch: i32) {
+        let (leader, epoch) = (leader.me.broker, LeaderEpoch::new(epoch));
+        let unclean_epoch = LeaderEpoch::UNCHECKED;
+        self.partition.follow(&Following { leader, epoch, unclean_epoch }, self.now()).unwrap();
+    }
+
+    /// Appends a record with `acks=all`.
+    pub(super) fn append(&self, sequence: i32) -> Result<Accepted, PartitionError> {
+        self.append_value(sequence, b"a record")
+    }
+
+    pub(super) fn append_value(
+        &self,
+        sequence: i32,
+        value: &[u8],
+    ) -> Result<Accepted, PartitionError> {
+        self.append_by(ProducerId::new(9), sequence, value)
+    }
+
+    pub(super) fn append_by(
+        &self,
+        producer: ProducerId,
+        sequence: i32,
+        value: &[u8],
+    ) -> Result<Accepted, PartitionError> {
+        let batch = self.batch(producer, sequence, value)?;
+        self.partition.append(&batch, LeaderEpoch::UNCHECKED, true, NOW)
+    }
+
+    pub(super) fn batch(
+        &self,
+        producer: ProducerId,
+        sequence: i32,
+        value: &[u8],
+    ) -> Result<CheckedBatch, PartitionError> {
+        let mut builder = BatchBuilder::new(Compression::None, 1024);
+        builder.try_append(NOW, None, Some(value), &[]).unwrap();
+        let bytes: Bytes = builder.build(producer, ProducerEpoch::new(0), Sequence::new(sequence));
+        let header = self.partition.check(&bytes, NOW, &mut Scratch::new())?;
+        Ok(CheckedBatch::new(header, bytes))
+    }
+
+    /// Runs all syncs that are due.
+    pub(super) fn sync(&self) {
+        loop {
+            let due = self.background.flusher.begin();
+            if due.is_empty() {
+                return;
+            }
+            for due in due {
+                self.background.flusher.sync(due);
+            }
+        }
+    }
+
+    /// Sends one fetch to `leader`, and applies the result: truncates the log, or appends records.
+    pub(super) fn fetch(&self, leader: &Self) -> HistoryCheck {
+        let position = self.partition.position();
+        let (epoch, now) = (position.leader_epoch, leader.now());
+        let check = leader.partition.follower_fetched(self.me, &position, now).unwrap();
+        match check {
+            HistoryCheck::Matches => {
+                let read = leader.partition.read_replica(&position, 1 << 20, true);
+                let (read, partition) = (read.unwrap(), Arc::clone(&self.partition));
+                partition.append_fetched(epoch, &read, NOW).unwrap();
+                let deletion = Deletion { partition, epoch, log_start: read.log_start };
+                delete_as_leaders(&[deletion]).pop().unwrap().unwrap();
+            }
+            HistoryCheck::Diverges(end) => {
+                self.partition.truncate_to(epoch, end, NOW).unwrap();
+            }
+            HistoryCheck::StartOver { at } => {
+                let (start, state) = leader.partition.start_state(epoch).unwrap();
+                assert_eq!(start, at);
+                self.partition.start_over(epoch, at, &state, NOW).unwrap();
+            }
+            HistoryCheck::Contradicts => self.partition.halt(epoch).unwrap(),
+        }
+        check
+    }
+
+    pub(super) fn high_watermark(&self) -> i64 {
+        self.partition.high_watermark().get()
+    }
+
+    pub(super) fn log_end(&self) -> i64 {
+        self.partition.reader().log_end().get()
+    }
+}
+
+pub(super) fn leadership(epoch: i32, partition_epoch: i32, isr: &[i32]) -> Leadership {
+    let isr: Vec<_> = isr.iter().copied().map(BrokerId::new).collect();
+    let replicas = vec![BrokerId::new(1), BrokerId::new(2)];
+    let epoch = LeaderEpoch::new(epoch);
+    Leadership {
+        epoch,
+        partition_epoch,
+        replicas,
+        isr,
+        ..Leadership::sole(BrokerId::new(1), epoch)
+    }
+}
+
+/// A replica without records.
+fn replica(
+    me: Follower,
+    index: i32,
+    durability: Durability,
+    directory: &Arc<Directory>,
+    told: &Arc<Told>,
+) -> Arc<Partition> {
+    let config = BrokerConfig::default();
+    let metrics = Metrics::new(&config);
+    let at = TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(index));
+    let topic = TopicName::new("events").unwrap();
+    let metadata = PartitionMetadata { topic: at.topic, name: topic.to_string() };
+    let mut settings = Settings::of_topic(&config, &BTreeMap::new());
+    settings.durability = durability;
+    let log = Log::create(directory.dir(), at, &metadata, settings.log.clone(), NOW).unwrap();
+    let me = Member { broker: me.broker, broker_epoch: me.epoch };
+    Arc::new(Partition::new(Parts {
+        at,
+        topic: topic.clone(),
+        log,
+        replica: Replica::new(me, durability),
+        settings,
+        directory: Arc::clone(directory),
+        high_watermark: Offset::ZERO,
+        traffic: metrics.topic(&topic),
+        figures: metrics.partition(&topic, at.partition),
+        isr_requests: Arc::clone(told) as _,
+        follower_events: Arc::clone(told) as _,
+    }))
+}
