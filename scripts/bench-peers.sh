@@ -1,125 +1,99 @@
 #!/usr/bin/env bash
-# Runs Kafka and Thalweg in turn on the same workloads, and prints both side by side.
+# Runs Kafka and Thalweg in turn on the same workloads, with one broker and with three, and prints both side by side.
 #
 #   scripts/bench-peers.sh                   the same client drives both: librdkafka, in one row Kafka's Java client
-#   CLIENTS=own scripts/bench-peers.sh       each with its own client, and with three brokers, too
+#   CLIENTS=own scripts/bench-peers.sh       Kafka's Java client drives Kafka, `thalweg bench` drives Thalweg
 #   ROWS='flushed' scripts/bench-peers.sh    the rows whose names match
-#   ROUNDS=1 RECORDS=200000 scripts/bench-peers.sh    less of everything: to see whether it works
+#   THALWEG=PATH scripts/bench-peers.sh      this binary instead of a new release build
+#   RECORDS=20000 ROUND_MS=300 WARM_UPS_MAX=1 scripts/bench-peers.sh    less of everything: to see whether it works
 #
-# Either takes about twelve minutes, in which nothing else should run on the machine.
+# All rows take about twenty minutes, in which nothing else should run on the machine, and 3 GB of disk.
 #
-# The same on both sides: record and batch bytes, partitions, acks=all, durability, one client with one connection on the
-# broker's cores. Before each round the page cache has taken and given back as many bytes as it needs, and what
-# the round before wrote is gone. The rows with three brokers have a replica on each, and need two of them for an answer.
+# The same on both sides: record and batch bytes, partitions, acks=all, durability, and one client on the brokers' cores.
+# With three brokers a partition has a replica on each, and needs two of them for an answer. The brokers of both sides stay
+# up for all rows, and are idle while the other side runs. Kafka runs in KRaft mode, with a heap of 1 GB for each broker.
 #
-# With CLIENTS=own:
-# Kafka: brokers in KRaft mode, a heap of 1 GB each, warmed before the first row and idle while Thalweg runs;
-# scripts/bench-peers/Workload.java drives them with Kafka's own client. Thalweg: new brokers for each round, driven by
-# `thalweg bench`. The table is left in target/bench-peers/table.md.
+# bench-peers/rounds.sh says when brokers count as warm, and when a rate counts as sustained.
+# The tables are left in target/bench-peers/table.md, and the figures of every round in rounds.txt beside it.
 set -euo pipefail
+export LC_ALL=C.UTF-8
 cd "$(dirname "$0")/.."
 source scripts/dump-tool/kafka.sh
-source scripts/bench-peers/kafka-broker.sh
-source scripts/bench-peers/kafka-rows.sh
-source scripts/bench-peers/thalweg-rows.sh
-source scripts/bench-peers/table.sh
 source scripts/librdkafka/build.sh
+source scripts/bench-peers/kafka-broker.sh
+source scripts/bench-peers/thalweg-broker.sh
+source scripts/bench-peers/clients.sh
+source scripts/bench-peers/rounds.sh
+source scripts/bench-peers/table.sh
 
-records=${RECORDS:-2000000}
-rounds=${ROUNDS:-3}
-partitions=4
+clients=${CLIENTS:-same}
+# A producer's round ends after this time or these records of 1 KiB, whichever comes first.
+round_ms=${ROUND_MS:-2500}
+records=${RECORDS:-1500000}
 
-fetch_kafka || { echo "bench-peers: did not run: $missing"; exit 1; }
-[ -n "${NO_BUILD:-}" ] || cargo build --quiet --release --package thalweg
-thalweg_version=$(target/release/thalweg --version | cut -d' ' -f2)
-
-mkdir -p target/bench-peers
-work=$(mktemp -d "$PWD/target/bench-peers/run-XXXXXX")
-trap 'stop_thalweg; stop_kafka; rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
-source scripts/bench-peers/same-client.sh
-
-# kind | name | record bytes | records, or records a second | batch bytes | flushed?
+# client | kind | name | record bytes | records, or records a second | batch bytes | flushed? | partitions
+# Rows with the client `own` run only with CLIENTS=own.
 one_broker=(
-    "produce|produce 1 KiB, batches of 1 MiB|1024|$records|1048576|no"
-    "produce|produce 1 KiB, batches of 16 KB|1024|$((records / 2))|16384|no"
-    "produce|produce 100 B, batches of 1 MiB|100|$((records * 5))|1048576|no"
-    "produce|produce 1 KiB, batches of 1 MiB, flushed before the answer|1024|$((records / 2))|1048576|yes"
-    "produce|produce 1 KiB, batches of 256 KB, flushed before the answer|1024|$((records / 2))|262144|yes"
-    "consume|consume 1 KiB|1024|$records|1048576|no"
-    "consume|consume 100 B|100|$((records * 5))|1048576|no"
-    "ack|one record at a time, until its answer|1024|0|–|no"
-    "ack|one record at a time, until its answer, flushed before|1024|0|–|yes"
-    "read|one record at a time, until its consumer has it|1024|0|–|no"
-    "rate|20 MB/s of 1 KiB without linger, until the answer|1024|19531|–|no"
+    "c|produce|produce 1 KiB, batches of 256 KB|1024|$records|262144|no|4"
+    "c|produce|produce 1 KiB, batches of 16 KB|1024|$((records / 2))|16384|no|4"
+    "c|produce|produce 100 B, batches of 1 MB|100|$((records * 5))|1000000|no|4"
+    "c|produce|produce 1 KiB, batches of 1 MB, flushed|1024|$records|1000000|yes|4"
+    "c|produce|produce 1 KiB, batches of 256 KB, flushed|1024|$records|262144|yes|4"
+    "java|produce|Java producer with its defaults, 1 KiB|1024|$((records / 2))|default|no|4"
+    "c|consume|consume 1 KiB|1024|$((records * 2 / 3))|1000000|no|4"
+    "c|consume|consume 100 B|100|$((records * 4 / 3))|1000000|no|4"
+    "c|ack|one record at a time, until its answer|1024|0|0|no|1"
+    "own|ack|one record at a time, until its answer, flushed|1024|0|0|yes|1"
+    "c|read|one record at a time, until its consumer has it|1024|0|0|no|1"
+    "own|rate|1 KiB at a fixed rate|1024|20000|0|no|1"
+    "c|rate|1 KiB at a fixed rate over 1,000 partitions|1024|2500|0|no|1000"
 )
 three_brokers=(
-    "produce|three brokers: produce 1 KiB, batches of 1 MiB|1024|$((records / 2))|1048576|no"
-    "produce|three brokers: produce 100 B, batches of 1 MiB|100|$((records * 2))|1048576|no"
-    "produce|three brokers: produce 1 KiB, batches of 1 MiB, flushed before the answer|1024|$((records / 4))|1048576|yes"
-    "rate|three brokers: 5 MB/s of 1 KiB without linger, until the answer|1024|4883|–|no"
-    "rate|three brokers: 5 MB/s of 1 KiB without linger, until the answer, flushed before|1024|4883|–|yes"
+    "c|produce|three brokers: produce 1 KiB, batches of 1 MB|1024|$((records / 3))|1000000|no|4"
+    "c|produce|three brokers: produce 100 B, batches of 1 MB|100|$((records * 2))|1000000|no|4"
+    "c|produce|three brokers: produce 1 KiB, batches of 1 MB, flushed|1024|$((records / 3))|1000000|yes|4"
+    "c|rate|three brokers: 1 KiB at a fixed rate|1024|5000|0|no|1"
+    "c|rate|three brokers: 1 KiB at a fixed rate, flushed|1024|5000|0|yes|1"
 )
 
-# Starts each round alike: with memory that was just in use, and without pending writes to the disk.
-settle() {
-    sync -f "$work"
-    dd if=/dev/zero of="$work/warm" bs=256K count=$(($1 / 262144)) status=none
-    rm "$work/warm"
-}
-
-# measure kafka|thalweg, for the workload at hand
-measure() {
-    case $kind in
-        produce | consume)
-            settle $((size * count * 3 / 2))
-            "$1_throughput" "$kind" "$name" "$size" "$count" "$batch" "$flushed"
-            ;;
-        *)
-            settle $((256 << 20))
-            "$1_latency" "$kind" "$name" "$size" "$count" "$flushed"
-            ;;
-    esac
-}
-
-# compare <brokers> <workloads>: those whose names are asked for.
+# compare <brokers> <rows>...: measures the rows that are asked for.
 compare() {
-    local workload kind name size count batch flushed
+    local row client kind name size count batch flushed partitions
     brokers=$1
     shift
-    start_kafka "$brokers"
-    kafka_workload consume "partitions=$partitions" size=1024 "records=$((records / 4))" batch=65536 flushed=no >/dev/null
-    for workload in "$@"; do
-        IFS='|' read -r kind name size count batch flushed <<<"$workload"
+    for row; do
+        IFS='|' read -r client kind name size count batch flushed partitions <<<"$row"
+        [[ $name =~ ${ROWS:-.} ]] || continue
+        case $clients/$client in same/own | own/java) continue ;; esac
+        if [ ${#kafka_pids[@]} = 0 ]; then
+            start_kafka "$brokers"
+            start_thalweg "$brokers"
+            warm_ups_min=$warm_ups_of_new_brokers
+        fi
         echo "$name"
-        for _ in $(seq "$rounds"); do
-            measure kafka
-            measure thalweg
-        done
+        measure_row
+        add_row
+        warm_ups_min=1
     done
+    stop_thalweg
     stop_kafka
 }
 
-# asked <workloads>: those whose lines match ROWS, in the list `chosen`.
-asked() {
-    local workload
-    chosen=()
-    for workload in "$@"; do
-        [[ $workload =~ ${ROWS:-.} ]] && chosen+=("$workload")
-    done
-    [ ${#chosen[@]} -gt 0 ]
-}
+[[ $clients =~ ^(same|own)$ ]] || { echo "bench-peers: CLIENTS is \"$clients\"; allowed is same or own" >&2; exit 2; }
+fetch_kafka || { echo "bench-peers: did not run: $missing" >&2; exit 1; }
+[ -n "${NO_BUILD:-}${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
+thalweg=${THALWEG:-target/release/thalweg}
 
-if [ "${CLIENTS:-same}" = own ]; then
-    asked "${one_broker[@]}" && compare 1 "${chosen[@]}"
-    asked "${three_brokers[@]}" && compare 3 "${chosen[@]}"
-    write=write_table
-else
-    asked "${same_client_rows[@]}" && compare_with_same_client "${chosen[@]}"
-    write=write_ratios
-fi
-[ ${#names[@]} -gt 0 ] || { echo "no row has a name like $ROWS"; exit 1; }
+results=$PWD/target/bench-peers
+mkdir -p "$results"
+: >"$results/rounds.txt"
+work=$(mktemp -d "$results/run-XXXXXX")
+trap 'stop_thalweg; stop_kafka; rm -rf "$work"' EXIT
+trap 'exit 130' INT TERM
 
-$write >target/bench-peers/table.md
+build_clients
+compare 1 "${one_broker[@]}"
+compare 3 "${three_brokers[@]}"
+[ -s "$results/rounds.txt" ] || { echo "bench-peers: no row has a name like ${ROWS:-}" >&2; exit 1; }
 echo
-cat target/bench-peers/table.md
+cat "$results/table.md"

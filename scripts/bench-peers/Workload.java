@@ -1,13 +1,10 @@
 // One workload for Kafka, with its own Java client, as a single line of figures of the measured part alone:
 //
-//   java -cp <Kafka's jars> Workload.java produce|consume|ack|read|rate <settings, as name=value>
+//   java -cp <classes and Kafka's jars> Workload produce|consume|ack|read|rate <settings, as name=value>
 //
-//   produce, consume:  <records a second> <broker's CPU seconds> <client's CPU seconds> <records>
-//   ack, read, rate:   <p50> <p99> <p99.9 in microseconds> <broker's CPU seconds> <client's CPU seconds> <records>
-//
-// The topic is made before and deleted after. Every part runs a warm-up first, in the same process, so that both JVMs
-// have compiled what they run. Not Kafka's own perf tests: they make random bytes for each record, which costs more than
-// sending it, and tell latencies in whole milliseconds.
+// clients.sh describes the line. The topic is made before and deleted after. This JVM is new in each round, so every
+// workload first runs a warm-up that is longer than the measured part. Not Kafka's own perf tests: they make random bytes
+// for each record, which costs more than sending it, and tell latencies in whole milliseconds.
 
 import java.lang.management.ManagementFactory;
 import java.nio.file.Files;
@@ -32,12 +29,12 @@ import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 public class Workload {
     private static final String TOPIC = "bench";
-    private static final long WARM_UP_NANOS = 4_000_000_000L;
-    private static final long MEASURED_NANOS = 5_000_000_000L;
 
     private final Map<String, String> given = new HashMap<>();
     private final int partitions;
     private final byte[] value;
+    private final long warmUpNanos;
+    private final long measuredNanos;
 
     private Workload(String[] args) {
         for (String arg : Arrays.asList(args).subList(1, args.length)) {
@@ -46,6 +43,8 @@ public class Workload {
         partitions = (int) number("partitions");
         value = new byte[(int) number("size")];
         new java.util.Random(7).nextBytes(value);
+        measuredNanos = number("millis") * 1_000_000;
+        warmUpNanos = 2 * measuredNanos;
     }
 
     public static void main(String[] args) throws Exception {
@@ -79,38 +78,39 @@ public class Workload {
     private void produce() throws Exception {
         long records = number("records");
         try (var producer = producer(batches())) {
-            send(producer, records / 2);
+            send(producer, records / 2, warmUpNanos);
             Spent spent = new Spent();
-            send(producer, records);
-            System.out.printf("%.1f %s%n", spent.rate(records), spent.told(records));
+            long sent = send(producer, records, measuredNanos);
+            System.out.println(spent.figures(spent.rate(sent), sent));
         }
     }
 
     private void consume() throws Exception {
         long records = number("records");
-        try (var producer = producer(batches()); var consumer = consumer()) {
-            send(producer, records);
+        // The second pass begins only when the last fetch of the first pass has ended.
+        try (var producer = producer(batches()); var consumer = consumer("10")) {
+            send(producer, records, Long.MAX_VALUE);
             var all = IntStream.range(0, partitions).mapToObj(at -> new TopicPartition(TOPIC, at)).toList();
             consumer.assign(all);
             read(consumer, all, records);
             Spent spent = new Spent();
             read(consumer, all, records);
-            System.out.printf("%.1f %s%n", spent.rate(records), spent.told(records));
+            System.out.println(spent.figures(spent.rate(records), records));
         }
     }
 
     private void oneAtATime(boolean reads) throws Exception {
         long[] nanos = new long[10_000_000];
         int count = 0;
-        try (var producer = producer(Map.of("linger.ms", "0")); var consumer = consumer()) {
+        try (var producer = producer(Map.of("linger.ms", "0")); var consumer = consumer("500")) {
             TopicPartition partition = new TopicPartition(TOPIC, 0);
             consumer.assign(List.of(partition));
             consumer.seekToBeginning(List.of(partition));
             Spent spent = null;
             long started = System.nanoTime();
             long sent;
-            while ((sent = System.nanoTime()) - started < WARM_UP_NANOS + MEASURED_NANOS && count < nanos.length) {
-                if (spent == null && sent - started > WARM_UP_NANOS) {
+            while ((sent = System.nanoTime()) - started < warmUpNanos + measuredNanos && count < nanos.length) {
+                if (spent == null && sent - started > warmUpNanos) {
                     spent = new Spent();
                 }
                 var answer = producer.send(new ProducerRecord<>(TOPIC, 0, null, value));
@@ -125,45 +125,57 @@ public class Workload {
                     nanos[count++] = System.nanoTime() - sent;
                 }
             }
-            System.out.println(percentiles(nanos, count) + " " + spent.told(count));
+            System.out.println(spent.figures(spent.rate(count), count) + " " + percentiles(nanos, count));
         }
     }
 
-    /** Latency counts from the moment at which a record was due, whenever it was sent. */
+    /**
+     * Latency counts from the moment at which a record was due, whenever it was sent. The achieved rate counts the
+     * acknowledgements that arrive while the measured records are sent: it is below the offered rate if a backlog grows.
+     */
     private void atRate() throws Exception {
         double nanosEach = 1e9 / number("rate");
-        int warm = (int) (WARM_UP_NANOS / nanosEach), all = warm + (int) (MEASURED_NANOS / nanosEach);
+        int warm = (int) (warmUpNanos / nanosEach), all = warm + (int) (measuredNanos / nanosEach);
         long[] nanos = new long[all];
-        AtomicInteger count = new AtomicInteger();
-        try (var producer = producer(Map.of("linger.ms", "0"))) {
+        AtomicInteger count = new AtomicInteger(), delivered = new AtomicInteger();
+        // Batches may grow to 1 MB, as with the other clients; the default would limit the rate. With many partitions they
+        // are smaller, because this client allocates each batch at its full size.
+        String batchBytes = String.valueOf(Math.max(16_384, 1_000_000 / partitions));
+        try (var producer = producer(Map.of("linger.ms", "0", "batch.size", batchBytes))) {
             Spent spent = null;
             long started = System.nanoTime();
             for (int place = 0; place < all; place++) {
                 if (place == warm) {
                     spent = new Spent();
+                    delivered.set(0);
                 }
                 long due = started + (long) (place * nanosEach), early;
                 while ((early = due - System.nanoTime()) > 0) {
                     LockSupport.parkNanos(early);
                 }
                 boolean measured = place >= warm;
-                producer.send(new ProducerRecord<>(TOPIC, 0, null, value), (answer, error) -> {
+                producer.send(new ProducerRecord<>(TOPIC, place % partitions, null, value), (answer, error) -> {
                     stopOn(error);
+                    delivered.incrementAndGet();
                     if (measured) {
                         nanos[count.getAndIncrement()] = System.nanoTime() - due;
                     }
                 });
             }
+            double achieved = spent.rate(delivered.get());
             producer.flush();
-            System.out.println(percentiles(nanos, count.get()) + " " + spent.told(all - warm));
+            System.out.println(spent.figures(achieved, all - warm) + " " + percentiles(nanos, count.get()));
         }
     }
 
-    private void send(KafkaProducer<byte[], byte[]> producer, long records) {
-        for (long sent = 0; sent < records; sent++) {
+    /** Stops after the records or after the time, and returns the number of records that were sent. */
+    private long send(KafkaProducer<byte[], byte[]> producer, long records, long nanos) {
+        long started = System.nanoTime(), sent = 0;
+        for (; sent < records && (sent % 1000 != 0 || System.nanoTime() - started < nanos); sent++) {
             producer.send(new ProducerRecord<>(TOPIC, value), (answer, error) -> stopOn(error));
         }
         producer.flush();
+        return sent;
     }
 
     private static void read(KafkaConsumer<byte[], byte[]> consumer, List<TopicPartition> all, long records) {
@@ -207,8 +219,9 @@ public class Workload {
         return new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
     }
 
-    private KafkaConsumer<byte[], byte[]> consumer() {
+    private KafkaConsumer<byte[], byte[]> consumer(String fetchWaitMillis) {
         Properties settings = settings();
+        settings.put("fetch.max.wait.ms", fetchWaitMillis);
         settings.putAll(Map.of("fetch.min.bytes", "1", "max.partition.fetch.bytes", "4194304",
             "fetch.max.bytes", "67108864", "receive.buffer.bytes", "2097152", "max.poll.records", "10000"));
         return new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
@@ -243,8 +256,8 @@ public class Workload {
             return records * 1e9 / (System.nanoTime() - started);
         }
 
-        private String told(long records) throws Exception {
-            return "%.2f %.2f %d".formatted(brokerSeconds() - broker, clientSeconds() - client, records);
+        private String figures(double rate, long records) {
+            return "%.1f %d %.2f %.2f".formatted(rate, records, brokerSeconds() - broker, clientSeconds() - client);
         }
 
         private double brokerSeconds() throws RuntimeException {

@@ -38,7 +38,8 @@ transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
 group.initial.rebalance.delay.ms=0
 message.max.bytes=8388608
-log.segment.delete.delay.ms=500
+log.segment.delete.delay.ms=100
+log.initial.task.delay.ms=100
 END
     kafka kafka.tools.StorageTool format --cluster-id dGhhbHdlZy1iZW5jaC1wZQ --config "$settings" >"$work/format.txt"
     java -Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 \

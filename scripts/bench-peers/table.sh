@@ -1,70 +1,59 @@
-# Gathers what each round came to, and writes the medians side by side. To be sourced.
+# Writes the medians of the warm rounds as tables in Markdown. To be sourced.
 
-declare -A rounds_of
-names=()
+# shellcheck shell=bash disable=SC2034,SC2154 # the files of bench-peers.sh share its variables
 
-# remember <who> <name> <figures>: adds a round to a row.
-remember() {
-    local name
-    rounds_of["$1 $2"]+="$3"$'\n'
-    for name in "${names[@]}"; do
-        [ "$name" = "$2" ] && return
+throughput_rows='' latency_rows='' remarks=''
+
+# figure <decimals> kafka|thalweg <expression of awk over a round's line>
+figure() { printf "%.$1f" "$(median "$2" "$3")"; }
+
+add_throughput_row() {
+    local speed="\$1 * $size / 1e6" cpu="\$3 / (\$2 * $size / 1e9)" ratio
+    ratio=$(printf %.2f "$(calculate "$(median thalweg "$speed") / $(median kafka "$speed")")")
+    throughput_rows+="| $name | $(figure 0 kafka "$speed") | $(figure 0 thalweg "$speed") | $ratio"
+    throughput_rows+=" | $(figure 2 kafka "$cpu") | $(figure 2 thalweg "$cpu") | $warm_ups |"$'\n'
+}
+
+# add_latency_row kafka|thalweg
+add_latency_row() {
+    local offered=– latencies
+    latencies="$(figure 0 "$1" "\$5") | $(figure 0 "$1" "\$6") | $(figure 0 "$1" "\$7")"
+    if [ "$kind" = rate ]; then
+        offered=$count
+        if ! sustains kafka || ! sustains thalweg; then latencies='– | – | –'; fi
+        sustains "$1" || remarks+="- $name: ${1^} did not sustain $count records/s, so there are no latencies."$'\n'
+    fi
+    latency_rows+="| $name | ${1^} | $offered | $(figure 0 "$1" "\$1") | $latencies"
+    latency_rows+=" | $(figure 0 "$1" "\$3 / \$2 * 1e6") | $warm_ups |"$'\n'
+}
+
+# Rewrites the file after each row, so that a run that fails later leaves its results.
+add_row() {
+    local side
+    case $kind in
+        produce | consume) add_throughput_row ;;
+        *) for side in kafka thalweg; do add_latency_row "$side"; done ;;
+    esac
+    for side in kafka thalweg; do
+        [ "${is_warm[$side]}" = yes ] || remarks+="- $name: the rounds of ${side^} never agreed."$'\n'
     done
-    names+=("$2")
+    write_tables >"$results/table.md"
 }
 
-# throughput_row <who> <name> <record bytes> <records a second> <records> <broker's CPU seconds> <client's>
-throughput_row() {
-    local figures
-    figures=$(awk "BEGIN { gb = $5 * $3 / 1e9; print \"throughput\", $4 * $3 / 1e6, $4 / 1e6, $6 / gb, $7 / gb }")
-    remember "$1" "$2" "$figures"
-    echo "  $1: $(cell "$figures")"
-}
-
-# latency_row <who> <name> <p50> <p99> <p99.9> <records> <broker's CPU seconds> <client's>; times in microseconds
-latency_row() {
-    local figures
-    figures=$(awk "BEGIN { print \"latency\", $3, $4, $5, $7 / $6 * 1e6, $8 / $6 * 1e6 }")
-    remember "$1" "$2" "$figures"
-    echo "  $1: $(cell "$figures")"
-}
-
-# cell <rounds>: the median of each figure, with the range of the first one.
-cell() {
-    awk '
-        function median(column, i, j, swap, sorted) {
-            for (i = 1; i <= NR; i++) sorted[i] = value[i, column]
-            for (i = 1; i <= NR; i++) for (j = i + 1; j <= NR; j++) if (sorted[j] < sorted[i]) {
-                swap = sorted[i]; sorted[i] = sorted[j]; sorted[j] = swap
-            }
-            low = sorted[1]; high = sorted[NR]
-            return (sorted[int((NR + 1) / 2)] + sorted[int(NR / 2) + 1]) / 2
-        }
-        { kind = $1; for (column = 2; column <= NF; column++) value[NR, column] = $column }
-        END {
-            first = median(2)
-            range = NR > 1 ? sprintf(" (%.0f–%.0f)", low, high) : ""
-            if (kind == "throughput")
-                printf "%.0f%s MB/s, %.2f M rec/s | %.2f | %.2f s/GB", first, range, median(3), median(4), median(5)
-            else
-                printf "%.0f%s / %.0f / %.0f µs | %.0f | %.0f µs a record", first, range, median(3), median(4), median(5), median(6)
-        }' <<<"$1"
-}
-
-# median <column> <rounds>
-median() {
-    awk "NF { print \$$1 }" <<<"$2" | sort -g |
-        awk '{ sorted[NR] = $1 } END { print (sorted[int((NR + 1) / 2)] + sorted[int(NR / 2) + 1]) / 2 }'
-}
-
-write_table() {
-    local name
-    echo "| workload | Kafka $kafka_version | its broker | its client | Thalweg $thalweg_version | its broker | its client |"
-    echo "|---|---|---|---|---|---|---|"
-    for name in "${names[@]}"; do
-        echo "| $name | $(cell "${rounds_of["kafka $name"]%$'\n'}") | $(cell "${rounds_of["thalweg $name"]%$'\n'}") |"
-    done
-    echo
-    echo "$(nproc) cores, kernel $(uname -r), broker and client together, $rounds rounds in turn: medians, and the range of the first figure;"
-    echo "CPU time of the measured part alone; latencies are p50 / p99 / p99.9."
+write_tables() {
+    local driven="librdkafka $librdkafka_version drove both, unless a row names another client"
+    [ "$clients" = same ] || driven="each had its own client"
+    if [ -n "$throughput_rows" ]; then
+        echo "| workload | Kafka, MB/s | Thalweg, MB/s | Thalweg / Kafka | Kafka's CPU, s/GB | Thalweg's CPU, s/GB | warm-up rounds |"
+        echo "|---|--:|--:|--:|--:|--:|--:|"
+        echo "$throughput_rows"
+    fi
+    if [ -n "$latency_rows" ]; then
+        echo "| workload | broker | offered, records/s | achieved, records/s | p50, µs | p99, µs | p99.9, µs | CPU, µs a record | warm-up rounds |"
+        echo "|---|---|--:|--:|--:|--:|--:|--:|--:|"
+        echo "$latency_rows"
+    fi
+    [ -z "$remarks" ] || echo "$remarks"
+    echo "Kafka $kafka_version and $("$thalweg" --version) on $(nproc) cores, kernel $(uname -r); $driven."
+    echo "Medians of the three rounds after the warm-up. CPU is the time of all brokers; flushed is synced before the answer."
 }

@@ -2,13 +2,11 @@
 //
 //   workload produce|consume|ack|read|rate <settings, as name=value>
 //
-//   produce, consume:  <records a second> <broker's CPU seconds> <client's CPU seconds> <records>
-//   ack, read, rate:   <p50> <p99> <p99.9 in microseconds> <broker's CPU seconds> <client's CPU seconds> <records>
-//
-// Takes the settings of Workload.java and prints the same figures. The topic is created before and deleted after. Each
-// workload runs a warm-up first.
+// clients.sh describes the line. The topic is created before and deleted after, with a replica on each broker. Each workload
+// first warms up the client and its connections.
 
 #include <inttypes.h>
+#include <limits.h>
 #include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -20,8 +18,6 @@
 #include "rdkafka.h"
 
 #define TOPIC "bench"
-#define WARM_UP_NANOS 2000000000L
-#define MEASURED_NANOS 5000000000L
 #define LATENCIES_MAX 10000000
 #define POLLED_MAX 10000
 
@@ -29,6 +25,7 @@ static char **settings;
 static int partitions;
 static size_t size;
 static char *value;
+static long warm_up_nanos, measured_nanos;
 
 static long *latencies;
 static long latency_count;
@@ -62,11 +59,10 @@ static long nanos(clockid_t clock) {
 
 static long now(void) { return nanos(CLOCK_MONOTONIC); }
 
-// CPU time of the broker's process.
-static double broker_seconds(void) {
+static double process_seconds(long pid) {
     char path[64], stat[1024];
     unsigned long user, system;
-    snprintf(path, sizeof(path), "/proc/%s/stat", setting("pids"));
+    snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
     FILE *file = fopen(path, "r");
     if (!file || !fgets(stat, sizeof(stat), file))
         fail("cannot read %s", path);
@@ -74,6 +70,21 @@ static double broker_seconds(void) {
     if (sscanf(strrchr(stat, ')') + 2, "%*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu", &user, &system) != 2)
         fail("unexpected format of %s", path);
     return (double)(user + system) / (double)sysconf(_SC_CLK_TCK);
+}
+
+// CPU time of all brokers. The setting `pids` separates their ids by spaces.
+static double broker_seconds(void) {
+    double seconds = 0;
+    for (char *rest = (char *)setting("pids"); *rest;)
+        seconds += process_seconds(strtol(rest, &rest, 10));
+    return seconds;
+}
+
+static int broker_count(void) {
+    int count = 1;
+    for (const char *rest = setting("pids"); *rest; rest++)
+        count += *rest == ' ';
+    return count;
 }
 
 // The time that has been used until now.
@@ -86,14 +97,11 @@ static struct usage usage(void) {
     return (struct usage){now(), broker_seconds(), nanos(CLOCK_PROCESS_CPUTIME_ID) / 1e9};
 }
 
-static void print_cpu(struct usage before, long records) {
-    struct usage after = usage();
-    printf("%.2f %.2f %ld\n", after.broker - before.broker, after.client - before.client, records);
-}
+static double rate_since(struct usage before, long records) { return records * 1e9 / (now() - before.started); }
 
-static void print_rate(struct usage before, long records) {
-    printf("%.1f ", records * 1e9 / (now() - before.started));
-    print_cpu(before, records);
+static void print_work(struct usage before, double rate, long records) {
+    struct usage after = usage();
+    printf("%.1f %ld %.2f %.2f", rate, records, after.broker - before.broker, after.client - before.client);
 }
 
 static int ascending(const void *left, const void *right) {
@@ -101,14 +109,13 @@ static int ascending(const void *left, const void *right) {
     return (a > b) - (a < b);
 }
 
-static void print_latencies(struct usage before, long records) {
+static void print_latencies(void) {
     double parts[] = {0.5, 0.99, 0.999};
     if (!latency_count)
         fail("no record was measured");
     qsort(latencies, latency_count, sizeof(*latencies), ascending);
     for (int part = 0; part < 3; part++)
-        printf("%.1f ", latencies[(long)(latency_count * parts[part])] / 1000.0);
-    print_cpu(before, records);
+        printf(" %.1f", latencies[(long)(latency_count * parts[part])] / 1000.0);
 }
 
 // The opaque value of a record is the time from which on its latency counts; NULL: it is not measured.
@@ -148,14 +155,18 @@ static rd_kafka_t *batching_producer(void) {
                   "queue.buffering.max.kbytes", "65536", NULL);
 }
 
+// Five requests in flight, as in Kafka's own client. Without a limit each record becomes a request, and Kafka, which serves
+// one request of a connection at a time, would be measured by the queue in its socket.
 static rd_kafka_t *eager_producer(void) {
-    return client(RD_KAFKA_PRODUCER, "acks", "all", "linger.ms", "0", "queue.buffering.max.messages", "1000000", NULL);
+    return client(RD_KAFKA_PRODUCER, "acks", "all", "linger.ms", "0", "max.in.flight", "5",
+                  "queue.buffering.max.messages", "1000000", NULL);
 }
 
-static rd_kafka_t *consumer(void) {
+// The client pauses for only 10 ms when its queue is full, instead of a second.
+static rd_kafka_t *consumer(const char *fetch_wait_ms) {
     return client(RD_KAFKA_CONSUMER, "group.id", TOPIC, "enable.auto.commit", "false", "fetch.message.max.bytes", "4194304",
                   "fetch.max.bytes", "67108864", "receive.message.max.bytes", "100000000", "queued.min.messages", "1000000",
-                  NULL);
+                  "fetch.queue.backoff.ms", "10", "fetch.wait.max.ms", fetch_wait_ms, NULL);
 }
 
 // produce <due>: waits while the client's queue is full.
@@ -175,9 +186,11 @@ static void flush(rd_kafka_t *producer) {
 }
 
 // Spreads the records evenly. A topic object spares the lookup of the topic's name for each record.
-static void send_all(rd_kafka_t *producer, long records) {
+// Stops after `records` or at the deadline, and returns the number of records that were sent.
+static long send_all(rd_kafka_t *producer, long records, long deadline) {
     rd_kafka_topic_t *topic = rd_kafka_topic_new(producer, TOPIC, NULL);
-    for (long sent = 0; sent < records; sent++) {
+    long sent = 0;
+    for (; sent < records && (sent % 1000 || now() < deadline); sent++) {
         while (rd_kafka_produce(topic, sent % partitions, 0, value, size, NULL, 0, NULL)) {
             if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL)
                 fail("cannot produce: %s", rd_kafka_err2str(rd_kafka_last_error()));
@@ -188,6 +201,7 @@ static void send_all(rd_kafka_t *producer, long records) {
     }
     flush(producer);
     rd_kafka_topic_destroy(topic);
+    return sent;
 }
 
 static void assign(rd_kafka_t *consumer, int count, int64_t offset) {
@@ -206,7 +220,9 @@ static void read_all(rd_kafka_t *consumer, long records) {
     assign(consumer, partitions, RD_KAFKA_OFFSET_BEGINNING);
     rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(consumer);
     while (read < records) {
-        ssize_t count = rd_kafka_consume_batch_queue(queue, 10000, polled, POLLED_MAX);
+        // The call waits until it has as many records as it was asked for.
+        long wanted = records - read < POLLED_MAX ? records - read : POLLED_MAX;
+        ssize_t count = rd_kafka_consume_batch_queue(queue, 10000, polled, wanted);
         if (count <= 0)
             fail("nothing to read after %ld of %ld records", read, records);
         for (ssize_t at = 0; at < count; at++) {
@@ -224,33 +240,35 @@ static void read_all(rd_kafka_t *consumer, long records) {
 static void run_produce(void) {
     long records = number("records");
     rd_kafka_t *producer = batching_producer();
-    send_all(producer, records / 2);
+    send_all(producer, records / 4, now() + warm_up_nanos);
     struct usage before = usage();
-    send_all(producer, records);
-    print_rate(before, records);
+    long sent = send_all(producer, records, now() + measured_nanos);
+    print_work(before, rate_since(before, sent), sent);
     rd_kafka_destroy(producer);
 }
 
 static void run_consume(void) {
     long records = number("records");
-    rd_kafka_t *producer = batching_producer(), *reader = consumer();
-    send_all(producer, records);
+    // The second pass begins only when the last fetch of the first pass has ended.
+    rd_kafka_t *producer = batching_producer(), *reader = consumer("10");
+    send_all(producer, records, LONG_MAX);
     read_all(reader, records);
     struct usage before = usage();
     read_all(reader, records);
-    print_rate(before, records);
+    print_work(before, rate_since(before, records), records);
     rd_kafka_destroy(producer);
     rd_kafka_destroy(reader);
 }
 
 // Sends the next record when the one before is acknowledged, or, if `reads`, when it was read.
 static void run_one_at_a_time(int reads) {
-    rd_kafka_t *producer = eager_producer(), *reader = consumer();
+    rd_kafka_t *producer = eager_producer(), *reader = consumer("500");
     assign(reader, 1, RD_KAFKA_OFFSET_BEGINNING);
     struct usage before = {0};
     long started = now(), sent;
-    while ((sent = now()) - started < WARM_UP_NANOS + MEASURED_NANOS && latency_count < LATENCIES_MAX) {
-        if (!before.started && sent - started > WARM_UP_NANOS)
+    int is_connected = 0;
+    while ((sent = now()) - started < warm_up_nanos + measured_nanos && latency_count < LATENCIES_MAX) {
+        if (!before.started && sent - started > warm_up_nanos)
             before = usage();
         long seen = delivered;
         produce(producer, 0, 0);
@@ -266,8 +284,13 @@ static void run_one_at_a_time(int reads) {
         }
         if (before.started)
             latencies[latency_count++] = now() - sent;
+        // The first record waits for the connections; the warm-up begins after it.
+        if (!is_connected)
+            started = now();
+        is_connected = 1;
     }
-    print_latencies(before, latency_count);
+    print_work(before, rate_since(before, latency_count), latency_count);
+    print_latencies();
     flush(producer);
     rd_kafka_destroy(producer);
     rd_kafka_destroy(reader);
@@ -281,10 +304,11 @@ static void *poll_deliveries(void *producer) {
     return NULL;
 }
 
-// Latency counts from the moment at which a record was due, whenever it was sent.
+// Latency counts from the moment at which a record was due, whenever it was sent. The achieved rate counts the
+// acknowledgements that arrive while the measured records are sent: it is below the offered rate if a backlog grows.
 static void run_at_rate(void) {
     double nanos_each = 1e9 / number("rate");
-    long warm = WARM_UP_NANOS / nanos_each, all = warm + (long)(MEASURED_NANOS / nanos_each);
+    long warm = warm_up_nanos / nanos_each, all = warm + (long)(measured_nanos / nanos_each);
     rd_kafka_t *producer = eager_producer();
     pthread_t poller;
     struct usage before = {0};
@@ -293,24 +317,28 @@ static void run_at_rate(void) {
         produce(producer, partition, 0);
     flush(producer);
     pthread_create(&poller, NULL, poll_deliveries, producer);
-    long started = now();
+    long started = now(), delivered_before = 0;
     for (long place = 0; place < all; place++) {
-        if (place == warm)
+        if (place == warm) {
             before = usage();
+            delivered_before = __atomic_load_n(&delivered, __ATOMIC_ACQUIRE);
+        }
         long due = started + (long)(place * nanos_each);
         struct timespec until = {due / 1000000000L, due % 1000000000L};
         if (due > now())
             clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);
         produce(producer, place % partitions, place >= warm ? due : 0);
     }
+    double achieved = rate_since(before, __atomic_load_n(&delivered, __ATOMIC_ACQUIRE) - delivered_before);
     while (__atomic_load_n(&delivered, __ATOMIC_ACQUIRE) < all + partitions) {
-        if (now() - started > 3 * (WARM_UP_NANOS + MEASURED_NANOS) + 60000000000L)
+        if (now() - started > 3 * (warm_up_nanos + measured_nanos) + 60000000000L)
             fail("records not acknowledged within a minute");
         usleep(1000);
     }
     polling = 0;
     pthread_join(poller, NULL);
-    print_latencies(before, all - warm);
+    print_work(before, achieved, all - warm);
+    print_latencies();
     rd_kafka_destroy(producer);
 }
 
@@ -333,15 +361,30 @@ static void await_topic(rd_kafka_queue_t *queue) {
 static void create_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
     char error[512];
     int flushed = !strcmp(setting("flushed"), "yes");
-    rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(TOPIC, partitions, 1, error, sizeof(error));
+    rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(TOPIC, partitions, broker_count(), error, sizeof(error));
     if (!topic)
         fail("%s", error);
     // Thalweg flushes before each acknowledgement unless it is told not to. Kafka's default is the second value.
     rd_kafka_NewTopic_set_config(topic, "flush.messages", flushed ? "1" : "9223372036854775807");
+    rd_kafka_NewTopic_set_config(topic, "min.insync.replicas", broker_count() > 1 ? "2" : "1");
     rd_kafka_NewTopic_set_config(topic, "max.message.bytes", "8388608");
     rd_kafka_CreateTopics(admin, &topic, 1, NULL, queue);
     await_topic(queue);
     rd_kafka_NewTopic_destroy(topic);
+}
+
+// Waits until the leader of every partition answers, so that the creation of the topic is not measured.
+static void await_leaders(rd_kafka_t *admin) {
+    long deadline = now() + 60000000000L;
+    for (int partition = 0; partition < partitions;) {
+        int64_t low, high;
+        if (!rd_kafka_query_watermark_offsets(admin, TOPIC, partition, &low, &high, 200))
+            partition++;
+        else if (now() > deadline)
+            fail("partition %d has no leader after a minute", partition);
+        else
+            usleep(10000);
+    }
 }
 
 static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
@@ -357,6 +400,8 @@ int main(int count, char **args) {
     settings = args + 2;
     partitions = (int)number("partitions");
     size = number("size");
+    measured_nanos = number("millis") * 1000000L;
+    warm_up_nanos = measured_nanos / 4;
     value = malloc(size);
     latencies = malloc(LATENCIES_MAX * sizeof(*latencies));
     if (!value || !latencies)
@@ -365,9 +410,10 @@ int main(int count, char **args) {
     for (size_t at = 0; at < size; at++)
         value[at] = (char)random();
 
-    rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, NULL);
+    rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, "allow.auto.create.topics", "false", NULL);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
     create_topic(admin, queue);
+    await_leaders(admin);
     if (!strcmp(args[1], "produce"))
         run_produce();
     else if (!strcmp(args[1], "consume"))
@@ -380,6 +426,7 @@ int main(int count, char **args) {
         run_at_rate();
     else
         fail("unknown workload: %s", args[1]);
+    putchar('\n');
     delete_topic(admin, queue);
     rd_kafka_queue_destroy(queue);
     rd_kafka_destroy(admin);
