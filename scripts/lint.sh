@@ -1,0 +1,132 @@
+#!/usr/bin/env bash
+# Checks every shell, Python and JavaScript file that is tracked or new, except those in lint/exempt.txt. Changes no file.
+#
+#   shell        *.sh, *.bash, or a first line that names a shell    shellcheck
+#   Python       *.py, *.pyi                                         ruff check, ruff format, mypy --strict
+#   JavaScript   *.js for browsers; *.mjs and *.cjs for Node         eslint, tsc --checkJs --strict
+#
+# The tools of a language are installed below target/ when it first has a file to check. lint/requirements.txt and
+# lint/package.json pin their versions; shellcheck is the one on PATH, or else Debian's. After a change of package.json:
+#
+#   npm install --prefix scripts/lint --package-lock-only --omit-lockfile-registry-resolved
+#
+# Ends with 1 if a tool has found something, and with 2 if a tool cannot be had.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+tools=$PWD/target/linters
+status=0
+shell=() python=() browser=() node=()
+
+cannot_have() {
+    echo "lint: cannot get $1: $2" >&2
+    exit 2
+}
+
+# check <name> <command>...: goes on after a failure, so that one run shows all findings.
+check() {
+    "${@:2}" || {
+        echo "lint: $1 failed" >&2
+        status=1
+    }
+}
+
+is_shell() {
+    local first pattern='^#!.*[/ ](ba|da|k)?sh([[:space:]]|$)'
+    first=$(head -c 200 "$1" | tr -d '\0' | sed -n 1p)
+    [[ $first =~ $pattern ]]
+}
+
+find_files() {
+    local file
+    local -A is_exempt
+    git rev-parse --git-dir >/dev/null 2>&1 || cannot_have "the list of files" "run this in a clone, with git installed"
+    while read -r file; do
+        is_exempt[$file]=yes
+    done < <(grep '^[^#]' scripts/lint/exempt.txt)
+    while IFS= read -r -d '' file; do
+        [[ -f $file && ! -L $file && -z ${is_exempt[$file]:-} ]] || continue
+        case ${file##*/} in
+            *.sh | *.bash) shell+=("./$file") ;;
+            *.py | *.pyi) python+=("./$file") ;;
+            *.js) browser+=("./$file") ;;
+            *.mjs | *.cjs) node+=("./$file") ;;
+            ?*.*) ;;
+            *) if is_shell "$file"; then shell+=("./$file"); fi ;;
+        esac
+    done < <(git ls-files -z --cached --others --exclude-standard)
+}
+
+# provide <folder> <file with the versions> <function>: calls the function, unless the folder has these versions already.
+provide() {
+    cmp -s "$2" "$1/installed" && return
+    echo "lint: installing the tools of $2 into ${1#"$PWD"/}"
+    rm -rf "$1"
+    mkdir -p "$1"
+    "$3" "$1" >"$1/install.txt" 2>&1 || cannot_have "the tools of $2" "$(tail -n 5 "$1/install.txt")"
+    cp "$2" "$1/installed"
+}
+
+# shellcheck disable=SC2317,SC2329 # called by provide
+install_python_tools() {
+    python3 -m venv "$1" && "$1/bin/pip" install --quiet --disable-pip-version-check -r scripts/lint/requirements.txt
+}
+
+# shellcheck disable=SC2317,SC2329 # called by provide
+install_node_tools() {
+    cp scripts/lint/package{,-lock}.json "$1/" && npm ci --prefix "$1" --engine-strict --ignore-scripts --no-audit --no-fund
+}
+
+check_shell() {
+    local answer
+    answer=$(scripts/debian-package.sh shellcheck shellcheck) || cannot_have shellcheck "$answer"
+    PATH=$PATH:$PWD/target/shellcheck/usr/bin check shellcheck shellcheck --external-sources "${shell[@]}"
+}
+
+check_python() {
+    local bin=$tools/python/bin file folder in_folder
+    local -A folders
+    command -v python3 >/dev/null || cannot_have "ruff and mypy" "install Python 3.11 or later, with its module venv"
+    provide "$tools/python" scripts/lint/requirements.txt install_python_tools
+    check "ruff check" "$bin/ruff" check --quiet --no-cache --config scripts/lint/ruff.toml "${python[@]}"
+    check "ruff format" "$bin/ruff" format --quiet --no-cache --config scripts/lint/ruff.toml --diff "${python[@]}"
+    # One run for each folder, because mypy refuses two modules of the same name.
+    for file in "${python[@]}"; do folders[${file%/*}]=yes; done
+    for folder in "${!folders[@]}"; do
+        in_folder=()
+        for file in "${python[@]}"; do
+            [ "${file%/*}" != "$folder" ] || in_folder+=("$file")
+        done
+        check mypy "$bin/mypy" --strict --follow-imports silent --no-error-summary --cache-dir "$tools/mypy" "${in_folder[@]}"
+    done
+}
+
+check_javascript() {
+    local modules=$tools/node/node_modules tsc
+    command -v npm >/dev/null || cannot_have "eslint and tsc" "install Node 20.19 or later, with npm"
+    provide "$tools/node" scripts/lint/package-lock.json install_node_tools
+    # The configuration must lie beside the modules that it imports.
+    cat >"$tools/node/eslint.config.mjs" <<'END'
+import js from "@eslint/js";
+import globals from "globals";
+
+export default [
+    js.configs.recommended,
+    { files: ["**/*.js"], languageOptions: { globals: globals.browser } },
+    { files: ["**/*.mjs", "**/*.cjs"], languageOptions: { globals: globals.node } },
+];
+END
+    check eslint "$modules/.bin/eslint" --config "$tools/node/eslint.config.mjs" --max-warnings 0 "${browser[@]}" "${node[@]}"
+    tsc=("$modules/.bin/tsc" --ignoreConfig --noEmit --allowJs --checkJs --strict --skipLibCheck --target es2022
+        --module preserve --moduleDetection force)
+    [ ${#browser[@]} = 0 ] || check tsc "${tsc[@]}" --lib es2022,dom "${browser[@]}"
+    [ ${#node[@]} = 0 ] || check tsc "${tsc[@]}" --lib es2022 --typeRoots "$modules/@types" --types node "${node[@]}"
+}
+
+find_files
+javascript=$((${#browser[@]} + ${#node[@]}))
+[ ${#shell[@]} = 0 ] || check_shell
+[ ${#python[@]} = 0 ] || check_python
+[ "$javascript" = 0 ] || check_javascript
+echo "lint: checked ${#shell[@]} shell, ${#python[@]} Python and $javascript JavaScript files"
+exit "$status"
