@@ -28,18 +28,28 @@
 //! **A history ends with readers that read everything**, because a record that nobody has read counts as lost. Let one of
 //! them read from each replica: then the checker also finds replicas that differ.
 //!
+//! A [`Journal`] records the operations of running clients. [`check_strictly`] has more rules for logs from which nothing is
+//! removed, and [`coverage()`] tells which records a group has read more than once.
+//!
 //! Each operation is looked at a fixed number of times, so that millions of them take seconds.
 
 mod anomaly;
 mod check;
 mod commits;
+mod content;
+mod coverage;
+mod journal;
 mod log;
 mod operation;
 mod readers;
 mod records;
+mod strict;
 #[cfg(test)]
 mod tests;
 
 pub use anomaly::{Anomaly, Evidence};
-pub use check::check;
+pub use check::{check, check_strictly};
+pub use coverage::{Coverage, Overlap, coverage};
+pub use journal::{Journal, Sending};
 pub use operation::{Action, Operation, Outcome, Reader, RecordId, TopicPartition};
+pub use strict::{Violation, ViolationKind, assert_none};

@@ -194,6 +194,55 @@ fn unread_committed_records_are_found() {
     assert_eq!(four_records_and([commit(4)]), ["committed unread"]);
 }
 
+/// The violations of the strict rules alone.
+fn strictly(actions: impl IntoIterator<Item = Action>) -> Vec<ViolationKind> {
+    let kinds = check_strictly(&history(actions)).into_iter().map(|it| it.kind);
+    kinds.filter(|kind| !matches!(kind, ViolationKind::Anomaly(_))).collect()
+}
+
+#[test]
+fn violations_of_strict_rules_are_found() {
+    use ViolationKind::{Gap, OffsetReused, Overtaken, Vanished};
+    let (unknown, first) = (|| send(1, Outcome::Unknown), || poll(reader(1), &[(0, 1)]));
+    let end = || Action::ReachEnd { reader: reader(2) };
+    assert_eq!(check_strictly(&history(four_records())), []);
+    assert_eq!(strictly([stored(1, 2), poll(reader(1), &[(2, 1)])]), [Gap(0..2)]);
+    assert_eq!(strictly([unknown(), first(), end()]), [Vanished(0, record(1))]);
+    assert_eq!(strictly([unknown(), end(), first()]), []);
+    let second = || [stored(2, 0), poll(reader(1), &[(0, 2)])];
+    assert_eq!(strictly([unknown()].into_iter().chain(second())), [Overtaken(record(1))]);
+    assert_eq!(strictly([send(1, Outcome::Failed)].into_iter().chain(second())), []);
+    assert_eq!(strictly([stored(1, 0), stored(2, 0)]), [OffsetReused(0, [record(1), record(2)])]);
+}
+
+#[test]
+fn changed_value_is_not_identified() {
+    let value = record(7).value(20..30).into_bytes();
+    assert_eq!(RecordId::of(Some(&value)), record(7));
+    for index in 0..value.len() {
+        let mut changed = value.clone();
+        changed[index] ^= 1;
+        assert_eq!(RecordId::of(Some(&changed)), RecordId::UNKNOWN);
+        assert_eq!(RecordId::of(Some(&value[..index])), RecordId::UNKNOWN);
+    }
+}
+
+/// After a kill, partitions can move again: the second member may leave before it has reread everything, and a third member
+/// reads the rest.
+#[test]
+fn several_members_may_reread_after_a_kill() {
+    let read = |number, offsets: std::ops::Range<i64>| {
+        let records: Vec<_> = offsets.map(|offset| (offset, 0)).collect();
+        poll(member(number), &records)
+    };
+    let polls = [read(3, 417..600), read(1, 0..500), read(2, 271..417), poll(reader(4), &[(0, 0)])];
+    let Coverage { records, repeated, overlaps } = coverage(&history(polls), READERS);
+    assert_eq!((records, repeated), (600, 229));
+    let overlaps: Vec<_> = overlaps.into_iter().map(|it| (it.offsets, it.readers)).collect();
+    assert_eq!(overlaps, [(271..417, [member(1), member(2)]), (417..500, [member(1), member(3)])]);
+    assert_eq!(coverage(&history([read(1, 0..60), read(2, 61..100)]), READERS).records, 99);
+}
+
 /// A correct log: three producers whose records overlap in time, a fifth of them with an unknown or failed result; a reader, and
 /// a group whose two members take turns.
 fn correct(random: &mut Rng, records: u32) -> Vec<Operation> {
