@@ -42,7 +42,7 @@ async fn writes_go_on(end: impl Fn(&mut Cluster, usize)) {
         cluster.start_one(controller);
         voters(&admin).await;
     }
-    check(&client, &TOPICS, &load.finish().await).await;
+    check(&client, &load.finish().await).await;
     cluster.stop();
 }
 

@@ -25,7 +25,7 @@ async fn failing_leaders_lose_nothing() {
     let admin = client.admin();
     create_topics(&client, &TOPICS).await;
     let load = Load::start(&client, &TOPICS).await;
-    let readers = Readers::start(&client, &["synced", "replicated"]);
+    let readers = Readers::start(&client, &load.journal);
     load.goes_on().await;
     for (number, fault) in (1..=number("N").unwrap_or(FAULTS)).zip(Fault::ALL.into_iter().cycle()) {
         let victim = leader(&admin, &TOPICS, &mut random).await;
@@ -35,12 +35,11 @@ async fn failing_leaders_lose_nothing() {
         cluster.mend(fault, victim);
     }
     let sent = load.finish().await;
-    let (again, lost) = readers.finish(&[("synced", &sent[0]), ("replicated", &sent[1])]).await;
-    assert_eq!((again, lost), (0, Vec::new()), "read again, and why");
+    readers.finish().await;
     for place in 0..BROKERS {
         // Consumers read from leaders, so this checks the copy of each broker.
         lead(&admin, &TOPICS, place).await;
-        check(&client, &TOPICS, &sent).await;
+        check(&client, &sent).await;
     }
     let runs = (0..BROKERS).map(|place| cluster.broker(place).metrics().sum(COMPACTION_RUNS, ""));
     assert!(runs.sum::<f64>() > 0.0, "vacuous: nothing was compacted");

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use fastrand::Rng;
-use thalweg_client::{Client, Compression, Delivered, NewTopic, Producer, Receipt, Record};
+use thalweg_client::{Client, Compression, ConsumedRecord, NewTopic, Producer, Receipt, Record};
+use thalweg_test::history::{Journal, RecordId, Sending};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{interval, timeout};
@@ -32,12 +32,12 @@ pub const CODECS: [Compression; 5] = [
 
 /// The number of records that a producer sends at a time, and the interval. All producers together send 1,500 records per
 /// second.
-const RECORDS: u64 = 5;
+const RECORDS: u32 = 5;
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// The number of keys of each producer, and the number of records after which one of them is deleted.
-const KEYS: u64 = 20;
-const DELETES: u64 = 7;
+const KEYS: u32 = 20;
+const DELETES: u32 = 7;
 
 /// Small, so that segments are rolled during faults and compaction has enough to do.
 const SEGMENT: &str = "64KiB";
@@ -46,39 +46,22 @@ const BATCH_BYTES: usize = 16 * 1024;
 /// Maximum number of records without an acknowledgement.
 const IN_FLIGHT_MAX: usize = 100_000;
 
-/// Identifies a record. Its content follows from its codec and its number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Id {
-    /// The index of the codec.
-    pub codec: usize,
-    pub number: u64,
+pub fn key(id: RecordId) -> String {
+    format!("{}-{}", id.producer, id.number % KEYS)
 }
 
-impl Id {
-    pub fn key(self) -> String {
-        format!("{}-{}", self.codec, self.number % KEYS)
-    }
-
-    /// `None` for a tombstone, which deletes the key.
-    pub fn value(self) -> Option<String> {
-        let mut random = Rng::with_seed((self.codec as u64) << 32 | self.number);
-        let length = random.usize(20..600);
-        let value = std::iter::repeat_with(|| random.alphanumeric()).take(length).collect();
-        (!self.number.is_multiple_of(DELETES)).then_some(value)
-    }
-
-    pub fn name(self) -> String {
-        format!("{}/{}", self.codec, self.number)
-    }
-
-    pub fn named(name: &str) -> Self {
-        let (codec, number) = name.split_once('/').unwrap();
-        Self { codec: codec.parse().unwrap(), number: number.parse().unwrap() }
-    }
+/// `None` for a tombstone, which deletes the key.
+pub fn value(id: RecordId) -> Option<String> {
+    (!id.number.is_multiple_of(DELETES)).then(|| id.value(20..600))
 }
 
-/// The acknowledged records of a topic: for each codec, their positions in the order of their numbers.
-pub type Sent = Vec<Vec<Delivered>>;
+/// The id is in a header, because a tombstone has no value.
+fn identify(record: &ConsumedRecord) -> RecordId {
+    let id = RecordId::of(record.headers.last("id").flatten());
+    let is_whole = record.key.as_deref() == Some(key(id).as_bytes())
+        && record.value.as_deref() == value(id).as_ref().map(String::as_bytes);
+    if is_whole { id } else { RecordId::UNKNOWN }
+}
 
 pub async fn create_topics(client: &Client, topics: &[&str]) {
     for topic in topics {
@@ -101,8 +84,8 @@ type Progress = Arc<BTreeMap<(&'static str, i32), AtomicU64>>;
 pub struct Load {
     stop: watch::Sender<bool>,
     progress: Progress,
-    tasks: JoinSet<(usize, usize, Vec<Delivered>)>,
-    topic_count: usize,
+    tasks: JoinSet<()>,
+    pub journal: Journal,
 }
 
 impl Load {
@@ -111,17 +94,18 @@ impl Load {
             topics.iter().flat_map(|topic| (0..PARTITIONS).map(move |it| (*topic, it)));
         let progress: Progress = Arc::new(partitions.map(|at| (at, AtomicU64::new(0))).collect());
         let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
-        for (place, topic) in topics.iter().copied().enumerate() {
-            for (codec, compression) in CODECS.into_iter().enumerate() {
+        let journal = Journal::start(topics).identify_with(identify);
+        for topic in topics.iter().copied() {
+            for (codec, compression) in (0..).zip(CODECS) {
                 let builder = client.producer().compression(compression).batch_bytes(BATCH_BYTES);
                 let producer = builder.build().await.unwrap();
-                let (stop, progress) = (stop.subscribe(), Arc::clone(&progress));
-                tasks.spawn(async move {
-                    (place, codec, publish(producer, topic, codec, stop, progress).await)
-                });
+                let (receipts, waiting) = mpsc::channel(IN_FLIGHT_MAX);
+                let (stop, journal) = (stop.subscribe(), journal.clone());
+                tasks.spawn(publish(producer, topic, codec, stop, journal, receipts));
+                tasks.spawn(collect(waiting, topic, Arc::clone(&progress)));
             }
         }
-        Self { stop, progress, tasks, topic_count: topics.len() }
+        Self { stop, progress, tasks, journal }
     }
 
     /// Waits until every partition has acknowledged another record.
@@ -136,57 +120,51 @@ impl Load {
     }
 
     /// Stops the producers, and waits until every sent record is acknowledged.
-    pub async fn finish(mut self) -> Vec<Sent> {
+    pub async fn finish(mut self) -> Journal {
         self.stop.send_replace(true);
-        let mut sent = vec![vec![Vec::new(); CODECS.len()]; self.topic_count];
         while let Some(ended) = timeout(DEADLINE, self.tasks.join_next()).await.unwrap() {
-            let (topic, codec, delivered) = ended.unwrap();
-            sent[topic][codec] = delivered;
+            ended.unwrap();
         }
-        sent
+        self.journal
     }
 }
 
 async fn publish(
     producer: Producer,
     topic: &'static str,
-    codec: usize,
+    codec: u32,
     stop: watch::Receiver<bool>,
-    progress: Progress,
-) -> Vec<Delivered> {
-    let (receipts, waiting) = mpsc::channel(IN_FLIGHT_MAX);
-    let collecting = tokio::spawn(collect(waiting, topic, codec, progress));
+    journal: Journal,
+    receipts: mpsc::Sender<(Sending, Receipt)>,
+) {
     let (mut ticks, mut number) = (interval(PAUSE), 0);
     while !*stop.borrow() {
         ticks.tick().await;
         for _ in 0..RECORDS {
-            let id = Id { codec, number };
-            let (name, key, value) = (id.name(), id.key(), id.value());
+            let id = RecordId { producer: codec, number };
+            let (name, key, value) = (id.value(0..1), key(id), value(id));
             let record = Record::to(topic).key(&key).header("id", &name);
             let record = match &value {
                 Some(value) => record.value(value),
                 None => record,
             };
-            receipts.send(producer.send(record).await.unwrap()).await.unwrap();
+            let sending = journal.send(topic, None, id);
+            receipts.send((sending, producer.send(record).await.unwrap())).await.unwrap();
             number += 1;
         }
     }
-    drop(receipts);
-    collecting.await.unwrap()
+    producer.close().await.unwrap();
 }
 
 async fn collect(
-    mut waiting: mpsc::Receiver<Receipt>,
+    mut waiting: mpsc::Receiver<(Sending, Receipt)>,
     topic: &'static str,
-    codec: usize,
     progress: Progress,
-) -> Vec<Delivered> {
-    let mut delivered = Vec::new();
-    while let Some(receipt) = waiting.recv().await {
-        let number = delivered.len();
-        let at = receipt.await.unwrap_or_else(|error| panic!("{topic} {codec}/{number}: {error}"));
+) {
+    while let Some((sending, receipt)) = waiting.recv().await {
+        let id = sending.record();
+        let at = receipt.await.unwrap_or_else(|error| panic!("{topic} {id}: {error}"));
         progress[&(topic, at.partition.get())].fetch_add(1, Ordering::Relaxed);
-        delivered.push(at);
+        sending.acknowledge(at);
     }
-    delivered
 }

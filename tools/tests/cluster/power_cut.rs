@@ -24,7 +24,7 @@ fn images() -> Option<Vec<Image>> {
 impl Cluster {
     /// Cuts the power of these brokers at the same time, with a batch in flight, and starts them again.
     async fn cut_power(&mut self, images: &mut [Image], places: &[usize]) {
-        // Acknowledgements that arrive during the power cut do not count: see `History::end` in `tests/crash/power_cut`.
+        // Acknowledgements that arrive during the power cut do not count: see `Progress::end` in `tests/crash/power_cut`.
         self.hold_acknowledgements(places).await;
         for place in places {
             images[*place].cut_power().unwrap();
@@ -56,7 +56,7 @@ async fn run(cuts: &[&[usize]], topics: &[&'static str]) {
         say(&format!("power cut of {} of {BROKERS} brokers", places.len()));
         load.goes_on().await;
     }
-    check(&client, topics, &load.finish().await).await;
+    check(&client, &load.finish().await).await;
     cluster.stop();
 }
 

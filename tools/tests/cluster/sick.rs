@@ -82,7 +82,7 @@ async fn is_replaced(distance: usize, fault: impl Fn(&Cluster, usize), cause: &s
     cluster.shim(victim).release_syncs();
     in_sync(&admin, TOPIC).await;
     is_ready(cluster.broker(victim)).await;
-    check(&client, &[TOPIC], &load.finish().await).await;
+    check(&client, &load.finish().await).await;
 }
 
 fn block_port(cluster: &Cluster, place: usize) {

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_client::{Admin, Client, LeaderChoice};
-use thalweg_test::history::TopicPartition;
+use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::{interval, sleep, timeout};
 
 use super::bits::{Among, Flip};
 use super::disks::{Disks, Frozen};
-use super::journal::Journal;
 use super::readers::read_at;
 use super::writers::Writers;
 use super::{PARTITIONS, TOPICS};

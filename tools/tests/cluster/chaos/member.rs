@@ -7,12 +7,11 @@ use thalweg_client::{
     AssignedPartition, Client, CommitOffset, ConsumeError, ConsumedRecord, Consumer, Event,
     GroupEvent, GroupPartition,
 };
-use thalweg_test::history::{Action, Outcome, Reader, RecordId, TopicPartition};
+use thalweg_test::history::{Action, Journal, Outcome, Reader, RecordId, TopicPartition};
 use tokio::sync::watch;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::TOPICS;
-use super::journal::{Journal, identify, partition_of};
 use super::readers::GROUP;
 
 const COMMIT_INTERVAL: Duration = Duration::from_millis(100);
@@ -82,8 +81,8 @@ impl Member {
     }
 
     fn add(&mut self, record: &ConsumedRecord) {
-        let partition = partition_of(&record.topic, record.partition);
-        let read = identify(record.offset, record.value.as_deref());
+        let partition = self.journal.partition(&record.topic, record.partition);
+        let read = (record.offset.get(), RecordId::of(record.value.as_deref()));
         self.polled.entry(partition).or_default().push(read);
         self.uncommitted.insert(partition, record.offset.get() + 1);
     }
@@ -107,7 +106,7 @@ impl Member {
     fn begin(&mut self, partitions: &[AssignedPartition]) {
         self.flush();
         for assigned in partitions {
-            let partition = partition_of(&assigned.topic, assigned.partition);
+            let partition = self.journal.partition(&assigned.topic, assigned.partition);
             let (reader, offset, now) = (self.reader, assigned.offset.get(), self.journal.now());
             self.journal.add(partition, now, Action::Begin { reader, offset });
             let offset = assigned.committed.then_some(offset);
@@ -117,7 +116,7 @@ impl Member {
 
     fn forget(&mut self, partitions: &[GroupPartition]) {
         for gone in partitions {
-            self.uncommitted.remove(&partition_of(&gone.topic, gone.partition));
+            self.uncommitted.remove(&self.journal.partition(&gone.topic, gone.partition));
         }
     }
 

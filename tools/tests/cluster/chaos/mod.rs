@@ -11,7 +11,6 @@
 mod bits;
 mod disks;
 mod faults;
-pub mod journal;
 mod member;
 mod progress;
 pub mod readers;
@@ -23,14 +22,13 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_client::{Client, NewTopic};
-use thalweg_test::history::TopicPartition;
+use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::Instant;
 
 use crate::brokers::{BROKERS, Cluster, lead};
 use crate::support::{number, say};
 use disks::Disks;
 use faults::{Chaos, Plan, Target};
-use journal::Journal;
 use readers::Readers;
 use tally::Tally;
 use verdict::Verdict;
@@ -93,7 +91,7 @@ async fn clients_see_no_anomaly() {
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
     let client = cluster.client();
     create_topics(&client).await;
-    let journal = Journal::start();
+    let journal = Journal::start(&TOPICS);
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
     let writers = Writers::start(&client, &journal).await;
     let readers = Readers::start(&client, &journal, random.fork()).await;

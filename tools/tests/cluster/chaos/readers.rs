@@ -6,12 +6,11 @@ use fastrand::Rng;
 use thalweg_client::{
     Client, ConsumeError, ConsumedBatch, Consumer, ConsumerBuilder, Offset, OffsetQuery, StartAt,
 };
-use thalweg_test::history::{Action, Reader, TopicPartition};
+use thalweg_test::history::{Action, Journal, Reader, RecordId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
 
-use super::journal::{Journal, identify, partition_of};
 use super::member::Member;
 use super::{TOPICS, partitions};
 use crate::support::DEADLINE;
@@ -76,8 +75,8 @@ fn add(journal: &Journal, reader: Reader, batch: Result<ConsumedBatch, ConsumeEr
     };
     let records = batch.records().unwrap();
     let records = records.iter().map(|record| record.unwrap());
-    let records = records.map(|record| identify(record.offset, record.value)).collect();
-    let partition = partition_of(&batch.topic, batch.partition);
+    let records = records.map(|record| (record.offset.get(), RecordId::of(record.value))).collect();
+    let partition = journal.partition(&batch.topic, batch.partition);
     journal.add(partition, journal.now(), Action::Poll { reader, records });
 }
 
@@ -147,7 +146,7 @@ async fn fetch_offsets(client: Client, journal: Journal, stop: watch::Receiver<b
         let start = journal.now().saturating_sub(OFFSET_AGE_MAX);
         let Ok(committed) = admin.group_offsets(GROUP).await else { continue };
         for partition in partitions() {
-            let is_same = |topic, index| partition_of(topic, index) == partition;
+            let is_same = |topic, index| journal.partition(topic, index) == partition;
             let found = committed.iter().find(|it| is_same(&it.topic, it.partition));
             let offset = found.map(|it| it.offset.get());
             journal.add(partition, start, Action::FetchCommitted { group: GROUP, offset });

@@ -5,9 +5,8 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
-use thalweg_test::history::{Anomaly, Evidence, Operation, check};
+use thalweg_test::history::{Anomaly, Evidence, Journal, Operation, check};
 
-use super::journal::Journal;
 use crate::support::say;
 
 /// Maximum number of anomalies of each kind that are printed.

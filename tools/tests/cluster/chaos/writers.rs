@@ -8,12 +8,11 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Client, Delivered, Offset, Producer, Record, SendError};
-use thalweg_test::history::{Action, Outcome, RecordId, TopicPartition};
+use thalweg_test::history::{Action, Journal, Outcome, RecordId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use super::journal::{Journal, value};
 use super::partitions;
 use super::progress::Progress;
 use crate::brokers::until;
@@ -136,7 +135,7 @@ impl Writer {
                     for partition in partitions() {
                         number += 1;
                         let record = RecordId { producer: self.number, number };
-                        let (start, value) = (self.journal.now(), value(record));
+                        let (start, value) = (self.journal.now(), record.value(0..100));
                         let new = Record::to(partition.topic).partition(partition.partition);
                         let sent = producer.send(new.value(&value)).await;
                         waiting.push(async move {

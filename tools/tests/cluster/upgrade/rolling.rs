@@ -7,10 +7,10 @@ use std::process::Command;
 
 use fastrand::Rng;
 use thalweg_client::Admin;
+use thalweg_test::history::Journal;
 
 use super::{NEW_VERSION, OLD_VERSION, STATUS, TOO_OLD, UPGRADE, old_program, version};
 use crate::brokers::{BROKERS, Cluster, in_sync, lead, place, until, voters};
-use crate::chaos::journal::Journal;
 use crate::chaos::readers::{Readers, read_everything};
 use crate::chaos::verdict::Verdict;
 use crate::chaos::writers::Writers;
@@ -138,7 +138,7 @@ async fn upgrade_and_downgrade_under_load() {
     let client = cluster.client();
     voters(&client.admin()).await;
     create_topics(&client).await;
-    let journal = Journal::start();
+    let journal = Journal::start(&TOPICS);
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
     let writers = Writers::start(&client, &journal).await;
     let readers =
