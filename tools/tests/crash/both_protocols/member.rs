@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::batch::BatchReader;
@@ -16,16 +17,16 @@ use thalweg_protocol::kafka::offset_commit::{CommitPartition, CommitTopic, Offse
 use thalweg_protocol::kafka::offset_fetch::{OffsetFetchRequest, OffsetFetchTopic};
 use thalweg_protocol::kafka::sync_group::{MemberAssignment, SyncGroupRequest};
 use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_test::history::{Action, Journal, Outcome, Reader, RecordId, TopicPartition};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::connection::Connection;
-use super::coverage::Coverage;
 use super::pause;
 use crate::broker_kill::load::TOPIC;
 use crate::support::DEADLINE;
 
-const GROUP: &str = "kafka";
+pub const GROUP: &str = "kafka";
 const PARTITIONS: [u8; 3] = [0, 1, 2];
 
 /// Responses after which a member joins again, or looks for its coordinator.
@@ -54,17 +55,22 @@ pub struct KafkaMember {
 }
 
 impl KafkaMember {
-    pub fn start(address: &str, coverage: Arc<Coverage>) -> Self {
+    pub fn start(address: &str, journal: &Journal) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let reading = Reading {
             address: address.to_owned(),
             stop: Arc::clone(&stop),
-            coverage,
+            journal: journal.clone(),
+            reader: journal.reader(Some(GROUP)),
             member_id: String::new(),
             was_admitted: false,
-            committed: BTreeMap::new(),
         };
         Self { stop, task: tokio::spawn(reading.run()) }
+    }
+
+    /// Whether the member has failed; `finish` then reports the reason.
+    pub fn has_failed(&self) -> bool {
+        self.task.is_finished()
     }
 
     pub async fn finish(self) {
@@ -76,24 +82,18 @@ impl KafkaMember {
 struct Reading {
     address: String,
     stop: Arc<AtomicBool>,
-    coverage: Arc<Coverage>,
+    journal: Journal,
+    reader: Reader,
     member_id: String,
     /// Whether the member has been in a generation.
     was_admitted: bool,
-    /// The offsets whose commit the broker has acknowledged to this member.
-    committed: BTreeMap<i32, i64>,
-}
-
-impl Drop for Reading {
-    fn drop(&mut self) {
-        // Nobody should wait for a member that has failed. `finish` then reports the reason.
-        if std::thread::panicking() {
-            self.coverage.give_up();
-        }
-    }
 }
 
 impl Reading {
+    fn add(&self, partition: i32, start: Duration, action: Action) {
+        self.journal.add(TopicPartition { topic: TOPIC, partition }, start, action);
+    }
+
     async fn run(mut self) {
         while self.take_part().await.is_err() {
             pause().await;
@@ -177,7 +177,7 @@ impl Reading {
         Ok(synced.assignment)
     }
 
-    /// The committed offsets, which must not be lower than what was committed before.
+    /// The committed offsets.
     async fn positions(
         &self,
         connection: &mut Connection,
@@ -188,15 +188,17 @@ impl Reading {
             OffsetFetchTopic { name: TOPIC.to_owned(), partition_indexes, ..Default::default() };
         let (group_id, topics) = (GROUP.to_owned(), Some(vec![topic]));
         let request = OffsetFetchRequest { group_id, topics, ..Default::default() };
+        let start = self.journal.now();
         let response = connection.call(5, &request).await?;
         check(response.error_code)?;
         let mut positions = BTreeMap::new();
         for found in response.topics.iter().flat_map(|topic| &topic.partitions) {
             check(found.error_code)?;
             let (partition, offset) = (found.partition_index.get(), found.committed_offset.get());
-            let before = self.committed.get(&partition).copied().unwrap_or(-1);
-            assert!(offset >= before, "partition {partition}: committed {before}, now {offset}");
-            positions.insert(partition, offset.max(0));
+            let (committed, offset) = ((offset >= 0).then_some(offset), offset.max(0));
+            self.add(partition, start, Action::FetchCommitted { group: GROUP, offset: committed });
+            self.add(partition, start, Action::Begin { reader: self.reader, offset });
+            positions.insert(partition, offset);
         }
         Ok(positions)
     }
@@ -222,18 +224,21 @@ impl Reading {
             let partition = fetched.partition_index.get();
             let position = positions.get_mut(&partition).unwrap();
             for batch in BatchReader::new(fetched.records.clone().unwrap()) {
-                let header = batch.unwrap().header;
-                let (first, end) = (header.base_offset.get(), header.next_offset().get());
-                assert!(first <= *position, "partition {partition}: {first} follows {position}");
-                self.coverage.read(partition, *position..end);
-                *position = end.max(*position);
+                let stored = batch.unwrap().records().unwrap();
+                let records = stored.iter().map(|record| record.unwrap());
+                let records = records.map(|it| (it.offset.get(), RecordId::of(it.value)));
+                // The first batch may begin before the position.
+                let records: Vec<_> = records.skip_while(|it| it.0 < *position).collect();
+                *position = records.last().map_or(*position, |last| last.0 + 1);
+                let poll = Action::Poll { reader: self.reader, records };
+                self.add(partition, self.journal.now(), poll);
             }
         }
         Ok(())
     }
 
     async fn commit(
-        &mut self,
+        &self,
         connection: &mut Connection,
         generation: i32,
         positions: &BTreeMap<i32, i64>,
@@ -252,11 +257,13 @@ impl Reading {
             topics: vec![topic],
             ..Default::default()
         };
+        let start = self.journal.now();
         let response = connection.call(7, &request).await?;
         for committed in response.topics.iter().flat_map(|topic| &topic.partitions) {
             check(committed.error_code)?;
             let partition = committed.partition_index.get();
-            self.committed.insert(partition, positions[&partition]);
+            let (offset, outcome) = (positions[&partition], Outcome::Ok(()));
+            self.add(partition, start, Action::Commit { group: GROUP, offset, outcome });
         }
         Ok(())
     }

@@ -4,22 +4,22 @@
 //! back. `N` is the number of kills (default 4).
 
 mod connection;
-mod coverage;
 mod member;
 mod producer;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_client::{Client, StartAt};
+use thalweg_test::history::{Journal, assert_none, check_strictly, coverage};
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
-use crate::broker_kill::load::{Load, TOPIC, read_all};
-use crate::broker_kill::tally::{Source, Tally};
-use crate::support::{Broker, Turn, number};
-use coverage::Coverage;
+use crate::broker_kill::load::{LASTING, Load, TOPIC, client};
+use crate::support::{Broker, DEADLINE, Turn, number};
 use member::KafkaMember;
 use producer::KafkaProducer;
+
+const NATIVE_GROUP: &str = "native";
 
 /// The time until a client connects again.
 async fn pause() {
@@ -27,15 +27,15 @@ async fn pause() {
 }
 
 /// A member of a group with the native protocol, which reads until it is aborted.
-async fn native_member(address: &str, coverage: Arc<Coverage>) -> JoinHandle<()> {
+async fn native_member(address: &str, journal: Journal) -> JoinHandle<()> {
     let client = Client::builder().bootstrap(address).client_name("member").build().unwrap();
-    let group = client.consumer().group("native").subscribe([TOPIC]).start_at(StartAt::Earliest);
+    let group =
+        client.consumer().group(NATIVE_GROUP).subscribe([TOPIC]).start_at(StartAt::Earliest);
     let mut consumer = group.build().await.unwrap();
     tokio::spawn(async move {
-        while let Some(record) = consumer.next().await {
-            let record = record.unwrap();
-            let offset = record.offset.get();
-            coverage.read(record.partition.get(), offset..offset + 1);
+        let reader = journal.reader(Some(NATIVE_GROUP));
+        while let Some(event) = consumer.next_event().await {
+            journal.add_event(reader, &event.unwrap());
         }
     })
 }
@@ -51,35 +51,39 @@ async fn kills_harm_no_client_of_either_protocol() {
     broker.run(&["topic", "create", TOPIC, "-p", "3", "-c", "segment.bytes=16KiB"]).good();
     let address = broker.address.clone();
 
-    let native = Load::start(&address, Source::Lasting).await;
-    let kafka = KafkaProducer::start(&address);
-    let read = [Arc::new(Coverage::default()), Arc::new(Coverage::default())];
+    let journal = Journal::start(&[TOPIC]);
+    let native = Load::start(&address, &journal, LASTING).await;
+    let kafka = KafkaProducer::start(&address, &journal);
     let (mut native_members, mut kafka_members) = (Vec::new(), Vec::new());
     for _ in 0..kills {
-        native_members.push(native_member(&address, Arc::clone(&read[0])).await);
+        native_members.push(native_member(&address, journal.clone()).await);
         // Joins while the broker is killed.
-        kafka_members.push(KafkaMember::start(&address, Arc::clone(&read[1])));
+        kafka_members.push(KafkaMember::start(&address, &journal));
         let wanted = native.acknowledged() + random.u64(50..400);
-        assert!(native.wait_for(wanted).await, "the native producer failed");
+        let is_publishing = native.wait_for(wanted).await;
+        journal.check_troubles();
+        assert!(is_publishing, "the native producer failed");
         broker.kill();
         broker = broker.restart();
     }
-    let acknowledged = [native.finish().await.unwrap(), kafka.finish().await];
-    let counts = acknowledged.each_ref().map(Vec::len);
+    let counts = [native.finish().await, kafka.finish().await];
+    journal.check_troubles();
     assert!(counts.iter().all(|count| *count > 50), "vacuous: {counts:?} acknowledged");
-    let mut tally = Tally::default();
-    for records in acknowledged {
-        tally.take(records);
-    }
-    let stored = read_all(&address).await;
-    assert_eq!(tally.compare(&stored), Vec::<String>::new());
-    for (read, group) in read.iter().zip(["native", "kafka"]) {
-        read.wait_for(group, stored.len()).await;
+    let stored = journal.read_to_end(&client(&address)).await;
+    assert_none(&journal.judge(check_strictly));
+    let deadline = Instant::now() + DEADLINE;
+    for group in [NATIVE_GROUP, member::GROUP] {
+        let read = || journal.judge(|history| coverage(history, group).records);
+        while read() < stored && !kafka_members.iter().any(KafkaMember::has_failed) {
+            assert!(Instant::now() < deadline, "{group} has read {} of {stored} records", read());
+            pause().await;
+        }
     }
     for member in kafka_members {
         member.finish().await;
     }
     native_members.iter().for_each(JoinHandle::abort);
+    assert_none(&journal.judge(check_strictly));
     eprintln!("{kills} kills, records acknowledged by protocol: {counts:?}");
     assert_eq!(broker.stop(), 0, "{}", broker.log());
 }

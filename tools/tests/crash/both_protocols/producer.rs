@@ -7,21 +7,25 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
+use thalweg_client::Delivered;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
 use thalweg_protocol::kafka::produce::{ProducePartition, ProduceRequest, ProduceTopic};
 use thalweg_protocol::{PartitionIndex, Sequence, TimestampMs};
+use thalweg_test::history::{Journal, RecordId, Sending};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use super::connection::Connection;
 use super::pause;
-use crate::broker_kill::load::{FILLING, TOPIC};
-use crate::broker_kill::tally::{Acknowledged, Source};
+use crate::broker_kill::load::{LASTING, PADDING_BYTES, TOPIC};
 use crate::support::DEADLINE;
 
-const PARTITIONS: u64 = 3;
+/// The number of this producer in the history.
+const PRODUCER: u32 = LASTING + 1;
+
+const PARTITIONS: u32 = 3;
 const IN_FLIGHT_MAX: usize = 5;
 
 /// Responses after which clients send the batch again. Those behind it are out of order then.
@@ -36,24 +40,24 @@ const RETRIABLE: [ErrorCode; 6] = [
 
 pub struct KafkaProducer {
     stop: Arc<AtomicBool>,
-    task: JoinHandle<Vec<Acknowledged>>,
+    task: JoinHandle<u64>,
 }
 
 impl KafkaProducer {
-    pub fn start(address: &str) -> Self {
+    pub fn start(address: &str, journal: &Journal) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let publishing = Publishing {
             address: address.to_owned(),
             stop: Arc::clone(&stop),
             next: 0,
             unacknowledged: VecDeque::new(),
-            acknowledged: Vec::new(),
+            journal: journal.clone(),
         };
         Self { stop, task: tokio::spawn(publishing.run()) }
     }
 
-    /// Stops sending, and waits for the acknowledgement of every record.
-    pub async fn finish(self) -> Vec<Acknowledged> {
+    /// Stops sending, and waits for the acknowledgement of every record. Returns the number of records.
+    pub async fn finish(self) -> u64 {
         self.stop.store(true, Ordering::Release);
         timeout(DEADLINE, self.task).await.unwrap().unwrap()
     }
@@ -63,13 +67,13 @@ struct Publishing {
     address: String,
     stop: Arc<AtomicBool>,
     /// The number of the next record.
-    next: u64,
-    unacknowledged: VecDeque<u64>,
-    acknowledged: Vec<Acknowledged>,
+    next: u32,
+    unacknowledged: VecDeque<Sending>,
+    journal: Journal,
 }
 
 impl Publishing {
-    async fn run(mut self) -> Vec<Acknowledged> {
+    async fn run(mut self) -> u64 {
         let given = loop {
             match self.identify().await {
                 Ok(given) if given.error_code == ErrorCode::NONE => break given,
@@ -79,7 +83,7 @@ impl Publishing {
         while self.publish(&given).await.is_err() {
             pause().await;
         }
-        self.acknowledged
+        self.next.into()
     }
 
     async fn identify(&self) -> io::Result<InitProducerIdResponse> {
@@ -93,40 +97,41 @@ impl Publishing {
         let mut in_flight = 0;
         loop {
             if self.unacknowledged.len() < IN_FLIGHT_MAX && !self.stop.load(Ordering::Acquire) {
-                self.unacknowledged.push_back(self.next);
+                let id = RecordId { producer: PRODUCER, number: self.next };
+                let sending = self.journal.send(TOPIC, Some(partition(id).get()), id);
+                self.unacknowledged.push_back(sending);
                 self.next += 1;
             }
-            if let Some(number) = self.unacknowledged.get(in_flight) {
-                connection.send(9, &request(given, *number)).await?;
+            if let Some(sending) = self.unacknowledged.get(in_flight) {
+                connection.send(9, &request(given, sending.record())).await?;
                 in_flight += 1;
                 continue;
             }
-            let Some(number) = self.unacknowledged.front().copied() else { return Ok(()) };
+            let Some(id) = self.unacknowledged.front().map(Sending::record) else { return Ok(()) };
             let response = connection.receive::<ProduceRequest>(9).await?;
             let produced = &response.responses[0].partition_responses[0];
             if RETRIABLE.contains(&produced.error_code) {
                 return Err(io::Error::other("to be sent again"));
             }
-            assert_eq!(produced.error_code, ErrorCode::NONE, "record {number}: {produced:?}");
-            self.acknowledged.push(Acknowledged {
-                source: Source::Kafka,
-                number,
-                partition: produced.index.get(),
-                offset: produced.base_offset.get(),
-            });
-            self.unacknowledged.pop_front();
+            assert_eq!(produced.error_code, ErrorCode::NONE, "record {id}: {produced:?}");
+            let (partition, offset) = (produced.index, produced.base_offset);
+            let delivered = Delivered { partition, offset, timestamp: TimestampMs::NONE };
+            self.unacknowledged.pop_front().unwrap().acknowledge(delivered);
             in_flight -= 1;
         }
     }
 }
 
+fn partition(id: RecordId) -> PartitionIndex {
+    PartitionIndex::new((id.number % PARTITIONS).cast_signed())
+}
+
 /// A request with one record, whose partition and sequence number result from its number.
-fn request(given: &InitProducerIdResponse, number: u64) -> ProduceRequest {
-    let index = PartitionIndex::new(i32::try_from(number % PARTITIONS).unwrap());
-    let sequence = Sequence::new(i32::try_from(number / PARTITIONS).unwrap());
+fn request(given: &InitProducerIdResponse, id: RecordId) -> ProduceRequest {
+    let (index, sequence) = (partition(id), Sequence::new((id.number / PARTITIONS).cast_signed()));
     let records: Bytes = {
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
-        let value = format!("{} {number} {FILLING}", Source::Kafka);
+        let value = id.value(PADDING_BYTES);
         builder.try_append(TimestampMs::new(1), None, Some(value.as_bytes()), NO_HEADERS).unwrap();
         builder.build(given.producer_id, given.producer_epoch, sequence)
     };

@@ -10,26 +10,18 @@
 pub mod load;
 #[cfg(feature = "defects")]
 mod resent;
-pub mod tally;
 
 use std::time::Duration;
 
+use thalweg_test::history::{Journal, assert_none, check_strictly};
+
 use crate::support::{Broker, Turn, number, run, thalweg};
-use load::Load;
-use tally::{Source, Tally};
+use load::{LASTING, Load, TOPIC};
 
-/// The results of a run.
-#[derive(Debug, Default)]
-struct Seen {
-    kills: u64,
-    /// Kills while records were in flight.
-    in_load: u64,
-    /// Lost, duplicated or reordered records.
-    found: Vec<String>,
-}
-
-/// Kills a broker this many times under load, then reads all records and verifies the files.
-async fn run_through(kills: u64) -> Seen {
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn kills_lose_and_duplicate_nothing() {
+    let _turn = Turn::take();
+    let kills = u32::try_from(number("N").unwrap_or(20)).unwrap();
     let mut random = fastrand::Rng::with_seed(number("SEED").unwrap_or(1));
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
@@ -40,61 +32,45 @@ async fn run_through(kills: u64) -> Seen {
     let create = ["topic", "create", "load", "-p", "3", "-c", settings[0], "-c", settings[1]];
     broker.run(&create).good();
 
-    let (mut seen, mut tally) = (Seen::default(), Tally::default());
-    let lasting = Load::start(&broker.address, Source::Lasting).await;
-    for round in 0..kills {
-        let fleeting = Load::start(&broker.address, Source::Round(round)).await;
+    let journal = Journal::start(&[TOPIC]);
+    let (mut in_load, mut given_up) = (0, 0);
+    let lasting = Load::start(&broker.address, &journal, LASTING).await;
+    for round in 1..=kills {
+        let fleeting = Load::start(&broker.address, &journal, round).await;
         let wanted = lasting.acknowledged() + random.u64(20..400);
-        if !lasting.wait_for(wanted).await || !fleeting.wait_for(1).await {
-            break;
-        }
+        let is_publishing = lasting.wait_for(wanted).await && fleeting.wait_for(1).await;
+        journal.check_troubles();
+        assert!(is_publishing, "a producer has ended before kill {round}");
         // This task wakes up right after an acknowledgement, when the broker has little to do. A random delay of up to 3 ms
         // varies the moment of the kill.
         tokio::time::sleep(Duration::from_micros(random.u64(0..3_000))).await;
         let under_way = lasting.under_way();
         broker.kill();
-        seen.kills += 1;
-        seen.in_load += u64::from(under_way > 0);
-        match fleeting.give_up().await {
-            Ok(acknowledged) => tally.take(acknowledged),
-            Err(failed) => seen.found.push(failed),
-        }
+        in_load += u32::from(under_way > 0);
+        given_up += fleeting.finish().await;
         broker = broker.restart();
     }
-    match lasting.finish().await {
-        Ok(acknowledged) => tally.take(acknowledged),
-        Err(failed) => seen.found.push(failed),
-    }
-    seen.found.extend(tally.compare(&load::read_all(&broker.address).await));
-    eprintln!("{} kills, {} of them with records in flight: {tally}", seen.kills, seen.in_load);
+    let acknowledged = lasting.finish().await + given_up;
+    eprintln!(
+        "{kills} kills, {in_load} of them with records in flight: {acknowledged} records acknowledged, {given_up} of them \
+         by producers that were given up"
+    );
+    journal.check_troubles();
+    journal.read_to_end(&load::client(&broker.address)).await;
+    assert_none(&journal.judge(check_strictly));
     assert_eq!(broker.stop(), 0, "{}", broker.log());
     let verified = run(thalweg().args(["log", "verify"]).arg(&data), b"");
     assert_eq!(verified.code, 0, "{verified:?}");
-    seen
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn kills_lose_and_duplicate_nothing() {
-    let _turn = Turn::take();
-    let kills = number("N").unwrap_or(20);
-    let seen = run_through(kills).await;
-    assert!(seen.found.is_empty(), "{:#?}", seen.found);
-    assert_eq!(seen.kills, kills);
-    assert!(
-        seen.in_load * 10 >= kills * 9,
-        "vacuous: too few kills while records were in flight: {seen:?}"
-    );
+    assert!(in_load * 10 >= kills * 9, "vacuous: too few kills while records were in flight");
 }
 
 #[cfg(feature = "defects")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forgotten_producers_are_detected() {
     let _turn = Turn::take();
-    assert_eq!(resent::kill_before_answer(None).await, Vec::<String>::new());
+    assert_none(&resent::kill_before_answer(None).await);
     let found = resent::kill_before_answer(Some("forget-producer-state")).await;
-    eprintln!("forget-producer-state is caught by: {found:?}");
-    assert!(
-        found.concat().contains("is stored 2 times"),
-        "vacuous: no record was duplicated: {found:?}"
-    );
+    let twice = found.iter().map(ToString::to_string).find(|it| it.contains("is stored twice"));
+    eprintln!("forget-producer-state is caught by: {twice:?}");
+    assert!(twice.is_some(), "vacuous: no record was duplicated: {found:?}");
 }

@@ -3,39 +3,39 @@
 
 use std::time::Duration;
 
-use thalweg_client::{Client, Receipt};
+use thalweg_client::Receipt;
+use thalweg_test::history::{Journal, RecordId, Sending, Violation, check_strictly};
 use tokio::time::timeout;
 
-use super::load::{TOPIC, read_all, send};
-use super::tally::{Acknowledged, Source, Tally};
+use super::load::{LASTING, TOPIC, client, send};
 use crate::support::shim::Shim;
 use crate::support::{Broker, DEADLINE};
 
 /// Kills a broker that has stored a record but not acknowledged it, and restarts it, optionally with a planted defect. The
-/// producer then resends the record. Returns all errors found.
-pub async fn kill_before_answer(defect: Option<&str>) -> Vec<String> {
+/// producer then resends the record. Returns all violations.
+pub async fn kill_before_answer(defect: Option<&str>) -> Vec<Violation> {
     let (folder, shim) = (tempfile::tempdir().unwrap(), Shim::build());
     let variables = shim.variables();
     let variables = variables.each_ref().map(|(name, value)| (*name, value.as_str()));
     let mut broker = Broker::start_set(&folder.path().join("data"), &[], &variables);
     broker.run(&["topic", "create", TOPIC]).good();
-    let client = Client::builder().bootstrap(&broker.address).client_name("resent").build();
-    let producer = client.unwrap().producer().linger(Duration::ZERO).build().await.unwrap();
+    let producer = client(&broker.address).producer().linger(Duration::ZERO).build().await.unwrap();
+    let journal = Journal::start(&[TOPIC]);
+    let send = |number| send(&producer, &journal, RecordId { producer: LASTING, number }, 0);
 
-    let first = answer(0, send(&producer, Source::Lasting, 0, 0).await).await;
+    answer(send(0).await).await;
     shim.hold_syncs();
-    let unanswered = send(&producer, Source::Lasting, 1, 0).await;
+    let unanswered = send(1).await;
     let produced = "thalweg_produced_records_total";
     broker.metrics_until("the record is stored", |now| now.sum(produced, TOPIC) > 1.5);
     broker.kill();
 
     let broker = broker.restart_with(defect);
-    let mut tally = Tally::default();
-    tally.take(vec![first, answer(1, unanswered).await]);
-    tally.compare(&read_all(&broker.address).await)
+    answer(unanswered).await;
+    journal.read_to_end(&client(&broker.address)).await;
+    journal.judge(check_strictly)
 }
 
-async fn answer(number: u64, receipt: Receipt) -> Acknowledged {
-    let delivered = timeout(DEADLINE, receipt).await.expect("no answer").unwrap();
-    Acknowledged::new(Source::Lasting, number, delivered)
+async fn answer((sending, receipt): (Sending, Receipt)) {
+    sending.acknowledge(timeout(DEADLINE, receipt).await.expect("no answer").unwrap());
 }

@@ -1,6 +1,6 @@
 //! Kills and pauses members of a consumer group and checks that the group misses no record.
 //!
-//! Six `thalweg consume --group` processes read hash-chained records from 24 partitions. At random, a member gets SIGKILL,
+//! Six `thalweg consume --group` processes read numbered records from 24 partitions. At random, a member gets SIGKILL,
 //! SIGSTOP for longer than its session timeout, or SIGINT, and a new member replaces it. No record may be missing. A record
 //! may be read twice only if its first reader was killed or paused before it had committed; such records are counted.
 //!
@@ -8,21 +8,25 @@
 //! vacuous if there was no kill, no pause, or no kill between reading and committing.
 #![allow(clippy::cast_precision_loss, clippy::cast_sign_loss, reason = "shares of a count")]
 
-mod chain;
 mod publishing;
-mod tally;
+
+use std::collections::BTreeMap;
 
 use fastrand::Rng;
 use rustix::process::Signal;
 use tempfile::TempDir;
+use thalweg_test::history::{
+    Action, Coverage, Journal, Overlap, Reader, RecordId, TopicPartition, assert_none,
+    check_strictly, coverage,
+};
 
 use crate::support::ask::{describe, owners, until};
 use crate::support::member::{CapturedOutput, Member};
 use crate::support::{Broker, Turn, number};
 use publishing::Publishing;
-use tally::{Output, Read, judge};
 
-pub const TOPIC: &str = "chained";
+pub const TOPIC: &str = "numbered";
+const GROUP: &str = "proof";
 const MEMBERS: usize = 6;
 
 /// The default number of records. The complete test uses 1,000,000.
@@ -63,51 +67,86 @@ fn was_removed(output: &CapturedOutput) -> bool {
     output.err.iter().any(|line| line.starts_with("warning: group proof: lost"))
 }
 
-/// The running members, and the output of the ended ones.
+/// Adds the lines `partition offset value` of a member to the history.
+fn add_lines(journal: &Journal, reader: Reader, lines: &[String]) {
+    let mut partitions: BTreeMap<i32, Vec<(i64, RecordId)>> = BTreeMap::new();
+    for line in lines {
+        let words: Vec<&str> = line.split(' ').collect();
+        let [partition, offset, value] = words[..] else { panic!("not a record: {line:?}") };
+        let record = (offset.parse().unwrap(), RecordId::of(Some(value.as_bytes())));
+        partitions.entry(partition.parse().unwrap()).or_default().push(record);
+    }
+    for (partition, records) in partitions {
+        let (partition, now) = (TopicPartition { topic: TOPIC, partition }, journal.now());
+        // The lines do not show assignments, so each jump counts as a new assignment.
+        for run in records.chunk_by(|one, next| one.0 + 1 == next.0) {
+            journal.add(partition, now, Action::Begin { reader, offset: run[0].0 });
+            journal.add(partition, now, Action::Poll { reader, records: run.to_vec() });
+        }
+    }
+}
+
+/// The running members, and the history of the ended ones.
 struct Group<'a> {
     broker: &'a Broker,
     random: Rng,
-    members: Vec<(String, Member)>,
-    outputs: Vec<Output>,
+    members: Vec<(Reader, Member)>,
+    journal: Journal,
+    /// The number of lines that the ended members have printed.
+    ended_lines: usize,
+    /// The ended members that were killed or paused. The others have left the group properly.
+    disturbed: Vec<Reader>,
     started: usize,
     counts: Counts,
 }
 
 impl<'a> Group<'a> {
     fn new(broker: &'a Broker) -> Self {
-        let random = Rng::with_seed(number("SEED").unwrap_or(1));
-        let (members, outputs) = (Vec::new(), Vec::new());
-        Self { broker, random, members, outputs, started: 0, counts: Counts::default() }
+        Self {
+            broker,
+            random: Rng::with_seed(number("SEED").unwrap_or(1)),
+            members: Vec::new(),
+            journal: Journal::start(&[TOPIC]),
+            ended_lines: 0,
+            disturbed: Vec::new(),
+            started: 0,
+            counts: Counts::default(),
+        }
     }
 
     fn start(&mut self) {
         self.started += 1;
         let args = ["--session-timeout", "2s", "--format", "%p %o %v"];
-        let member = Member::start(self.broker, TOPIC, "proof", &args);
+        let member = Member::start(self.broker, TOPIC, GROUP, &args);
         member.id();
-        self.members.push((format!("member {}", self.started), member));
+        self.members.push((self.journal.reader(Some(GROUP)), member));
     }
 
-    /// Stores the output of a member that has ended.
-    fn store_output(&mut self, name: String, member: &Member, was_disturbed: bool) {
+    /// Adds the output of a member that has ended to the history.
+    fn store_output(&mut self, reader: Reader, member: &Member, was_disturbed: bool) {
         let output = member.output();
-        let read = output.out.iter().map(|line| Read::parse(line)).collect();
+        add_lines(&self.journal, reader, &output.out);
+        self.ended_lines += output.out.len();
         // If the machine stalls for longer than the session timeout, that has the same effect as a pause.
         let was_put_out = !was_disturbed && failed_to_commit(&output);
         self.counts.stalls += u64::from(was_put_out);
-        let was_disturbed = was_disturbed || was_put_out;
-        self.outputs.push(Output { name, was_disturbed, read });
+        self.disturbed.extend((was_disturbed || was_put_out).then_some(reader));
     }
 
     fn lines(&self) -> usize {
-        let stored: usize = self.outputs.iter().map(|output| output.read.len()).sum();
-        stored + self.members.iter().map(|(_, it)| it.output().out.len()).sum::<usize>()
+        self.ended_lines + self.members.iter().map(|(_, it)| it.output().out.len()).sum::<usize>()
+    }
+
+    /// Records may be read twice only if one of their readers was killed or paused. A member that left properly has committed
+    /// all that it printed.
+    fn forbidden<'o>(&self, overlaps: &'o [Overlap]) -> Option<&'o Overlap> {
+        overlaps.iter().find(|it| !it.readers.iter().any(|reader| self.disturbed.contains(reader)))
     }
 
     /// Kills, pauses or interrupts a random member, and starts a new one.
     fn disturb(&mut self, how: Disturbance) {
         let chosen = self.random.usize(..self.members.len());
-        let (name, mut member) = self.members.swap_remove(chosen);
+        let (reader, mut member) = self.members.swap_remove(chosen);
         match how {
             Disturbance::Kill => {
                 member.kill();
@@ -118,7 +157,7 @@ impl<'a> Group<'a> {
                 member.signal(Signal::STOP);
                 let broker = self.broker;
                 until("a paused member is put out of the group", || {
-                    (!describe(broker, "proof").to_string().contains(&id)).then_some(())
+                    (!describe(broker, GROUP).to_string().contains(&id)).then_some(())
                 });
                 member.signal(Signal::CONT);
                 // The member still believes that it owns its partitions. Its next commit is rejected, and it reports that.
@@ -131,7 +170,7 @@ impl<'a> Group<'a> {
                 self.counts.leaves += 1;
             }
         }
-        self.store_output(name, &member, how != Disturbance::Leave);
+        self.store_output(reader, &member, how != Disturbance::Leave);
         self.start();
     }
 
@@ -160,7 +199,7 @@ impl<'a> Group<'a> {
     /// Waits until all records are read and committed, then stops the members.
     fn end(&mut self, records: u64) {
         until("all is read and committed", || {
-            let described = describe(self.broker, "proof");
+            let described = describe(self.broker, GROUP);
             let partitions = described["partitions"].as_array().unwrap().iter();
             let committed: u64 = partitions.filter_map(|it| it["committed"].as_u64()).sum();
             (committed == records).then_some(())
@@ -170,9 +209,9 @@ impl<'a> Group<'a> {
 
     /// Interrupts all members, as a user would.
     fn leave(&mut self) {
-        for (name, mut member) in std::mem::take(&mut self.members) {
+        for (reader, mut member) in std::mem::take(&mut self.members) {
             assert_eq!(member.interrupt().code(), Some(0), "{:?}", member.output().err);
-            self.store_output(name, &member, false);
+            self.store_output(reader, &member, false);
         }
     }
 
@@ -180,7 +219,7 @@ impl<'a> Group<'a> {
     fn settle(&mut self, more: usize) {
         let wanted = self.lines() + more;
         until("every partition has an owner again", || {
-            let described = describe(self.broker, "proof");
+            let described = describe(self.broker, GROUP);
             let owned = owners(&described).iter().flatten().count();
             let is_over = self.lines() >= wanted || described["lag_records"] == 0;
             (described["state"] == "stable" && owned == 24 && is_over).then_some(())
@@ -208,25 +247,22 @@ async fn killed_and_paused_members_miss_nothing() {
     let mut group = Group::new(&broker);
     let publishing = Publishing::start(&broker.address, records).await;
     tokio::task::block_in_place(|| group.live_through(&publishing));
-    let published = publishing.all().await;
-    assert_eq!(published.values().sum::<u64>(), records);
+    assert_eq!(publishing.all(&group.journal).await, records);
     tokio::task::block_in_place(|| group.end(records));
-    let verdict = judge(&group.outputs, &published);
+    let history = group.journal.finish();
+    let Coverage { records: read, repeated, overlaps, .. } = coverage(&history, GROUP);
+    let longest = overlaps.iter().map(|it| it.offsets.end - it.offsets.start).max().unwrap_or(0);
     let (started, Counts { kills, pauses, leaves, stalls }) = (group.started, &group.counts);
     eprintln!(
-        "{} records read by {started} processes through {kills} kills, {pauses} pauses beyond the session, {leaves} \
-         departures and {stalls} stalls of the machine: {} missing, {} read twice in {} overlaps, at most {} at once",
-        verdict.records,
-        records - verdict.records,
-        verdict.doubled,
-        verdict.overlaps,
-        verdict.doubled_at_once_max
+        "{read} of {records} records read by {started} processes through {kills} kills, {pauses} pauses beyond the session, \
+         {leaves} departures and {stalls} stalls of the machine: {repeated} read twice in {} overlaps, at most {longest} at once",
+        overlaps.len()
     );
-    let found = &verdict.found;
-    assert!(found.is_empty(), "{:#?}", &found[..found.len().min(20)]);
-    assert_eq!(verdict.records, records);
+    assert_none(&check_strictly(&history));
+    assert_eq!(group.forbidden(&overlaps), None, "read twice without a kill or a pause");
+    assert_eq!(read as u64, records);
     assert!(*kills > 0 && *pauses > 0, "vacuous: {:?}", group.counts);
-    let is_vacuous = verdict.doubled == 0 && records >= RECORDS;
+    let is_vacuous = repeated == 0 && records >= RECORDS;
     assert!(!is_vacuous, "vacuous: no kill between reading and committing");
     // Paused members may read records twice. At most half of the members may have been paused.
     assert!(stalls * 2 <= started as u64, "vacuous: {:?} of {started}", group.counts);
@@ -248,15 +284,15 @@ async fn assignment_before_release_is_detected() {
             group.start();
             let wanted = group.lines() + 2_000;
             until("some more is read", || {
-                describe(&broker, "proof");
+                describe(&broker, GROUP);
                 (group.lines() >= wanted || publishing.is_finished()).then_some(())
             });
         }
     });
-    let published = publishing.end().await;
+    publishing.end().await;
     tokio::task::block_in_place(|| group.leave());
-    let found = judge(&group.outputs, &published).found;
-    let shown = found.iter().find(|one| one.contains("both read"));
+    let overlaps = coverage(&group.journal.finish(), GROUP).overlaps;
+    let shown = group.forbidden(&overlaps);
     eprintln!("assign-before-release is caught by: {shown:?}");
-    assert!(shown.is_some(), "no record was read by two members: {:?}", found.first());
+    assert!(shown.is_some(), "no record was read by two undisturbed members: {overlaps:?}");
 }

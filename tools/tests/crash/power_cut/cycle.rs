@@ -1,25 +1,26 @@
 //! One cycle: publish, cut the power, restart, and compare the stored records with the acknowledged ones.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::AddAssign;
 use std::sync::Arc;
 
 use fastrand::Rng;
-use thalweg_client::{Client, Record, StartAt};
+use thalweg_client::{Client, Record};
+use thalweg_test::history::ViolationKind::{Anomaly, Vanished};
+use thalweg_test::history::{Evidence, Journal, assert_none, check_strictly};
 use tokio::time::timeout;
 
-use super::history::{History, Id, RecordPosition, check_order, identify};
-use super::load::{Load, REPLICATED, SYNCED, create_topics};
+use super::load::{Load, REPLICATED, SYNCED, create_topics, identify};
+use super::progress::{Counts, Progress};
 use super::server::{Planted, Server};
 use crate::support::DEADLINE;
 use crate::support::image::Image;
 
 /// Acknowledged records before syncs are blocked. Few enough not to fill a segment, because a new segment waits for a sync.
-const BEFORE_HOLD: u64 = 200;
+const BEFORE_HOLD: usize = 200;
 
 /// Records that are sent and acknowledged while syncs are blocked.
-const AFTER_HOLD: u64 = 100;
+const AFTER_HOLD: usize = 100;
 
 /// Totals over all cycles.
 #[derive(Clone, Copy, Debug, Default)]
@@ -80,8 +81,9 @@ impl fmt::Display for Tally {
 pub async fn run(mut image: Image, seed: u64, planted: Option<&Planted>) -> Tally {
     let (data, log) = (image.mount_point().join("data"), image.beside("broker"));
     let server = Server::start(&data, &log, planted);
-    let history = Arc::new(History::new(SYNCED));
-    let in_flight_bytes = load_until_cut(&server, &image, &history, seed, planted).await;
+    let journal = Journal::start(&[SYNCED, REPLICATED]).identify_with(identify);
+    let progress = Arc::new(Progress::new(journal.clone()));
+    load_until_cut(&server, &image, &progress, seed, planted).await;
     server.kill();
     image.power_on().unwrap();
 
@@ -89,71 +91,67 @@ pub async fn run(mut image: Image, seed: u64, planted: Option<&Planted>) -> Tall
     let server = Server::start(&data, &log, None);
     let recovery_cut_bytes = server.counter("thalweg_recovery_cut_bytes_total").await;
     let client = server.client();
-    let mut read = read_all(&client, SYNCED).await;
-    read.append(&mut read_all(&client, REPLICATED).await);
-    check_order(&read);
-    let (lost, unseen) = (history.lost(SYNCED, &read), history.unseen(SYNCED, &read));
-    if planted.is_none() && !(lost.is_empty() && unseen.is_empty()) {
-        let broker = server.log();
-        panic!("seed {seed}: lost {lost:?}; read before the cut, but lost: {unseen:?}\n{broker}");
-    }
-    goes_on(&client).await;
-    drop(client);
-    server.kill();
-    Tally {
+    journal.read_to_end(&client).await;
+    let Counts { in_flight_bytes, acknowledged, seen, .. } = progress.counts();
+    let mut tally = Tally {
         cuts: 1,
         cuts_in_load: usize::from(in_flight_bytes > 0),
         in_flight_bytes,
-        acknowledged: history.acknowledged_of(SYNCED),
-        lost: lost.len(),
-        seen: history.seen_count(),
-        unseen: unseen.len(),
-        lost_unsynced: history.lost(REPLICATED, &read).len(),
+        acknowledged,
+        seen,
         recovery_cut_bytes,
+        ..Tally::default()
+    };
+    let mut found = journal.judge(check_strictly);
+    found.retain(|it| {
+        let is_synced = it.partition.topic == SYNCED;
+        match it.kind {
+            Anomaly(Evidence::Lost { .. }) if !is_synced => tally.lost_unsynced += 1,
+            Anomaly(Evidence::Lost { .. }) => tally.lost += 1,
+            // Acknowledged records that only the consumer before the cut has got.
+            Anomaly(Evidence::Skipped { next: None, count, .. }) => tally.lost += count,
+            Vanished(..) => tally.unseen += 1,
+            _ => return true,
+        }
+        is_synced && planted.is_none()
+    });
+    if !found.is_empty() {
+        eprintln!("seed {seed}; the broker's log:\n{}", server.log());
     }
+    assert_none(&found);
+    goes_on(&client).await;
+    drop(client);
+    server.kill();
+    tally
 }
 
 /// Publishes until the number of acknowledgements that the seed determines, then cuts the power while records are in flight.
 async fn load_until_cut(
     server: &Server,
     image: &Image,
-    history: &Arc<History>,
+    progress: &Arc<Progress>,
     seed: u64,
     planted: Option<&Planted>,
-) -> usize {
+) {
     let client = server.client();
     create_topics(&client).await;
-    let load = Load::start(&client, history);
+    let load = Load::start(&client, progress);
     if let Some(planted) = planted {
-        reach(history, BEFORE_HOLD, server).await;
+        reach(progress, BEFORE_HOLD, server).await;
         planted.shim.hold_syncs();
         // A sync that was already running may still store the records sent before.
-        reach(history, history.sent() + AFTER_HOLD, server).await;
+        reach(progress, progress.counts().sent + AFTER_HOLD, server).await;
     } else {
-        reach(history, Rng::with_seed(seed).u64(200..6_000), server).await;
+        reach(progress, Rng::with_seed(seed).usize(200..6_000), server).await;
     }
-    let in_flight_bytes = history.end();
+    progress.end();
     image.cut_power().unwrap();
     load.stop().await;
-    in_flight_bytes
 }
 
-async fn reach(history: &History, acknowledged: u64, server: &Server) {
-    let reached = timeout(DEADLINE, history.reaches(acknowledged)).await;
+async fn reach(progress: &Progress, acknowledged: usize, server: &Server) {
+    let reached = timeout(DEADLINE, progress.reaches(acknowledged)).await;
     assert!(reached.is_ok(), "{acknowledged} acknowledgements took too long:\n{}", server.log());
-}
-
-async fn read_all(client: &Client, topic: &'static str) -> BTreeMap<RecordPosition, Id> {
-    let builder = client.consumer().topic(topic, StartAt::Earliest).stop_at_end();
-    let mut consumer = builder.build().await.unwrap();
-    let mut read = BTreeMap::new();
-    while let Some(record) =
-        timeout(DEADLINE, consumer.next()).await.expect("no record within the deadline")
-    {
-        let (position, id) = identify(topic, &record.unwrap());
-        read.insert(position, id);
-    }
-    read
 }
 
 /// Checks that the topics accept records after the restart.

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use thalweg_client::{Client, Compression, NewTopic, Record, StartAt};
+use thalweg_client::{Client, Compression, ConsumedRecord, NewTopic, Record, StartAt};
+use thalweg_test::history::RecordId;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use super::history::{History, Id};
+use super::progress::Progress;
 
 /// A topic that acknowledges records after they are synced. It must not lose any of them.
 pub const SYNCED: &str = "synced";
@@ -24,7 +25,10 @@ const SEGMENT_BYTES: &str = "2097152";
 const MEMORY_BYTES: usize = 256 * 1024;
 
 /// The replicated topic gets at most this many records for each one that the synced topic has acknowledged.
-const UNSYNCED_SHARE: u64 = 2;
+const UNSYNCED_SHARE: usize = 2;
+
+/// The number of keys per producer.
+const KEYS: u32 = 8;
 
 const CODECS: [Compression; 5] = [
     Compression::None,
@@ -33,6 +37,21 @@ const CODECS: [Compression; 5] = [
     Compression::Lz4,
     Compression::Zstd,
 ];
+
+fn key(id: RecordId) -> String {
+    format!("{}-{}", id.producer, id.number % KEYS)
+}
+
+/// The partition of the record's key. The history needs it even if the record is never acknowledged.
+fn partition(id: RecordId) -> i32 {
+    (id.producer + id.number % KEYS).cast_signed() % PARTITIONS
+}
+
+/// The id of a record, if its key and value are exactly those of the test.
+pub fn identify(record: &ConsumedRecord) -> RecordId {
+    let id = RecordId::of(record.value.as_deref());
+    if record.key.as_deref() == Some(key(id).as_bytes()) { id } else { RecordId::UNKNOWN }
+}
 
 pub async fn create_topics(client: &Client) {
     for topic in [SYNCED, REPLICATED] {
@@ -49,16 +68,16 @@ pub struct Load {
 }
 
 impl Load {
-    pub fn start(client: &Client, history: &Arc<History>) -> Self {
+    pub fn start(client: &Client, progress: &Arc<Progress>) -> Self {
         let stop = watch::Sender::new(false);
         let mut tasks = JoinSet::new();
         let topics = CODECS.map(|codec| (SYNCED, codec)).into_iter();
         let topics = topics.chain([(REPLICATED, Compression::None)]);
         for (number, (topic, codec)) in (0..).zip(topics) {
             let publisher = Publisher { client: client.clone(), topic, number, codec };
-            tasks.spawn(publisher.run(history.clone(), stop.subscribe()));
+            tasks.spawn(publisher.run(progress.clone(), stop.subscribe()));
         }
-        tasks.spawn(follow(client.clone(), history.clone(), stop.subscribe()));
+        tasks.spawn(follow(client.clone(), progress.clone(), stop.subscribe()));
         Self { tasks, stop }
     }
 
@@ -74,36 +93,37 @@ impl Load {
 struct Publisher {
     client: Client,
     topic: &'static str,
-    number: u64,
+    number: u32,
     codec: Compression,
 }
 
 impl Publisher {
-    async fn run(self, history: Arc<History>, mut stop: watch::Receiver<bool>) {
+    async fn run(self, progress: Arc<Progress>, mut stop: watch::Receiver<bool>) {
         let builder = self.client.producer().compression(self.codec);
         let builder = builder.batch_bytes(64 * 1024).memory_bytes_max(MEMORY_BYTES);
         let producer = builder.build().await.unwrap();
         let (receipts, mut waiting) = mpsc::unbounded_channel();
-        let (topic, known) = (self.topic, history.clone());
+        let (topic, known) = (self.topic, progress.clone());
         let acknowledged = tokio::spawn(async move {
-            while let Some((id, bytes, receipt)) = waiting.recv().await {
+            while let Some((sending, bytes, receipt)) = waiting.recv().await {
                 let receipt: thalweg_client::Receipt = receipt;
                 // An error means that the record was in flight when the power was cut.
                 if let Ok(at) = receipt.await {
-                    known.acknowledged(topic, id, bytes, at);
+                    known.acknowledged(topic == SYNCED, bytes, sending, at);
                 }
             }
         });
         for number in 0.. {
-            let id = Id { producer: self.number, number };
-            let (key, value) = (id.key(), id.value());
-            history.sending(topic, &value);
-            let record = Record::to(topic).key(&key).value(&value);
+            let id = RecordId { producer: self.number, number };
+            let (key, value) = (key(id), id.value(100..1500));
+            progress.sending(topic == SYNCED, value.len());
+            let sending = progress.journal.send(topic, Some(partition(id)), id);
+            let record = Record::to(topic).partition(partition(id)).key(&key).value(&value);
             let send = async {
                 if topic == REPLICATED {
                     // Without this limit, the replicated topic would fill the disk before the synced topic has enough
                     // records.
-                    history.reaches(number / UNSYNCED_SHARE).await;
+                    progress.reaches(number as usize / UNSYNCED_SHARE).await;
                 }
                 producer.send(record).await
             };
@@ -111,7 +131,7 @@ impl Publisher {
                 biased;
                 _ = stop.wait_for(|stop| *stop) => break,
                 sent = send => match sent {
-                    Ok(receipt) => receipts.send((id, value.len(), receipt)).unwrap(),
+                    Ok(receipt) => receipts.send((sending, value.len(), receipt)).unwrap(),
                     Err(_) => break,
                 },
             }
@@ -123,14 +143,15 @@ impl Publisher {
 }
 
 /// Consumes records while they are written.
-async fn follow(client: Client, history: Arc<History>, mut stop: watch::Receiver<bool>) {
+async fn follow(client: Client, progress: Arc<Progress>, mut stop: watch::Receiver<bool>) {
     let mut consumer = client.consumer().topic(SYNCED, StartAt::Earliest).build().await.unwrap();
+    let reader = progress.journal.reader(None);
     loop {
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => break,
             record = consumer.next() => match record {
-                Some(Ok(record)) => history.seen(SYNCED, &record),
+                Some(Ok(record)) => progress.seen(reader, &record),
                 _ => break,
             },
         }

@@ -11,8 +11,8 @@
 //! did not run; with `POWER_CUT=required` it fails.
 
 mod cycle;
-mod history;
 mod load;
+mod progress;
 mod server;
 
 use std::io::Write;
