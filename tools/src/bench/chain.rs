@@ -1,6 +1,9 @@
 //! Checks that no record is missing, duplicated, reordered or changed.
 //!
 //! Each writer keeps a hash chain for each partition: a record contains the hash of its own content and of the previous hash.
+//!
+//! The checker of `thalweg_test::history` cannot serve here: it needs every sent and every read record in memory, and a run
+//! has tens of millions. This check streams, and keeps two numbers for each chain and the numbers of missing records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
