@@ -32,8 +32,8 @@ fn packages_with_unsafe_code_repeat_the_workspace_lints() {
 
 #[test]
 fn modules_use_lower_layers_only() {
-    let files = source::files(&workspace().join("broker/src"));
-    assert!(files.len() > 40, "the broker's files were not found");
+    let files = source::all();
+    demand_none(&modules::unread_packages(&files));
     demand_none(&modules::layer_order(&files));
 }
 

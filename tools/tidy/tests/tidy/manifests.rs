@@ -4,35 +4,35 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// Each package with the workspace packages that it may depend on.
-const ORDER: &[(&str, &str, &[&str])] = &[
-    ("thalweg-protocol", "protocol", &[]),
-    ("thalweg-storage", "broker/storage", &["thalweg-protocol"]),
-    ("thalweg-broker", "broker", &["thalweg-protocol", "thalweg-storage"]),
-    ("thalweg-client", "client", &["thalweg-protocol"]),
-    (
-        "thalweg",
-        "tools",
-        &["thalweg-protocol", "thalweg-storage", "thalweg-broker", "thalweg-client"],
-    ),
-    ("thalweg-test", "tools/testing", &["thalweg-broker", "thalweg-client"]),
+/// The folders of the packages, each with the packages that it may depend on, without their prefix `thalweg-`.
+const ORDER: &[(&str, &[&str])] = &[
+    ("protocol", &[]),
+    ("client", &["protocol"]),
+    ("broker/storage", &["protocol"]),
+    ("broker/base", &["protocol", "storage"]),
+    ("broker/groups", &["protocol", "storage", "base"]),
+    ("broker/cluster", &["protocol", "storage", "base"]),
+    ("broker/partition", &["protocol", "storage", "base"]),
+    ("broker", &["protocol", "storage", "base", "groups", "cluster", "partition"]),
+    ("tools/testing", &["broker", "client"]),
+    ("tools", &["protocol", "storage", "broker", "client", "test", "harness"]),
 ];
 
 /// Finds dependencies that violate this order.
 pub(crate) fn package_order(root: &Path) -> Vec<String> {
     let mut complaints = Vec::new();
-    for (name, folder, allowed) in ORDER {
+    for (folder, allowed) in ORDER {
         let manifest =
             fs::read_to_string(root.join(folder).join("Cargo.toml")).expect("a manifest");
-        complaints.extend(forbidden(name, &manifest, allowed));
+        complaints.extend(forbidden(folder, &manifest, allowed));
     }
     complaints
 }
 
 fn forbidden(name: &str, manifest: &str, allowed: &[&str]) -> Vec<String> {
     let shipped = section(manifest, "[dependencies]");
-    let ours = shipped.keys().filter(|key| key.starts_with("thalweg"));
-    ours.filter(|key| !allowed.contains(&key.as_str()))
+    let ours = shipped.keys().filter_map(|key| key.strip_prefix("thalweg-"));
+    ours.filter(|key| !allowed.contains(key))
         .map(|key| format!("{name} depends on {key}, which is above it in the order"))
         .collect()
 }
@@ -81,7 +81,7 @@ fn section(manifest: &str, header: &str) -> BTreeMap<String, String> {
 #[test]
 fn upward_dependency_is_found() {
     let manifest = "[dependencies]\nthalweg-broker.workspace = true\nbytes.workspace = true\n";
-    assert_eq!(forbidden("thalweg-client", manifest, &["thalweg-protocol"]).len(), 1);
+    assert_eq!(forbidden("client", manifest, &["protocol"]).len(), 1);
 }
 
 #[test]

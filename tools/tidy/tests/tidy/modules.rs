@@ -2,55 +2,57 @@
 
 use crate::source::Source;
 
-/// The layers of the broker's modules, from the bottom up. A module uses only itself and lower layers.
-const LAYERS: &[&[&str]] = &[
-    &["base"],
-    &["config"],
-    &["metrics", "transport"],
-    &["partition", "cluster"],
-    &["replication", "coordinator", "auth"],
-    &["api"],
-    &["frontend"],
-    &["server"],
+/// The modules of one package from the bottom up. Spaces separate the modules of a layer.
+type Layers = &'static [&'static str];
+
+/// The packages with layers inside. A module uses only itself and lower layers.
+const LAYERS: &[(&str, Layers)] = &[
+    (
+        "broker/storage/src/",
+        &[
+            "defects fs primitives",
+            "invariant invariants",
+            "open_files producer state sync",
+            "index",
+            "segment",
+            "log_dir",
+            "error",
+            "read",
+            "log",
+            "compaction",
+            "recovery",
+        ],
+    ),
+    ("broker/base/src/", &["config", "metrics transport"]),
+    ("broker/partition/src/", &["state disk", "driver", "background"]),
+    ("broker/src/", &["replication coordinator", "api", "frontend", "server"]),
 ];
 
-/// The layers of the storage crate, from the bottom up. A module uses only itself and lower layers.
-const STORAGE_LAYERS: &[&[&str]] = &[
-    &["defects", "fs", "primitives"],
-    &["open_files", "producer", "state", "sync"],
-    &["index"],
-    &["segment"],
-    &["log_dir"],
-    &["error"],
-    &["read"],
-    &["log"],
-    &["compaction"],
-    &["recovery"],
-];
-
-/// Allowed exceptions, each with its reason.
-const EXCEPTIONS: &[(&str, &str, &str)] = &[];
-
-/// Finds uses of the same or a higher layer in `broker/src` and `broker/storage/src`.
+/// Finds uses of the same or a higher layer.
 pub(crate) fn layer_order(files: &[Source]) -> Vec<String> {
-    let broker = order_in("broker/src/", LAYERS, files);
-    let storage = order_in("broker/storage/src/", STORAGE_LAYERS, files);
-    [broker, storage].concat()
+    LAYERS.iter().flat_map(|(folder, layers)| order_in(folder, layers, files)).collect()
 }
 
-fn order_in(folder: &str, layers: &[&[&str]], files: &[Source]) -> Vec<String> {
-    let layer = |module: &str| layers.iter().position(|modules| modules.contains(&module));
+/// Finds packages with layers of which no file was read.
+pub(crate) fn unread_packages(files: &[Source]) -> Vec<String> {
+    let is_read = |folder| files.iter().any(|file| file.path.starts_with(folder));
+    let unread = LAYERS.iter().filter(|(folder, _)| !is_read(folder));
+    unread.map(|(folder, _)| format!("no file of {folder} was read")).collect()
+}
+
+fn order_in(folder: &str, layers: Layers, files: &[Source]) -> Vec<String> {
+    let layer =
+        |module: &str| layers.iter().position(|layer| layer.split(' ').any(|it| it == module));
     let mut complaints = Vec::new();
-    for file in files {
+    for file in files.iter().filter(|file| !file.is_test()) {
         let Some(inside) = file.path.strip_prefix(folder) else { continue };
         let Some((module, _)) = inside.split_once('/') else { continue };
         let Some(from) = layer(module) else {
             complaints.push(format!("{}: module {module} is in no layer", file.path));
             continue;
         };
-        for used in modules_used(&file.text) {
-            let excepted = EXCEPTIONS.iter().any(|(a, b, _)| *a == module && *b == used);
-            if used != module && layer(&used).is_some_and(|to| to >= from) && !excepted {
+        for used in modules_used(file.shipped()) {
+            if used != module && layer(&used).is_some_and(|to| to >= from) {
                 complaints
                     .push(format!("{}: {module} uses {used}, which is not below it", file.path));
             }
@@ -122,10 +124,10 @@ pub(crate) fn opening_docs(files: &[Source]) -> Vec<String> {
 
 #[test]
 fn use_of_higher_or_same_layer_is_found() {
-    let up = Source::sample("broker/src/partition/a.rs", "use crate::api::Failure;");
+    let up = Source::sample("broker/src/replication/a.rs", "use crate::api::Failure;");
     let across =
-        Source::sample("broker/src/cluster/a.rs", "fn f(p: &crate::partition::Partition) {}");
-    let down = Source::sample("broker/src/api/a.rs", "use crate::partition::Partition;");
+        Source::sample("broker/src/coordinator/a.rs", "fn f(l: &crate::replication::Lag) {}");
+    let down = Source::sample("broker/src/api/a.rs", "use crate::replication::Lag;");
     let homeless = Source::sample("broker/src/attic/a.rs", "");
     assert_eq!(layer_order(&[up, across, down, homeless]).len(), 3);
 }

@@ -45,7 +45,7 @@ pub(crate) fn all() -> Vec<Source> {
 }
 
 /// The Rust files in a folder.
-pub(crate) fn files(folder: &Path) -> Vec<Source> {
+fn files(folder: &Path) -> Vec<Source> {
     read(folder, &["rs"])
 }
 
