@@ -7,10 +7,50 @@ use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
+/// The modules of `thalweg_broker` whose code lies in other packages, each with the paths under which it logs there.
+const PACKAGES: &[(&str, &[&str])] = &[
+    ("thalweg_broker::base", &["thalweg_base"]),
+    ("thalweg_broker::config", &["thalweg_base::config"]),
+    ("thalweg_broker::metrics", &["thalweg_base::metrics"]),
+    ("thalweg_broker::transport", &["thalweg_base::transport"]),
+    ("thalweg_broker::coordinator::group", &["thalweg_groups"]),
+    (
+        "thalweg_broker::cluster",
+        &["thalweg_cluster", "thalweg_cluster::log", "thalweg_cluster::metadata"],
+    ),
+    (
+        "thalweg_broker::partition",
+        &[
+            "thalweg_partition",
+            "thalweg_partition::background",
+            "thalweg_partition::disk",
+            "thalweg_partition::driver",
+        ],
+    ),
+];
+
+/// Applies the levels of `thalweg_broker` and its modules to their packages, unless these have levels of their own.
+fn with_packages(wanted: Targets) -> Targets {
+    let mut levels: Vec<_> = wanted.iter().collect();
+    // A later level for the same target wins, so the most specific target comes last.
+    levels.sort_by_key(|(target, _)| target.len());
+    let mut all = wanted.clone();
+    for (target, level) in levels {
+        for (module, paths) in PACKAGES {
+            if module.starts_with(target) {
+                all = all.with_target(paths[0], level);
+            } else if let Some(inner) = target.strip_prefix(module) {
+                all = all.with_targets(paths.iter().map(|path| (format!("{path}{inner}"), level)));
+            }
+        }
+    }
+    all.with_targets(wanted)
+}
+
 /// The log of a broker, as configured. If `log.level` is invalid, the default level applies.
 pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     // The Raft library reports normal elections as errors. `log.level` can name it to show them.
-    let wanted = format!("openraft=off,{}", config.level).parse::<Targets>();
+    let wanted = format!("openraft=off,{}", config.level).parse().map(with_packages);
     let default = || Targets::new().with_default(LevelFilter::INFO);
     let (wanted, problem) = match wanted {
         Ok(wanted) => (wanted, Ok(())),
@@ -44,4 +84,25 @@ pub(crate) fn for_clients(verbose: u8) {
         .without_time();
     let wanted = Targets::new().with_default(level).with_target("thalweg_client", library);
     tracing_subscriber::registry().with(wanted).with(lines).init();
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+
+    use super::*;
+
+    #[test]
+    fn levels_of_the_brokers_modules_apply_to_its_packages() {
+        let debugs = |levels: &str, target| {
+            with_packages(levels.parse().unwrap()).would_enable(target, &Level::DEBUG)
+        };
+        let flusher = "thalweg_partition::disk::flusher";
+        for module in ["", "::partition", "::partition::flusher"] {
+            assert!(debugs(&format!("info,thalweg_broker{module}=debug"), flusher), "{module}");
+        }
+        assert!(!debugs("info,thalweg_broker::cluster=debug", flusher));
+        assert!(!debugs("thalweg_broker::partition=info,thalweg_broker=debug", flusher));
+        assert!(!debugs("thalweg_broker=debug,thalweg_partition=info", flusher));
+    }
 }
