@@ -1,16 +1,11 @@
 //! Pauses between attempts after failures.
 
-use std::time::Duration;
+use crate::base::{Monotonic, Pauses};
 
-use crate::base::Monotonic;
+/// The first pause is short: after an election, the leader may learn its role slightly later than its followers.
+const PAUSES: Pauses = Pauses::from_millis(20, 1_000);
 
-/// The first pause. After an election, the leader may learn its role slightly later than its followers.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-
-/// The longest pause.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
-
-/// Pauses that double with each consecutive failure.
+/// The consecutive failures of one kind of call, and the pause after the last failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Backoff {
     failures: u32,
@@ -27,8 +22,7 @@ impl Backoff {
 
     /// Records a failure.
     pub(super) fn fail(&mut self, now: Monotonic) {
-        let pause = PAUSE_MIN.saturating_mul(1 << self.failures.min(16));
-        self.until = now.plus(pause.min(PAUSE_MAX));
+        self.until = now.plus(PAUSES.after(self.failures));
         self.failures = self.failures.saturating_add(1);
     }
 }

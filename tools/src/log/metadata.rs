@@ -1,37 +1,13 @@
 //! Decodes the metadata log and its snapshot: entries with their checksums, and the kinds of their records.
 
+use thalweg_broker::cluster::Record;
+
 /// The size of the file header: magic, format, two zero bytes, base index, CRC-32.
 const LOG_HEAD_BYTES: usize = 24;
 
 /// The first format in which an entry contains its time and the entry on which its change was based, and in which a snapshot
 /// identifies its last entry.
 const FORMAT_WITH_PLANS: u64 = 2;
-
-/// The numbers and names of record kinds.
-const KINDS: &[(u64, &str)] = &[
-    (1, "ClusterCreated"),
-    (2, "BrokerRegistered"),
-    (3, "BrokerFenceChanged"),
-    (4, "DirectoryRegistered"),
-    (5, "LeaderEpochsRaised"),
-    (6, "TopicCreated"),
-    (7, "PartitionsAdded"),
-    (8, "TopicConfigChanged"),
-    (9, "TopicDeleted"),
-    (10, "PartitionChanged"),
-    (11, "DirectoryAssigned"),
-    (12, "ProducerIdsReserved"),
-    (13, "MetadataVersionRaised"),
-    (14, "ControllerChanged"),
-    (15, "BrokerChanged"),
-    (16, "ClusterRecovered"),
-    (17, "TopicsGone"),
-    (18, "RequestsAnswered"),
-    (19, "VotersChanged"),
-    (20, "VotersChosen"),
-    (21, "BrokerRemoved"),
-    (24, "SicknessChanged"),
-];
 
 /// One entry of the log, or a whole snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,11 +53,13 @@ impl<'a> Cursor<'a> {
         for _ in 0..count {
             let (kind, version, length) = (self.number(2)?, self.number(2)?, self.count()?);
             self.take(length)?;
-            let name = KINDS.iter().find(|(number, _)| *number == kind).map(|(_, name)| name);
-            kinds.push(name.map_or_else(
-                || format!("unknown kind {kind} version {version}"),
-                |name| (*name).to_owned(),
-            ));
+            let name = u16::try_from(kind).ok().and_then(Record::name_of_kind);
+            kinds.push(
+                name.map_or_else(
+                    || format!("unknown kind {kind} version {version}"),
+                    str::to_owned,
+                ),
+            );
         }
         Some(kinds)
     }

@@ -57,6 +57,14 @@ macro_rules! kinds {
                 }
             }
 
+            /// The name of the kind with this number, if it is known.
+            pub const fn name_of_kind(kind: u16) -> Option<&'static str> {
+                match kind {
+                    $($kind => Some(stringify!($name)),)*
+                    _ => None,
+                }
+            }
+
             /// The first metadata version that has this kind.
             pub(crate) const fn since(&self) -> u16 {
                 match self {

@@ -2,7 +2,6 @@
 
 use std::fmt::Debug;
 use std::future::Future;
-use std::iter::successors;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +15,7 @@ use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
 };
 use openraft::{EmptyNode, Entry, EntryPayload, RaftNetwork, RaftNetworkFactory, Snapshot, Vote};
+use thalweg_base::Pauses;
 use thalweg_base::transport::PeerError;
 use thalweg_protocol::codec::DecodeError;
 use tokio::time::Instant;
@@ -39,11 +39,8 @@ const TIMED_BYTES_MAX: usize = 4 * 1024;
 /// The time for a response to a piece of a snapshot. After the last piece the receiver stores the snapshot on its disk.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The pause after a voter was unreachable. It doubles with each further time.
-const PAUSE_MIN: Duration = Duration::from_millis(50);
-
-/// The longest pause, and so the longest delay until a returned voter is found.
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// The pauses after a voter was unreachable. The longest pause is the longest delay until a returned voter is found.
+const PAUSES: Pauses = Pauses::from_millis(50, 500);
 
 /// Sends messages to voters. The implementation knows their addresses.
 pub trait VoterLink: Debug + Send + Sync + 'static {
@@ -219,7 +216,7 @@ impl RaftNetwork<Types> for RemoteVoter {
     }
 
     fn backoff(&self) -> Backoff {
-        Backoff::new(successors(Some(PAUSE_MIN), |last| Some((*last * 2).min(PAUSE_MAX))))
+        Backoff::new((0..).map(|failures| PAUSES.after(failures)))
     }
 }
 

@@ -12,18 +12,15 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::connection::PeerConnection;
 use super::open::{Candidate, Credentials, open};
-use crate::base::Tasks;
+use crate::base::{Pauses, Tasks};
 use crate::transport::PeerError;
 
 /// The time for opening a connection. That takes a lookup and four round trips, and many calls must be answered sooner, so
 /// it continues after the call that began it has ended.
 const OPENING_MAX: Duration = Duration::from_secs(4);
 
-/// The pause after the first failure. It doubles with each further one.
-const RETRY_MIN: Duration = Duration::from_millis(20);
-
-/// The longest pause, and so the longest delay until a returned broker is found.
-const RETRY_MAX: Duration = Duration::from_millis(500);
+/// The longest pause is the longest delay until a returned broker is found.
+const PAUSES: Pauses = Pauses::from_millis(20, 500);
 
 /// The result of an attempt to open a connection, once there is one.
 type Attempt = Arc<SetOnce<Result<Arc<PeerConnection>, PeerError>>>;
@@ -175,8 +172,7 @@ impl Link {
 
 /// The pause after `count` further failures. `random`, from 0 to 1, keeps several brokers from calling at the same time.
 fn pause(count: u32, random: f64) -> Duration {
-    let longest = RETRY_MIN.saturating_mul(1 << count.min(8)).min(RETRY_MAX);
-    longest.mul_f64(0.5 + random / 2.0)
+    PAUSES.after(count).mul_f64(0.5 + random / 2.0)
 }
 
 #[cfg(test)]
