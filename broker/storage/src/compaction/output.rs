@@ -89,9 +89,12 @@ impl Output {
     /// Replaces a batch by an empty one that covers its offsets.
     pub(super) fn push_empty(&mut self, first: &Segment, header: &BatchHeader) -> io::Result<()> {
         let was_empty = header.record_count == 0 && !header.is_idempotent();
-        let epochs = !planted(Defect::EmptyBatchAcrossEpochs);
+        let mut epoch = header.leader_epoch;
+        if planted(Defect::EmptyBatchAcrossEpochs) {
+            epoch = self.empty.as_ref().map_or(epoch, |empty| empty.epoch);
+        }
         if let Some(empty) = &mut self.empty
-            && (empty.epoch == header.leader_epoch || !epochs)
+            && empty.epoch == epoch
             && header.next_offset().since(empty.from) <= i64::from(i32::MAX)
         {
             empty.next = header.next_offset();
@@ -115,7 +118,10 @@ impl Output {
         self.put_empty(first)?;
         self.write_out()?;
         self.index.add_time();
-        if planted(Defect::SwapWithoutSync) { Ok(()) } else { self.file.sync() }
+        if planted(Defect::SwapWithoutSync) {
+            return Ok(());
+        }
+        self.file.sync()
     }
 
     fn put_empty(&mut self, first: &Segment) -> io::Result<()> {

@@ -72,7 +72,10 @@ pub(crate) fn plan(
     for segment in closed {
         let is_dirty = segment.end > cleaned;
         let is_young = log.now.since(segment.newest) < options.lag_ms_min;
-        let is_stable = segment.end <= log.stable_end || planted(Defect::CompactAboveStableEnd);
+        let mut is_stable = segment.end <= log.stable_end;
+        if planted(Defect::CompactAboveStableEnd) {
+            is_stable = true;
+        }
         if !is_stable || (is_dirty && is_young && !asked) {
             break;
         }

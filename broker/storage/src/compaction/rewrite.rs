@@ -226,6 +226,8 @@ fn has_expired(header: &BatchHeader, segment: &Segment, rules: &Rules<'_>) -> bo
     if planted(Defect::HorizonFromFileTime) {
         return segment.newest().plus(rules.delete_retention_ms) <= rules.now;
     }
-    let has_horizon = header.attributes.has_delete_horizon();
-    planted(Defect::DropTombstoneEarly) || (has_horizon && header.base_timestamp <= rules.now)
+    if planted(Defect::DropTombstoneEarly) {
+        return true;
+    }
+    header.attributes.has_delete_horizon() && header.base_timestamp <= rules.now
 }

@@ -184,10 +184,7 @@ fn rename_files(
 ) -> std::io::Result<()> {
     let partition_dir = chain.partition_dir;
     let sync = || partition_dir.fs.sync_folder(&partition_dir.path);
-    if !planted(Defect::RemoveBeforeSwap) {
-        new.slot().rename(&chain.path(Stage::Swap))?;
-        sync()?;
-    }
+    mark_valid(chain, new)?;
     for old in group {
         old.retire()?;
     }
@@ -201,6 +198,15 @@ fn rename_files(
     }
     partition_dir.remove_companions(|base| (chain.base..chain.end).contains(&base));
     Ok(())
+}
+
+/// Gives the new file the name with which a start completes the swap.
+fn mark_valid(chain: &FileChain<'_>, new: &Segment) -> std::io::Result<()> {
+    if planted(Defect::RemoveBeforeSwap) {
+        return Ok(());
+    }
+    new.slot().rename(&chain.path(Stage::Swap))?;
+    chain.partition_dir.fs.sync_folder(&chain.partition_dir.path)
 }
 
 #[cfg(test)]

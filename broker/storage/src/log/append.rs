@@ -129,10 +129,10 @@ impl Log {
         };
         let sent = producer_batch(batch.header());
         let Some(stored) = stored.filter(|it| producer_batch(it) == sent) else { return Ok(()) };
-        if planted(Defect::TrustRepeatedSequence)
-            || checksum_as(batch, &stored) == stored.crc
-            || batch.original() == Some(stored)
-        {
+        if planted(Defect::TrustRepeatedSequence) {
+            return Ok(());
+        }
+        if checksum_as(batch, &stored) == stored.crc || batch.original() == Some(stored) {
             return Ok(());
         }
         let repetition = Repetition::new(batch.clone(), stored, self.reader());

@@ -81,10 +81,12 @@ impl Log {
     pub(super) fn begin_at(
         &mut self,
         at: Offset,
-        start_state: Option<StartState>,
+        mut start_state: Option<StartState>,
         now: TimestampMs,
     ) -> Result<(), LogError> {
-        let mut start_state = start_state.filter(|_| !planted(Defect::ResetKeepsProducers));
+        if planted(Defect::ResetKeepsProducers) {
+            start_state = None;
+        }
         if let Some(state) = &mut start_state {
             state.producers.raise_discarded_end(self.producers.discarded_end());
         }

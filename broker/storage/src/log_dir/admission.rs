@@ -77,7 +77,10 @@ impl LogDir {
         {
             return Err(refusal);
         }
-        if closed & MARKED != 0 && !defects::planted(Defect::KeepCleanMark) {
+        if defects::planted(Defect::KeepCleanMark) {
+            return Ok(());
+        }
+        if closed & MARKED != 0 {
             self.remove_clean_mark()?;
         }
         Ok(())

@@ -32,7 +32,10 @@ pub struct RecoveryMark {
 
 impl RecoveryMark {
     pub(super) fn recovery_point(&self) -> Offset {
-        if defects::planted(Defect::CheckpointBeforeSync) { self.log_end } else { self.synced_end }
+        if defects::planted(Defect::CheckpointBeforeSync) {
+            return self.log_end;
+        }
+        self.synced_end
     }
 }
 

@@ -101,11 +101,14 @@ impl ProducerTable {
         now: TimestampMs,
     ) -> Result<SequenceCheck, SequenceError> {
         let ProducerBatch { producer, epoch, first: found, continuation, .. } = *batch;
-        let may_continue = match continuation {
+        let mut may_continue = match continuation {
             Continuation::Never => false,
             Continuation::AfterDiscard => self.discarded_end.is_some_and(|end| producer < end),
             Continuation::Always => true,
-        } || defects::planted(Defect::ForgetProducerState);
+        };
+        if defects::planted(Defect::ForgetProducerState) {
+            may_continue = true;
+        }
         if found != Sequence::FIRST && !may_continue {
             return Err(SequenceError::UnknownProducer { producer, epoch, found });
         }
@@ -238,7 +241,11 @@ impl Producer {
     fn check(&self, batch: &ProducerBatch) -> Result<SequenceCheck, SequenceError> {
         let ProducerBatch { producer, epoch, first: found, .. } = *batch;
         let current = self.epoch;
-        if epoch < current && !defects::planted(Defect::IgnoreProducerEpoch) {
+        let mut is_fenced = epoch < current;
+        if defects::planted(Defect::IgnoreProducerEpoch) {
+            is_fenced = false;
+        }
+        if is_fenced {
             return Err(SequenceError::FencedEpoch { producer, current, found: epoch });
         }
         let (Some(oldest), Some(newest)) = (self.batches.first(), self.batches.last()) else {

@@ -301,7 +301,10 @@ impl SegmentRead<'_> {
         let limit = first.position.saturating_add(bounds.bytes_max);
         let too_large = first.end() > limit && !bounds.at_least_one;
         let is_within = header.base_offset < from && is_empty_batch(header);
-        let is_shortened = bounds.is_replica && is_within && !planted(Defect::SendMergedBatchAsIs);
+        let mut is_shortened = bounds.is_replica && is_within;
+        if planted(Defect::SendMergedBatchAsIs) {
+            is_shortened = false;
+        }
         // The next segment may begin inside this batch: a reader that waited for the whole batch would wait forever.
         let is_unreadable = header.attributes.is_lost() || header.last_offset() >= end_offset;
         let is_uncommitted = header.last_offset() >= bounds.below;

@@ -36,25 +36,27 @@ impl LogReader {
         })?;
         // If another operation has failed meanwhile, the result of this sync cannot be trusted.
         self.check_online()?;
-        let late = planted(Defect::PublishEndAfterSync);
-        let pending = if late { shared.ends.begin_sync() } else { pending };
+        if planted(Defect::PublishEndAfterSync) {
+            return Ok(shared.ends.finish_sync(shared.ends.begin_sync()));
+        }
         Ok(shared.ends.finish_sync(pending))
     }
 
     fn check_online(&self) -> io::Result<()> {
+        if planted(Defect::RetryFailedSync) {
+            return Ok(());
+        }
         let offline = || io::Error::other("the log directory is offline");
-        let refuses = self.dir().is_offline() && !planted(Defect::RetryFailedSync);
-        if refuses { Err(offline()) } else { Ok(()) }
+        if self.dir().is_offline() { Err(offline()) } else { Ok(()) }
     }
 
     fn sync_files(&self) -> io::Result<()> {
         let segments = self.shared.segments.load_full();
-        let newest = segments.as_slice().len().saturating_sub(1);
-        for (place, segment) in segments.as_slice().iter().enumerate() {
-            let rolled_early = planted(Defect::RollPassesSyncedEndEarly) && place < newest;
-            if !segment.is_dirty() || rolled_early {
-                continue;
-            }
+        let mut segments = segments.as_slice();
+        if planted(Defect::RollPassesSyncedEndEarly) {
+            segments = segments.last().map_or(segments, std::slice::from_ref);
+        }
+        for segment in segments.iter().filter(|segment| segment.is_dirty()) {
             if planted(Defect::SkipSync) {
                 segment.mark_synced(segment.visible());
                 continue;

@@ -156,14 +156,11 @@ impl Row {
 pub(crate) fn decide(case: Case) -> Decision {
     let row = ROWS.iter().find(|row| row.covers(case));
     let decision = row.expect("every case has its row, as the test below shows").decision;
-    let quarantines = matches!(
-        decision,
-        Decision::QuarantineToGood
-            | Decision::QuarantineToNextSegment
-            | Decision::ResumeAtRecoveryPoint
-    );
-    if quarantines && planted(Defect::CutBelowRecoveryPoint) {
-        return Decision::TruncateTail;
+    if planted(Defect::CutBelowRecoveryPoint) {
+        use Decision::{QuarantineToGood, QuarantineToNextSegment, ResumeAtRecoveryPoint};
+        if matches!(decision, QuarantineToGood | QuarantineToNextSegment | ResumeAtRecoveryPoint) {
+            return Decision::TruncateTail;
+        }
     }
     decision
 }

@@ -60,9 +60,10 @@ impl Recovery<'_> {
             }
         }
         at.segment.publish_recovered(position);
-        if let Some(from) = at.above_from
-            && !planted(Defect::TrustCachedTail)
-        {
+        if planted(Defect::TrustCachedTail) {
+            at.above_from = None;
+        }
+        if let Some(from) = at.above_from {
             rewrite(at.file, from, position)?;
         }
         at.builder.add_time();

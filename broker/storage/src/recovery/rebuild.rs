@@ -57,12 +57,13 @@ impl Log {
         let (producers, producers_max) = (&mut self.producers, self.options.producers_max);
         let mut walked = 0;
         visit(&segments, from, log_end, |_, found| {
-            if !planted(Defect::ForgetProducerState)
-                && let Some(batch) = producer_batch(&found.header)
-            {
+            walked += found.end() - found.position;
+            if planted(Defect::ForgetProducerState) {
+                return ControlFlow::Continue(());
+            }
+            if let Some(batch) = producer_batch(&found.header) {
                 producers.record(&batch, found.header.last_offset(), now, producers_max);
             }
-            walked += found.end() - found.position;
             ControlFlow::Continue(())
         })?;
         self.since_snapshot = walked;

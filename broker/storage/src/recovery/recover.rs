@@ -96,6 +96,15 @@ pub(super) struct Progress<'a> {
     buffer: Vec<u8>,
 }
 
+impl Progress<'_> {
+    fn has_valid_checksum(&mut self, found: &LocatedBatch) -> io::Result<bool> {
+        if planted(Defect::IgnoreCrcOnRecovery) {
+            return Ok(true);
+        }
+        is_intact(self.file, found, &mut self.buffer)
+    }
+}
+
 impl<'a> Recovery<'a> {
     pub(crate) fn new(
         partition_dir: &'a Arc<PartitionDir>,
@@ -211,8 +220,7 @@ impl<'a> Recovery<'a> {
     fn accept(&mut self, at: &mut Progress<'_>, found: &LocatedBatch) -> io::Result<bool> {
         let header = &found.header;
         if header.last_offset() >= self.synced {
-            if !planted(Defect::IgnoreCrcOnRecovery) && !is_intact(at.file, found, &mut at.buffer)?
-            {
+            if !at.has_valid_checksum(found)? {
                 return Ok(false);
             }
             if self.has_damaged_epoch(at, found)? {
