@@ -42,6 +42,8 @@ defects! {
     SkipFolderSync = "skip-folder-sync",
     /// Let the synced end pass a roll before the old file is synced.
     RollPassesSyncedEndEarly = "roll-passes-synced-end-early",
+    /// Keep the synced end when the log is truncated below it.
+    KeepSyncedEnd = "keep-synced-end",
     /// Write a recovery point before everything below it is synced.
     CheckpointBeforeSync = "checkpoint-before-sync",
     /// Keep the mark of a clean stop while the log is written.
@@ -106,6 +108,8 @@ defects! {
     CommitNotOwned = "commit-not-owned",
     /// Assign a partition to its new owner before the old one has released it.
     AssignBeforeRelease = "assign-before-release",
+    /// Do not check that a partition has one owner, so that the clients of a test can see two.
+    IgnoreSecondOwner = "ignore-second-owner",
     /// Trust an earlier report of a member that has been told to revoke partitions.
     TrustStaleReport = "trust-stale-report",
     /// Revoke partitions that the member does not know, because the response was lost.
@@ -245,6 +249,8 @@ pub const fn planted(_defect: Defect) -> bool {
 }
 
 #[cfg(feature = "defects")]
+pub(crate) use switch::is_any_planted;
+#[cfg(feature = "defects")]
 pub use switch::{Guard, plant, planted};
 
 #[cfg(feature = "defects")]
@@ -290,6 +296,10 @@ mod switch {
     /// Whether the defect is active, on this thread or in the process.
     pub fn planted(defect: Defect) -> bool {
         HERE.with_borrow(|here| here.contains(&defect)) || EVERYWHERE.contains(&defect)
+    }
+
+    pub(crate) fn is_any_planted() -> bool {
+        HERE.with_borrow(|here| !here.is_empty()) || !EVERYWHERE.is_empty()
     }
 
     impl Drop for Guard {

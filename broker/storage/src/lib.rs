@@ -30,6 +30,7 @@ pub mod defects;
 mod error;
 pub mod fs;
 mod index;
+pub mod invariants;
 mod log;
 mod log_dir;
 mod open_files;

@@ -23,6 +23,8 @@ use super::active_segment::ActiveSegment;
 use super::append_error::AppendError;
 use super::options::LogOptions;
 use crate::error::LogError;
+use crate::invariant;
+use crate::invariants::Violation;
 use crate::log_dir::SegmentAppend;
 use crate::producer::{ProducerLimits, ProducerTable};
 use crate::read::{LogReader, Shared};
@@ -49,6 +51,8 @@ pub struct Log {
     pub(crate) can_preallocate: bool,
     /// Appends that had to reserve blocks or create a file themselves, because preparation came too late.
     pub(crate) unprepared_appends: u64,
+    /// The identity of the segment that was active at the last costly check of the invariants.
+    pub(crate) checked_segment: Option<u64>,
 }
 
 impl Log {
@@ -122,6 +126,50 @@ impl Log {
             last_append: segment.last_append(),
         });
         known.filter(|append| append.last_append != TimestampMs::NONE).collect()
+    }
+
+    /// Checks the invariants; the holder calls it after each change. Takes constant time, except that a debug build checks
+    /// all epochs and producers once for each new active segment, which every roll and truncation creates.
+    pub fn check_invariants(&mut self) -> Result<(), Violation> {
+        if self.shared.dir.is_offline() {
+            // A change may have failed half-way. Nothing more is written or acknowledged.
+            return Ok(());
+        }
+        let (log_start, log_end) = (self.log_start(), self.log_end());
+        let synced_end = self.shared.ends.synced_end();
+        invariant!(log_start <= log_end, "log start <= log end", log_start, log_end);
+        invariant!(synced_end <= log_end, "synced end <= log end", synced_end, log_end);
+
+        let (segments, active) = (self.shared.segments.load(), &self.active.segment);
+        let first_base = segments.get(0).map(|first| first.base_offset());
+        let active_base = active.base_offset();
+        let is_last = segments.active().is_some_and(|last| Arc::ptr_eq(last, active));
+        invariant!(is_last, "the active segment is the last segment", active_base);
+        let covers = first_base <= Some(log_start) && active_base <= log_end;
+        invariant!(covers, "segments cover the log", first_base, active_base, log_start, log_end);
+        let (written, visible) = (self.active.position, active.visible());
+        invariant!(written == visible, "all appended bytes are visible", written, visible);
+
+        let epochs = self.shared.epochs.load();
+        let latest = epochs.entries().last();
+        let is_within = latest.is_none_or(|latest| latest.start <= log_end);
+        invariant!(is_within, "start of the last epoch <= log end", latest, log_end);
+
+        let identity = Some(active.identity());
+        if cfg!(debug_assertions)
+            && std::mem::replace(&mut self.checked_segment, identity) != identity
+        {
+            for (old, new) in epochs.entries().iter().zip(epochs.entries().iter().skip(1)) {
+                invariant!(old.epoch < new.epoch && old.start < new.start, "epochs rise", old, new);
+            }
+            for producer in self.producers.ids() {
+                let last = self.producers.batches(producer).and_then(|(_, batches)| batches.last());
+                // Not the last offset: a start takes it from a header that the disk may have damaged.
+                let is_below = last.is_none_or(|last| last.base_offset() < log_end);
+                invariant!(is_below, "batches of producers < log end", producer, last, log_end);
+            }
+        }
+        Ok(())
     }
 
     /// Closes the log for a clean stop: releases unused blocks, writes indexes and producers, and syncs everything.

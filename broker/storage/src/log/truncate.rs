@@ -120,6 +120,9 @@ fn carry_out(ongoing: Vec<OngoingTruncation<'_>>, now: TimestampMs) -> Vec<Resul
     let exclusive: Vec<_> = shared.iter().map(|shared| shared.exchange()).collect();
     let mut ongoing: Vec<_> = ongoing.into_iter().map(|truncation| (truncation, Ok(()))).collect();
     for (truncation, _) in &ongoing {
+        if planted(Defect::KeepSyncedEnd) {
+            continue;
+        }
         truncation.log.shared.ends.begin_truncation(truncation.lowered().recovery_point);
     }
     lower_points(&mut ongoing);

@@ -149,6 +149,7 @@ impl Log {
             since_snapshot: 0,
             can_preallocate: true,
             unprepared_appends: 0,
+            checked_segment: None,
         }
     }
 }

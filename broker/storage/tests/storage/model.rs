@@ -163,6 +163,7 @@ impl Bench {
             985..995 => self.reopen_after_kill(),
             _ => self.append_replicated(),
         }
+        self.log.as_mut().unwrap().check_invariants().unwrap();
         self.check_ends();
     }
 

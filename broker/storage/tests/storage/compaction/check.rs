@@ -13,6 +13,7 @@ use crate::lives::{REMEMBERED, Verdict, Writer, ensure};
 impl World {
     /// Compares everything that can be read with the model.
     pub(crate) fn compare(&mut self) -> Verdict {
+        self.log().check_invariants().map_err(|violation| violation.to_string())?;
         let reader = self.reader();
         let (start, end) = (reader.log_start().get(), reader.log_end().get());
         ensure!(end == self.model.end(), "log end is {end}, not {}", self.model.end());

@@ -166,6 +166,7 @@ impl Part {
 
     /// Compares everything that can be read from the log with its expected content.
     pub(crate) fn check(&mut self) -> Verdict {
+        self.log().check_invariants().map_err(|violation| violation.to_string())?;
         let reader = self.log().reader();
         let (start, end) = (reader.log_start().get(), reader.log_end().get());
         ensure!(end == self.history.end(), "log end is {end}, not {}", self.history.end());
