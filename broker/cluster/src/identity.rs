@@ -200,8 +200,10 @@ pub fn start_role(
     // Metadata of the first release names no controller, because clusters had one broker.
     let is_own = [broker, BrokerId::NONE].contains(&image.controller());
     let is_only_voter = image.voters().only().is_some_and(|voter| voter.broker == broker);
-    let was_voter = planted(Defect::BlankVoterVotes) && image.voters().of(broker).is_some();
-    let is_voter = has_vote || is_only_voter || was_voter;
+    let mut is_voter = has_vote || is_only_voter;
+    if planted(Defect::BlankVoterVotes) {
+        is_voter |= image.voters().of(broker).is_some();
+    }
     if (is_own || is_voter) && image.recovery() < recovery {
         return Err(IdentityError::Recovered { cluster });
     }

@@ -177,7 +177,10 @@ impl Groups {
         let Some(instance) = &beat.instance else { return Ok(None) };
         let Some(holder) = group.instances.get(instance) else { return Ok(None) };
         let Some(member) = group.members.get(holder) else { return Ok(None) };
-        if !member.is_away() && !planted(Defect::TakeOverLiveInstance) {
+        if planted(Defect::TakeOverLiveInstance) {
+            return Ok(Some(Arc::clone(holder)));
+        }
+        if !member.is_away() {
             return Err(GroupError::InstanceInUse {
                 group: beat.group.clone(),
                 instance: instance.clone(),

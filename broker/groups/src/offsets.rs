@@ -126,11 +126,12 @@ impl Groups {
                 log_end,
             });
         }
-        let owns =
-            |group: &Group| group.is_owner(&commit.member, at) || planted(Defect::CommitNotOwned);
+        if planted(Defect::CommitNotOwned) {
+            return Ok(());
+        }
         if let Some(group) = group
             && !commit.member.is_empty()
-            && !owns(group)
+            && !group.is_owner(&commit.member, at)
         {
             return Err(GroupError::NotOwned {
                 name: context.name_of_partition(at),
@@ -333,8 +334,11 @@ fn check_member(
     member: &str,
     found: MemberEpoch,
 ) -> Result<(), GroupError> {
+    if planted(Defect::IgnoreMemberEpoch) {
+        return Ok(());
+    }
     // Classic members read offsets without saying who they are.
-    if member.is_empty() || !group.classic.is_empty() || planted(Defect::IgnoreMemberEpoch) {
+    if member.is_empty() || !group.classic.is_empty() {
         return Ok(());
     }
     let known = group.members.get(member).ok_or_else(|| unknown_member(name, member))?;

@@ -110,7 +110,10 @@ impl Groups {
         let epoch = group.epoch();
         let (id, member) = group.members.get_key_value(beat.member.as_str()).ok_or_else(unknown)?;
         let id = Arc::clone(id);
-        let counts = claim == EpochClaim::Current || planted(Defect::TrustStaleReport);
+        let mut counts = claim == EpochClaim::Current;
+        if planted(Defect::TrustStaleReport) {
+            counts = true;
+        }
         let reported = beat.owned.as_ref().filter(|_| counts);
         let reported: Option<Partitions> = reported.map(|owned| owned.iter().copied().collect());
         let has_released = |owned: &Partitions| !owned.touches(&member.current.revoking);
@@ -124,8 +127,10 @@ impl Groups {
         let fresh = member.current.epoch == MemberEpoch::JOIN;
         // Kafka's clients report only changes. One that never received a partition would not report its release, so repeat
         // the assignment first; but only once, because the client may be unable to use the partition.
-        let repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned))
-            && !planted(Defect::RevokeLostAssignment);
+        let mut repeats = reported.as_ref().is_some_and(|owned| member.has_missed(owned));
+        if planted(Defect::RevokeLostAssignment) {
+            repeats = false;
+        }
         let advances = (counts && !repeats) || fresh;
         let next =
             if advances { group.next(&id, member, epoch, released, context.topics) } else { None };
@@ -206,17 +211,22 @@ impl Group {
         }
         if next.revoking.is_empty() {
             let mut kept = next.assigned.shared_with(&member.target);
-            if planted(Defect::RevokeWhatStays) && kept != member.target {
-                kept = Partitions::NONE;
+            if planted(Defect::RevokeWhatStays) {
+                kept = if kept == member.target { kept } else { Partitions::NONE };
             }
             let revoking = next.assigned.minus(&kept);
             if revoking.is_empty() {
                 let is_free = |at: &TopicPartition| match self.owners.get(at) {
-                    Some(owner) => owner.member == *id || planted(Defect::AssignBeforeRelease),
+                    Some(owner) => owner.member == *id,
                     // The previous owner may not have released a partition of a deleted topic.
                     None => !topics.was_deleted(at.topic),
                 };
-                let given = member.target.iter().filter(is_free).collect();
+                let mut given = member.target.iter().filter(is_free).collect();
+                if planted(Defect::AssignBeforeRelease) {
+                    let is_given =
+                        |at: &TopicPartition| is_free(at) || self.owners.contains_key(at);
+                    given = member.target.iter().filter(is_given).collect();
+                }
                 next.assigned = next.assigned.with(&given);
             } else {
                 next.assigned = kept;
@@ -225,11 +235,11 @@ impl Group {
         }
         if next != *before || before.epoch == MemberEpoch::JOIN {
             let epoch = MemberEpoch::new(epoch.get());
-            let revokes = !next.revoking.is_empty() && next.revoking != before.revoking;
-            assert!(
-                !revokes || epoch > before.epoch || planted(Defect::RevokeWhatStays),
-                "a revocation increases the epoch"
-            );
+            let mut revokes = !next.revoking.is_empty() && next.revoking != before.revoking;
+            if planted(Defect::RevokeWhatStays) {
+                revokes = false;
+            }
+            assert!(!revokes || epoch > before.epoch, "a revocation increases the epoch");
             if epoch > before.epoch {
                 next.previous = before.epoch;
                 next.epoch = epoch;

@@ -98,11 +98,11 @@ impl Groups {
     /// Expires sessions. All requests received up to `processed_until` were processed, so sessions expire against that time.
     pub fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
         self.processed_until = processed_until;
-        let mut fenced = Vec::new();
-        if !planted(Defect::NeverFence) {
-            fenced = self.expire_members(processed_until);
-            fenced.extend(self.expire_classic(context));
+        if planted(Defect::NeverFence) {
+            return self.finish_round(context);
         }
+        let mut fenced = self.expire_members(processed_until);
+        fenced.extend(self.expire_classic(context));
         Round { fenced, ..self.finish_round(context) }
     }
 

@@ -44,11 +44,13 @@ impl Groups {
 }
 
 fn overdue(member: &Member, processed_until: Monotonic) -> Option<&'static str> {
-    let drain = member.drain.is_some_and(|drain| drain <= processed_until);
+    let mut drain = member.drain.is_some_and(|drain| drain <= processed_until);
+    if planted(Defect::WaitForDrainForEver) {
+        drain = false;
+    }
     if member.deadline <= processed_until {
         Some("no heartbeat within its session timeout")
-    } else if drain && !member.current.revoking.is_empty() && !planted(Defect::WaitForDrainForEver)
-    {
+    } else if drain && !member.current.revoking.is_empty() {
         Some("revoked partitions not released within its drain timeout")
     } else {
         None

@@ -193,7 +193,10 @@ impl Groups {
 
     /// Applies a record while the shard is being loaded.
     pub fn load(&mut self, record: Record) {
-        if record.is_tombstone() && planted(Defect::ReplaySkipsTombstones) {
+        if planted(Defect::ReplaySkipsTombstones) {
+            if !record.is_tombstone() {
+                self.replay(record);
+            }
             return;
         }
         self.replay(record);

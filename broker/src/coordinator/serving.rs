@@ -60,15 +60,18 @@ impl Serving {
     ) -> Self {
         let (rounds, written) = mpsc::channel(ROUNDS_MAX);
         let failure = WriteFailure::default();
-        let writer = Writer {
+        let mut writer = Writer {
             shard: partition.at().partition,
             partition: Arc::clone(&partition),
             leader_epoch,
             clock: Arc::clone(&options.clock),
             tasks: options.tasks.clone(),
             failure: failure.clone(),
-            append_permit: (!planted(Defect::ReadBesideWriter)).then_some(append_permit),
+            append_permit: Some(append_permit),
         };
+        if planted(Defect::ReadBesideWriter) {
+            writer.append_permit = None;
+        }
         options.tasks.spawn("group writer", &options.data, writer.run(written));
         let now = Instant::now();
         let topics = options.topics();

@@ -156,7 +156,10 @@ impl Shard {
     /// application. If it cannot be loaded, or could not be written before, they are refused with the reason.
     async fn queue_during<T>(&mut self, loading: impl Future<Output = T>) -> Option<T> {
         tokio::pin!(loading);
-        if self.failure.is_none() && !planted(Defect::AnswerWhileLoading) {
+        if planted(Defect::AnswerWhileLoading) {
+            return self.answer_during(loading, Self::refuse_while_loading).await;
+        }
+        if self.failure.is_none() {
             let load_failure = self.load_failure.clone();
             tokio::select! {
                 loaded = &mut loading => return Some(loaded),
@@ -197,22 +200,21 @@ impl Shard {
     /// beginning.
     fn refuse_while_loading(&self, job: Job) {
         let shard = self.number();
-        match job {
-            Job::Ask(request, reply) if planted(Defect::AnswerWhileLoading) => {
-                let topics = self.options.topics();
-                let counts = ShardCounts::new(Arc::clone(&self.options.totals));
-                let round = Groups::new(Arc::clone(&self.options.groups))
-                    .round(vec![*request], &self.options.context(&topics, &counts));
-                if let Some(answer) = round.answers.into_iter().next() {
-                    let _ = reply.send(answer.map_err(CoordinatorError::from));
-                }
+        let not_written = || self.failure.as_ref().map(|failure| failure.error(shard));
+        let failure = self.load_failure.error().or_else(not_written);
+        let error = failure.unwrap_or(CoordinatorError::Loading { shard });
+        if planted(Defect::AnswerWhileLoading) {
+            let Job::Ask(request, reply) = job else { return self.refuse(job, error) };
+            let topics = self.options.topics();
+            let counts = ShardCounts::new(Arc::clone(&self.options.totals));
+            let round = Groups::new(Arc::clone(&self.options.groups))
+                .round(vec![*request], &self.options.context(&topics, &counts));
+            if let Some(answer) = round.answers.into_iter().next() {
+                let _ = reply.send(answer.map_err(CoordinatorError::from));
             }
-            job => {
-                let not_written = || self.failure.as_ref().map(|failure| failure.error(shard));
-                let failure = self.load_failure.error().or_else(not_written);
-                self.refuse(job, failure.unwrap_or(CoordinatorError::Loading { shard }));
-            }
+            return;
         }
+        self.refuse(job, error);
     }
 
     #[expect(clippy::unused_self, reason = "all functions for `answer_during` have one signature")]

@@ -134,8 +134,7 @@ async fn answer(
         let committed = match commit {
             // The round may be based on one that failed, whose records are lost.
             Ok(None) => !failure.has_happened(),
-            Ok(Some(_)) if planted(Defect::AckCommitEarly) => true,
-            Ok(Some(commit)) => commit.await == Ok(Outcome::Committed),
+            Ok(Some(commit)) => is_committed(commit).await,
             Err(()) => false,
         };
         if !committed {
@@ -147,4 +146,11 @@ async fn answer(
             let _ = reply.send(answer);
         }
     }
+}
+
+async fn is_committed(commit: Commit) -> bool {
+    if planted(Defect::AckCommitEarly) {
+        return true;
+    }
+    commit.await == Ok(Outcome::Committed)
 }

@@ -150,10 +150,7 @@ fn check_members(
     }
     let joins = |member: &&IsrMember| !partition.isr.contains(&member.broker);
     for member in asked.members.iter().filter(joins) {
-        // A broker that has restarted since may have lost records that the leader saw it store.
-        if !planted(Defect::AcceptOldIncarnation) {
-            brokers::check_epoch(image, member.broker, member.broker_epoch)?;
-        }
+        check_incarnation(image, member)?;
         let may_join = |replica| trouble::may_join_isr(image, topic, partition, replica);
         if !partition.replica(member.broker).is_some_and(may_join) {
             let reason =
@@ -161,5 +158,14 @@ fn check_members(
             return Err(Refusal::Isr { partition: asked.partition, isr, reason });
         }
     }
+    Ok(())
+}
+
+/// A broker that has restarted since may have lost records that the leader saw it store.
+fn check_incarnation(image: &Image, member: &IsrMember) -> Result<(), Refusal> {
+    if planted(Defect::AcceptOldIncarnation) {
+        return Ok(());
+    }
+    brokers::check_epoch(image, member.broker, member.broker_epoch)?;
     Ok(())
 }

@@ -49,9 +49,11 @@ impl<'a> PartitionDraft<'a> {
         let left = std::mem::replace(&mut new.isr, isr);
         new.eligible.extend(left);
         let (isr, eligible) = (&new.isr, &mut new.eligible);
-        let commits = new.leader != BrokerId::NONE
-            && isr.len() >= self.topic.insync_replicas_min()
-            && !planted(Defect::KeepEligible);
+        let mut commits =
+            new.leader != BrokerId::NONE && isr.len() >= self.topic.insync_replicas_min();
+        if planted(Defect::KeepEligible) {
+            commits = false;
+        }
         eligible.retain(|one| !commits && !isr.contains(one) && !lacking.contains(one));
         eligible.sort_unstable();
         eligible.dedup();
@@ -160,11 +162,13 @@ impl<'a> PartitionDraft<'a> {
     /// may be elected after it.
     pub(super) fn lead(&mut self, broker: BrokerId) {
         self.new.leader = broker;
+        let mut commits = self.new.isr.len() >= self.topic.insync_replicas_min();
+        if planted(Defect::KeepEligible) {
+            commits = false;
+        }
         if !self.new.isr.contains(&broker) {
             self.set_isr(vec![broker], &[]);
-        } else if self.new.isr.len() >= self.topic.insync_replicas_min()
-            && !planted(Defect::KeepEligible)
-        {
+        } else if commits {
             self.new.eligible.clear();
         }
         self.new.unclean.retain(|one| *one != broker);

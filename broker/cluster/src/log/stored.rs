@@ -147,7 +147,10 @@ impl Entry {
     /// fit. Returns an error only if this broker cannot decide that, because a later release wrote the entry.
     pub(crate) fn apply(&self, image: &Image) -> Result<(Image, Effect), ReplayError> {
         let with = |records| image.with_entry(self.id.index, self.id.term, records);
-        let is_current = self.planned_on == image.changed() || planted(Defect::ApplySuperseded);
+        let mut is_current = self.planned_on == image.changed();
+        if planted(Defect::ApplySuperseded) {
+            is_current = true;
+        }
         if !is_current && self.records.iter().any(Record::affects_plans) {
             return Ok((with(&[])?, Effect::Superseded));
         }

@@ -95,8 +95,7 @@ fn next_election(node: &Node, voters: &Voters) -> Option<Monotonic> {
 async fn hold_election(node: &Node, voters: &Voters, calls: &dyn BrokerLink) {
     let state = &node.state;
     state.elections().asked(state.now());
-    let is_supported =
-        planted(Defect::ElectWithoutSupport) || is_supported(node, voters, calls).await;
+    let is_supported = is_supported(node, voters, calls).await;
     // Meanwhile this node may have supported another candidate, or the leader may be back.
     if next_election(node, voters).is_none_or(|due| due > state.now()) {
         return;
@@ -114,6 +113,9 @@ async fn hold_election(node: &Node, voters: &Voters, calls: &dyn BrokerLink) {
 /// Asks the other voters before the election. A voter that was cut off would otherwise raise the term again and again, and
 /// depose the leader when it is back.
 async fn is_supported(node: &Node, voters: &Voters, calls: &dyn BrokerLink) -> bool {
+    if planted(Defect::ElectWithoutSupport) {
+        return true;
+    }
     let Some(last) = node.state.log(RaftLog::last) else { return false };
     let ask = |voter: VoterId| async move {
         let call = ClusterCall::SupportElection { to: voter, last };

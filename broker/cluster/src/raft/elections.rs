@@ -132,7 +132,10 @@ impl Elections {
     /// keep the voter that can win from getting its vote.
     pub(super) fn support(&mut self, now: Monotonic, request: SupportRequest, random: f64) -> bool {
         let SupportRequest { own, theirs, turn } = request;
-        let has_all = theirs >= own || planted(Defect::SupportShorterLog);
+        let mut has_all = theirs >= own;
+        if planted(Defect::SupportShorterLog) {
+            has_all = true;
+        }
         let goes_first = match self.attempt {
             Attempt::Waiting => false,
             Attempt::Asking { since } => turn == 0 && now.since(since) < INSISTING_MAX,

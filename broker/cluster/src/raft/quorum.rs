@@ -90,18 +90,17 @@ impl Quorum {
     pub async fn resume(&self) -> Result<(), QuorumError> {
         let (options, image) = (&self.shared.options, self.image());
         let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
-        match run_blocking(move || RaftLog::open(&files, &folder)).await? {
-            Some(log) => self.start(log).await,
-            None if planted(Defect::BlankVoterVotes)
-                && let Some(voter) = image.voters().of(options.broker) =>
-            {
-                self.create(voter).await
-            }
-            None => match image.voters().only() {
-                // This broker stopped between the two steps of `become_first_voter`. Nobody has voted yet.
-                Some(voter) if voter.broker == options.broker => self.create(voter).await,
-                _ => Ok(()),
-            },
+        if let Some(log) = run_blocking(move || RaftLog::open(&files, &folder)).await? {
+            return self.start(log).await;
+        }
+        let mut voter = image.voters().only();
+        if planted(Defect::BlankVoterVotes) {
+            voter = image.voters().of(options.broker).or(voter);
+        }
+        match voter {
+            // This broker stopped between the two steps of `become_first_voter`. Nobody has voted yet.
+            Some(voter) if voter.broker == options.broker => self.create(voter).await,
+            _ => Ok(()),
         }
     }
 
@@ -212,8 +211,11 @@ impl Quorum {
     /// Asks a majority of the voters whether this broker still leads them. Afterwards its image includes every entry that was
     /// committed before the call.
     pub async fn confirm(&self) -> Result<(), MetadataLogError> {
-        if !self.is_in_charge() || planted(Defect::AnswerUnconfirmed) && self.leads() {
+        if !self.is_in_charge() {
             return Ok(());
+        }
+        if planted(Defect::AnswerUnconfirmed) {
+            return self.leads().then_some(()).ok_or(MetadataLogError::NotLeader);
         }
         let node = self.node().filter(|node| node.leads()).ok_or(MetadataLogError::NotLeader)?;
         let confirmed = tokio::time::timeout(CONFIRM_MAX, node.raft.ensure_linearizable());

@@ -44,9 +44,12 @@ impl MetadataLog for QuorumLog {
             let mut copy = self.quorum.copy();
             // Decided under the lock: after the first voter is named, nothing is written directly any more.
             let image = copy.image();
-            let is_cut_off = || self.quorum.leads() && !self.quorum.leads_majority();
-            if !image.voters().is_quorum() || planted(Defect::FenceWithoutMajority) && is_cut_off()
-            {
+            let mut writes_alone = !image.voters().is_quorum();
+            if planted(Defect::FenceWithoutMajority) {
+                writes_alone =
+                    writes_alone || (self.quorum.leads() && !self.quorum.leads_majority());
+            }
+            if writes_alone {
                 // A former controller may have copied that the cluster was recovered without its voters.
                 let keepers = [BrokerId::NONE, self.quorum.broker()];
                 if !keepers.contains(&image.controller()) {

@@ -76,10 +76,12 @@ impl Groups {
 
     /// Starts the sessions and the deadlines of a loaded group.
     pub(crate) fn load_classic(&mut self, name: &Name, context: &GroupContext<'_>) {
-        let generation = self.groups.get(name).and_then(|group| group.classic.generation.clone());
-        if let Some(generation) = generation.filter(|_| planted(Defect::ForgetRebalance)) {
-            let generation = StoredGeneration { is_rebalancing: false, ..generation };
-            self.write(Record::Generation(Arc::clone(name), Some(generation)));
+        if planted(Defect::ForgetRebalance) {
+            let generation = self.groups.get(name).and_then(|it| it.classic.generation.clone());
+            if let Some(generation) = generation {
+                let generation = StoredGeneration { is_rebalancing: false, ..generation };
+                self.write(Record::Generation(Arc::clone(name), Some(generation)));
+            }
         }
         let Some(group) = self.groups.get_mut(name) else { return };
         let classic = &mut group.classic;
@@ -93,7 +95,10 @@ impl Groups {
         let assigned = group.assigned_members();
         let classic = &mut group.classic;
         let is_whole = assigned.len() == classic.members.len();
-        if is_whole || classic.is_rebalancing() || planted(Defect::KeepTornAssignment) {
+        if planted(Defect::KeepTornAssignment) {
+            return;
+        }
+        if is_whole || classic.is_rebalancing() {
             return;
         }
         classic.sync_until = Some(context.now.plus(classic.rebalance_timeout()));

@@ -43,7 +43,11 @@ impl Groups {
         let classic = &known.classic;
         if let Some(instance) = instance {
             let holder = classic.holder(instance).ok_or_else(unknown)?;
-            if !member.is_empty() && **holder != *member && !planted(Defect::TakeOverLiveInstance) {
+            let mut is_replaced = !member.is_empty() && **holder != *member;
+            if planted(Defect::TakeOverLiveInstance) {
+                is_replaced = false;
+            }
+            if is_replaced {
                 return Err(GroupError::FencedInstance {
                     group: group.to_owned(),
                     instance: instance.to_owned(),
@@ -75,7 +79,11 @@ impl Groups {
             // A new member with a pending join is in no generation yet.
             return Err(GroupError::Rebalancing { group: claim.group.to_owned() });
         };
-        if claim.generation != current && !planted(Defect::IgnoreGeneration) {
+        if planted(Defect::IgnoreGeneration) {
+            member.touch(context.now);
+            return Ok((name, id));
+        }
+        if claim.generation != current {
             return Err(GroupError::WrongGeneration {
                 group: claim.group.to_owned(),
                 member: claim.member.to_owned(),

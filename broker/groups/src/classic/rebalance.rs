@@ -62,7 +62,10 @@ impl Groups {
         let Some(group) = self.groups.get_mut(name) else { return };
         let Some(rebalance) = &group.classic.rebalance else { return };
         let deadline = rebalance.began.plus(group.classic.rebalance_timeout());
-        let is_due = deadline <= now || planted(Defect::StartWithoutMembers);
+        let mut is_due = deadline <= now;
+        if planted(Defect::StartWithoutMembers) {
+            is_due = true;
+        }
         if !is_due && rebalance.delayed_until.is_some_and(|delayed| now < delayed) {
             return;
         }

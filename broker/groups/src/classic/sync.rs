@@ -142,10 +142,10 @@ impl Group {
         let protocol_type = self.classic.protocol_type().to_owned();
         let protocol = self.stored.as_ref().map_or("", |stored| &stored.assignor).to_owned();
         let member = self.classic.members.get_mut(id)?;
-        let assigned = member.assignment.as_ref();
-        let assigned = assigned.filter(|assigned| {
-            assigned.generation == generation || planted(Defect::ReturnOldAssignment)
-        });
+        let mut assigned = member.assignment.as_ref().filter(|it| it.generation == generation);
+        if planted(Defect::ReturnOldAssignment) {
+            assigned = member.assignment.as_ref();
+        }
         let assignment = assigned?.assignment.clone();
         member.must_sync = false;
         Some(Synced { protocol_type, protocol, assignment })

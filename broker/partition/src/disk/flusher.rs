@@ -139,9 +139,13 @@ impl Shared {
         partition: &dyn SyncTarget,
         result: &io::Result<Offset>,
     ) {
+        let mut is_offline = dir.is_offline();
+        if planted(Defect::RetryFailedSync) {
+            is_offline = false;
+        }
         let outcome = match result {
             // The directory has failed meanwhile, for example in a write, so acknowledge nothing.
-            Ok(_) if dir.is_offline() && !planted(Defect::RetryFailedSync) => SyncResult::Failed,
+            Ok(_) if is_offline => SyncResult::Failed,
             Ok(_) => SyncResult::Synced,
             Err(error) => {
                 self.metrics.failed();
@@ -181,9 +185,8 @@ impl Shared {
 fn sync_one(partition: &dyn SyncTarget) -> io::Result<Offset> {
     // Clear the flag before the sync reads the log end: later appends are announced again.
     partition.announced().take();
-    let mut result = partition.reader().sync();
-    if result.is_err() && planted(Defect::RetryFailedSync) {
-        result = partition.reader().sync();
+    if planted(Defect::RetryFailedSync) {
+        return partition.reader().sync().or_else(|_| partition.reader().sync());
     }
-    result
+    partition.reader().sync()
 }

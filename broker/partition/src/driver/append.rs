@@ -149,11 +149,17 @@ impl Partition {
             .map_err(|error| PartitionError::Append { name: self.to_string(), error })?;
         let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
         let end = appended.last_offset.next();
-        let mut commit = None;
+        let (mut commit, mut waits) = (None, wait);
+        if planted(Defect::AckBeforeSync) {
+            waits = false;
+        }
+        if planted(Defect::AckDuplicateEarly) {
+            waits &= !appended.duplicate;
+        }
         self.step(&Input::Appended { epoch, log_end: self.reader.log_end() }, |_| {
             // Under the replica's lock, so that the high watermark cannot pass `end` in between. A duplicate waits
             // for the commit of its original.
-            if wait && self.high_watermark() < end && !answers_early(appended.duplicate) {
+            if waits && self.high_watermark() < end {
                 commit = Some(self.waiters.wait_for_commit(end));
             }
         })?;
@@ -201,9 +207,4 @@ impl Partition {
             _ => Ok(()),
         }
     }
-}
-
-/// Whether a planted defect acknowledges before the sync, or a duplicate before its original.
-fn answers_early(duplicate: bool) -> bool {
-    planted(Defect::AckBeforeSync) || (duplicate && planted(Defect::AckDuplicateEarly))
 }

@@ -182,7 +182,11 @@ impl Partition {
         let epoch = self.check_leads(LeaderEpoch::UNCHECKED)?;
         let high_watermark = self.high_watermark();
         let before = before.unwrap_or(high_watermark);
-        if before > high_watermark && !planted(Defect::DeleteAboveHighWatermark) {
+        let mut is_committed = before <= high_watermark;
+        if planted(Defect::DeleteAboveHighWatermark) {
+            is_committed = true;
+        }
+        if !is_committed {
             return Err(PartitionError::OutOfRange {
                 name: self.to_string(),
                 offset: before,

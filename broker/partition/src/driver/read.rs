@@ -90,15 +90,16 @@ impl Partition {
     ) -> Result<Fetched, PartitionError> {
         self.check_leads(request.leader_epoch)?;
         self.check_history(request)?;
-        let high_watermark = if planted(Defect::ReadAboveHighWatermark) {
-            self.reader.log_end()
-        } else {
-            self.readable_end()
-        };
+        let mut high_watermark = self.readable_end();
+        if planted(Defect::ReadAboveHighWatermark) {
+            high_watermark = self.reader.log_end();
+        }
         let log_start = self.reader.log_start();
         // A new leader's high watermark lags at first, so consumers may have read beyond it. Let them wait.
-        let waits =
-            request.offset <= self.reader.log_end() && !planted(Defect::RefuseAboveHighWatermark);
+        let mut waits = request.offset <= self.reader.log_end();
+        if planted(Defect::RefuseAboveHighWatermark) {
+            waits = false;
+        }
         if request.offset < log_start || request.offset > high_watermark && !waits {
             return Err(PartitionError::OutOfRange {
                 name: self.to_string(),

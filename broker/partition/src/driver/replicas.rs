@@ -30,15 +30,21 @@ impl Partition {
         now: Monotonic,
     ) -> Result<HistoryCheck, PartitionError> {
         let epoch = position.leader_epoch;
-        if !planted(Defect::CountOldFetch) {
-            self.check_leads_exactly(epoch)?;
+        let mut leads = self.check_leads_exactly(epoch);
+        if planted(Defect::CountOldFetch) {
+            leads = Ok(());
         }
+        leads?;
         self.check_replica(follower.broker)?;
         // Read the ends before the epochs. Otherwise an epoch that begins in between would seem to end before its start.
         let (log_start, log_end) = (self.reader.log_start(), self.reader.log_end());
         let epochs = self.reader.epochs();
         let log = LeaderLog { log_start, log_end, epochs: &epochs };
         let mut check = log.compare(position);
+        let mut compares_deleted = log.compares_deleted(position);
+        if planted(Defect::KeepUncomparedProducers) {
+            compares_deleted = true;
+        }
         if check == HistoryCheck::Matches {
             if self.contradicts(position)? {
                 check = HistoryCheck::Contradicts;
@@ -46,10 +52,7 @@ impl Partition {
                 // Each log may have records that the other one lacks, so neither is dropped.
                 let (name, broker) = (self.to_string(), follower.broker);
                 return Err(PartitionError::BothDamaged { name, broker });
-            } else if !log.compares_deleted(position)
-                && !self.is_electable(follower.broker)?
-                && !planted(Defect::KeepUncomparedProducers)
-            {
+            } else if !compares_deleted && !self.is_electable(follower.broker)? {
                 // An electable replica has all committed records, and nothing else was deleted.
                 check = HistoryCheck::StartOver { at: log_start };
             } else if position.is_damaged
@@ -178,7 +181,11 @@ impl Partition {
         // Check again: if the role has changed during the read, the log may have been truncated.
         self.check_leads_exactly(epoch)?;
         // Check this after the read: compaction records which tombstones it removes before it removes them.
-        if self.lacks_tombstones(position) && !planted(Defect::ForgetAbsentReplicas) {
+        let mut lacks_tombstones = self.lacks_tombstones(position);
+        if planted(Defect::ForgetAbsentReplicas) {
+            lacks_tombstones = false;
+        }
+        if lacks_tombstones {
             let (name, offset) = (self.to_string(), position.log_end);
             return Err(PartitionError::TombstonesGone { name, offset });
         }

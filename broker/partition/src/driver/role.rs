@@ -116,8 +116,10 @@ impl Partition {
         // After a panic the replica commits nothing more, and its waiting requests end at their deadlines.
         let Ok(mut replica) = self.replica.lock() else { return };
         // Read the synced end under the lock: since the sync, the log may have been truncated and another leader elected.
-        let old = planted(Defect::CountOldSync);
-        let synced_end = if old { ended } else { self.reader.synced_end() };
+        let mut synced_end = self.reader.synced_end();
+        if planted(Defect::CountOldSync) {
+            synced_end = ended;
+        }
         replica.step(&Input::Synced { synced_end }, &mut effects);
         self.publish_high_watermark(&replica);
         drop(replica);
@@ -140,8 +142,10 @@ impl Partition {
         if current == LeaderEpoch::UNCHECKED {
             return Err(self.not_leader());
         }
-        if found == LeaderEpoch::UNCHECKED || found == current || planted(Defect::IgnoreLeaderEpoch)
-        {
+        if planted(Defect::IgnoreLeaderEpoch) {
+            return Ok(current);
+        }
+        if found == LeaderEpoch::UNCHECKED || found == current {
             return Ok(current);
         }
         Err(self.wrong_epoch(found, current))
@@ -185,10 +189,11 @@ impl Partition {
 
     /// Publishes the replica's high watermark, also a lower one after a truncation.
     fn publish_high_watermark(&self, replica: &Replica) {
-        if let Some(high_watermark) = replica.high_watermark()
-            && high_watermark != self.high_watermark()
-            && (high_watermark > self.high_watermark() || !planted(Defect::KeepHighWatermark))
-        {
+        let Some(mut high_watermark) = replica.high_watermark() else { return };
+        if planted(Defect::KeepHighWatermark) {
+            high_watermark = high_watermark.max(self.high_watermark());
+        }
+        if high_watermark != self.high_watermark() {
             self.high_watermark.store(high_watermark.get(), Ordering::Release);
         }
     }
@@ -198,19 +203,25 @@ impl Partition {
         for effect in effects {
             match effect {
                 Effect::AdvanceHighWatermark { to } => {
-                    let old = AtomicI64::new(to.get());
-                    let by_old = planted(Defect::AckByOldHighWatermark);
-                    let published = if by_old { &old } else { &self.high_watermark };
-                    let answered = self.waiters.committed(published);
+                    if planted(Defect::AckByOldHighWatermark) {
+                        let answered = self.waiters.committed(&AtomicI64::new(to.get()));
+                        self.traffic.acknowledged_batches.increment(answered);
+                        self.waiters.wake_readers();
+                        continue;
+                    }
+                    let answered = self.waiters.committed(&self.high_watermark);
                     self.traffic.acknowledged_batches.increment(answered);
                     self.waiters.wake_readers();
                 }
                 Effect::LogStartsChanged => self.waiters.wake_readers(),
-                Effect::FailWaiters if planted(Defect::AckOnResigning) => {
-                    self.waiters.committed(&AtomicI64::new(i64::MAX));
-                }
                 Effect::RefuseWaiters => self.waiters.not_enough_replicas(),
-                Effect::FailWaiters => self.waiters.fail(),
+                Effect::FailWaiters => {
+                    if planted(Defect::AckOnResigning) {
+                        self.waiters.committed(&AtomicI64::new(i64::MAX));
+                        continue;
+                    }
+                    self.waiters.fail();
+                }
                 Effect::ProposeIsr(proposal) => self.isr_requests.propose(self.at(), proposal),
                 Effect::ReportSynced { epoch, synced_end } => {
                     self.follower_events.synced(self.at(), epoch, synced_end);

@@ -149,8 +149,10 @@ impl Isr {
     /// The **maximal** ISR: the union of the committed and the proposed set.
     pub(crate) fn maximal(&self) -> impl Iterator<Item = BrokerId> {
         let proposed = self.proposed.iter().flat_map(|it| &it.proposal.members);
-        let is_left = planted(Defect::CommitByProposedIsr) && self.proposed.is_some();
-        let committed = if is_left { &[][..] } else { &self.committed };
+        let mut committed = self.committed.as_slice();
+        if planted(Defect::CommitByProposedIsr) {
+            committed = if self.proposed.is_some() { &[] } else { committed };
+        }
         committed.iter().copied().chain(proposed.map(|member| member.broker))
     }
 

@@ -265,8 +265,11 @@ impl Leader {
     /// Whether `broker` did not fetch for a long time before its last fetch, so that tombstones that it lacks may have been
     /// removed.
     pub fn has_returned(&self, broker: BrokerId) -> bool {
+        if planted(Defect::ForgetAbsentReplicas) {
+            return false;
+        }
         let is_it = |it: &FollowerProgress| it.broker == broker && it.has_returned();
-        self.followers.iter().any(is_it) && !planted(Defect::ForgetAbsentReplicas)
+        self.followers.iter().any(is_it)
     }
 
     /// Keeps tombstones until all followers have copied them. A follower that missed a tombstone would keep the deleted
@@ -275,8 +278,10 @@ impl Leader {
         let (log_end, silence_max) = (self.ends.log_end, self.lag_max);
         let copying =
             self.followers.iter_mut().filter_map(|it| it.copies_from(log_end, silence_max, now));
-        let copying = copying.min().filter(|_| !planted(Defect::ForgetAbsentReplicas));
-        self.tombstones_kept_from = copying.unwrap_or(Offset::new(i64::MAX));
+        self.tombstones_kept_from = copying.min().unwrap_or(Offset::new(i64::MAX));
+        if planted(Defect::ForgetAbsentReplicas) {
+            self.tombstones_kept_from = Offset::new(i64::MAX);
+        }
     }
 
     /// No replica removes tombstones at or above this offset.
@@ -312,7 +317,11 @@ impl Leader {
 
     /// Raises the high watermark to the lowest counted end of the maximal ISR.
     fn advance(&mut self, effects: &mut Vec<Effect>) {
-        if !self.has_enough_in_sync() && !planted(Defect::CommitBelowMinimum) {
+        let mut commits = self.has_enough_in_sync();
+        if planted(Defect::CommitBelowMinimum) {
+            commits = true;
+        }
+        if !commits {
             return;
         }
         let to = self.lowest_counted_end();
@@ -328,10 +337,12 @@ impl Leader {
 
     /// The lowest counted end in the maximal ISR. Includes a follower that is about to join.
     fn lowest_counted_end(&self) -> Offset {
-        let held = self.watermark_hold.map(|hold| hold.broker);
-        let counts = |broker: &_| *broker != self.me.broker && !planted(Defect::AckBeforeFollowers);
-        let others = self.isr.maximal().chain(held).filter(counts);
         let own = self.ends.counted(self.durability);
+        if planted(Defect::AckBeforeFollowers) {
+            return own;
+        }
+        let held = self.watermark_hold.map(|hold| hold.broker);
+        let others = self.isr.maximal().chain(held).filter(|broker| *broker != self.me.broker);
         others.map(|broker| self.counted(broker)).fold(own, Offset::min)
     }
 

@@ -265,10 +265,13 @@ impl Replica {
                 leader.appended(*log_end, effects);
             }
             Input::Synced { synced_end } => leader.synced(*synced_end, effects),
-            Input::FollowerFetched(progress)
-                if progress.epoch == leader.epoch() || planted(Defect::CountOldFetch) =>
-            {
-                leader.follower_fetched(progress, effects);
+            Input::FollowerFetched(progress) => {
+                if planted(Defect::CountOldFetch) {
+                    return leader.follower_fetched(progress, effects);
+                }
+                if progress.epoch == leader.epoch() {
+                    leader.follower_fetched(progress, effects);
+                }
             }
             Input::FollowerSynced { follower, epoch, synced_end, now }
                 if *epoch == leader.epoch() =>
@@ -300,7 +303,11 @@ impl Replica {
             Input::Synced { synced_end } => {
                 follower.synced(*synced_end, durability);
                 // Before the histories were compared, the report could include records that are about to be truncated.
-                if follower.is_compared() || planted(Defect::CountBeforeComparison) {
+                let mut reports = follower.is_compared();
+                if planted(Defect::CountBeforeComparison) {
+                    reports = true;
+                }
+                if reports {
                     let epoch = follower.following().epoch;
                     effects.push(Effect::ReportSynced { epoch, synced_end: *synced_end });
                 }

@@ -21,9 +21,11 @@ pub(super) const fn operations(is_wanted: bool, allowed: i32) -> i32 {
 /// The brokers that clients of this listener can use, with their addresses.
 pub(super) fn brokers<'a>(
     image: &'a Image,
-    listener: &'a str,
+    mut listener: &'a str,
 ) -> impl Iterator<Item = (&'a Broker, &'a Endpoint)> {
-    let listener = if planted(Defect::AddressOfOtherListener) { "listener-0" } else { listener };
+    if planted(Defect::AddressOfOtherListener) {
+        listener = "listener-0";
+    }
     image.live_brokers().filter_map(|broker| Some((&**broker, broker.endpoint(listener)?)))
 }
 

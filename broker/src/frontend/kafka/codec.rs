@@ -50,7 +50,10 @@ impl Codec {
             message: PhantomData,
         };
         if is_unknown_version(&header) {
-            context.version = if planted(Defect::RefuseVersionInNewer) { 3 } else { 0 };
+            context.version = 0;
+            if planted(Defect::RefuseVersionInNewer) {
+                context.version = 3;
+            }
             return Ok(refuse_version(&context.of()));
         }
         if is_old_produce(&header) {

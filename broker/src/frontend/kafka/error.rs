@@ -55,6 +55,12 @@ pub(super) fn kafka_error(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
 }
 
 fn in_produce(code: ErrorCode) -> Option<kafka::ErrorCode> {
+    if planted(Defect::RepeatInvalidBatches) {
+        let is_invalid = code == ErrorCode::InvalidRecord;
+        if is_invalid {
+            return Some(kafka::ErrorCode::CORRUPT_MESSAGE);
+        }
+    }
     Some(match code {
         // Nothing was stored, and every client tries again.
         ErrorCode::Overloaded | ErrorCode::TooManyProducers => {
@@ -62,9 +68,6 @@ fn in_produce(code: ErrorCode) -> Option<kafka::ErrorCode> {
         }
         // Clients repeat the batch after those before it.
         ErrorCode::UnknownProducer => kafka::ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
-        ErrorCode::InvalidRecord if planted(Defect::RepeatInvalidBatches) => {
-            kafka::ErrorCode::CORRUPT_MESSAGE
-        }
         // The only number in the request that may have no meaning.
         ErrorCode::MalformedRequest => kafka::ErrorCode::INVALID_REQUIRED_ACKS,
         // Internal topics.

@@ -101,7 +101,11 @@ impl FetchSession {
         if self.id == 0 || request.session_id != self.id {
             return Err(ErrorCode::FETCH_SESSION_ID_NOT_FOUND);
         }
-        if request.session_epoch != self.epoch && !planted(Defect::IgnoreSessionEpoch) {
+        let mut is_next = request.session_epoch == self.epoch;
+        if planted(Defect::IgnoreSessionEpoch) {
+            is_next = true;
+        }
+        if !is_next {
             return Err(ErrorCode::INVALID_FETCH_SESSION_EPOCH);
         }
         if has_ids != self.has_ids {
@@ -185,10 +189,11 @@ impl FetchSession {
             });
         }
         topics.retain(|topic| !topic.partitions.is_empty());
-        // Others are read first next time, so that a large backlog does not keep them waiting.
-        if !planted(Defect::StarveOtherPartitions) {
-            self.partitions.sort_by_key(|position| position.has_returned_records);
+        if planted(Defect::StarveOtherPartitions) {
+            return;
         }
+        // Others are read first next time, so that a large backlog does not keep them waiting.
+        self.partitions.sort_by_key(|position| position.has_returned_records);
     }
 }
 
@@ -218,7 +223,10 @@ impl Position {
         self.told = ends.filter(|_| !has_failed);
         self.has_returned_records =
             fetched.records.as_ref().is_some_and(|records| !records.is_empty());
-        is_new || (self.has_returned_records && !planted(Defect::OmitBacklog))
+        if planted(Defect::OmitBacklog) {
+            return is_new;
+        }
+        is_new || self.has_returned_records
     }
 }
 

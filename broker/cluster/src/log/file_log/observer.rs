@@ -98,9 +98,11 @@ impl FileMetadataLog {
     /// the disk has no space for it: blocks are held in reserve for single entries.
     fn store_as_snapshot(&mut self, new: &[NewEntry<'_>]) -> Result<bool, MetadataLogError> {
         let Some(last) = new.last() else { return Ok(false) };
-        let lacks_last = planted(Defect::SnapshotWithoutLastEntry);
-        let included = new.iter().rev().nth(usize::from(lacks_last)).unwrap_or(last);
-        let snapshot = stored::encode_snapshot(&included.image, last.entry.id);
+        let mut image = &last.image;
+        if planted(Defect::SnapshotWithoutLastEntry) {
+            image = &new.iter().rev().nth(1).unwrap_or(last).image;
+        }
+        let snapshot = stored::encode_snapshot(image, last.entry.id);
         match self.replace_files(last.entry.id.index, &snapshot) {
             Ok(()) => Ok(true),
             Err(MetadataLogError::Full { .. }) => Ok(false),

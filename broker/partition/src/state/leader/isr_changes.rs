@@ -103,12 +103,14 @@ impl Leader {
         let lacking = due(RemovalReason::MayLackRecords);
         let committed = self.isr.committed();
         let leaving = lacking.clone().filter(|it| committed.contains(&it.broker)).count();
-        let spare = (committed.len() + joining).saturating_sub(leaving + self.isr.members_min());
+        let mut spare =
+            (committed.len() + joining).saturating_sub(leaving + self.isr.members_min());
         let mut lagging: Vec<_> = due(RemovalReason::Lag).collect();
         lagging.sort_by_key(|it| Reverse(it.lag(now)));
-        if !planted(Defect::ShrinkBelowMinimum) {
-            lagging.truncate(spare);
+        if planted(Defect::ShrinkBelowMinimum) {
+            spare = lagging.len();
         }
+        lagging.truncate(spare);
         let lacking = lacking.map(|it| (it.broker, RemovalReason::MayLackRecords));
         lacking.chain(lagging.iter().map(|it| (it.broker, RemovalReason::Lag))).collect()
     }

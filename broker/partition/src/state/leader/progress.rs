@@ -116,8 +116,11 @@ impl FollowerProgress {
     }
 
     pub(super) fn is(&self, follower: Follower) -> bool {
-        let is_known = !planted(Defect::CountBeforeComparison) || self.is_compared();
-        self.broker == follower.broker && (self.broker_epoch == follower.epoch || !is_known)
+        let mut is_same_start = self.broker_epoch == follower.epoch;
+        if planted(Defect::CountBeforeComparison) {
+            is_same_start |= !self.is_compared();
+        }
+        self.broker == follower.broker && is_same_start
     }
 
     /// Applies a fetch whose history matched. Returns true for the first one of this epoch or of this incarnation.
@@ -177,8 +180,8 @@ impl FollowerProgress {
     /// leader's history, and do not count.
     pub(super) fn synced(&mut self, synced_end: Offset, now: Monotonic) {
         self.note_sync(synced_end, now);
-        if planted(Defect::CountBeforeComparison) && self.ends.is_none() {
-            self.ends = Some(Ends { log_end: synced_end, synced_end });
+        if planted(Defect::CountBeforeComparison) {
+            self.ends.get_or_insert(Ends { log_end: synced_end, synced_end });
         }
         if let Some(ends) = &mut self.ends {
             ends.synced_end = ends.synced_end.max(synced_end.min(ends.log_end));
@@ -210,14 +213,19 @@ impl FollowerProgress {
 
     /// Whether it has synced the records that were committed before it was about to join the ISR.
     pub(super) fn has_synced(&self) -> bool {
+        if planted(Defect::JoinUnsynced) {
+            return true;
+        }
         let synced_end = self.counted(Durability::Synced);
-        self.to_sync.is_some_and(|end| synced_end >= end) || planted(Defect::JoinUnsynced)
+        self.to_sync.is_some_and(|end| synced_end >= end)
     }
 
     /// The end by which it joins the ISR and stays in it.
     pub(super) fn joins_by(&self, durability: Durability) -> Offset {
-        let by_log_end = planted(Defect::JoinUnsynced);
-        self.counted(if by_log_end { Durability::Replicated } else { durability })
+        if planted(Defect::JoinUnsynced) {
+            return self.counted(Durability::Replicated);
+        }
+        self.counted(durability)
     }
 
     pub(super) const fn is_compared(&self) -> bool {
@@ -231,7 +239,10 @@ impl FollowerProgress {
     /// Compares its end with the noted one. Once it has reached that, notes the current end.
     pub(super) fn measure(&mut self, log_end: Offset, durability: Durability, now: Monotonic) {
         let counted = self.joins_by(durability);
-        let needed = if planted(Defect::LagByPresentEnd) { log_end } else { self.noted.0 };
+        let mut needed = self.noted.0;
+        if planted(Defect::LagByPresentEnd) {
+            needed = log_end;
+        }
         if !self.is_compared() || counted < needed {
             return;
         }
