@@ -3,6 +3,7 @@
 use super::{Each, Refusal};
 use crate::metadata::image::{Image, Partition, Topic};
 use crate::metadata::record::Record;
+use crate::metadata::replay_error::ReplayError;
 
 use super::partition_draft::PartitionDraft;
 
@@ -39,6 +40,17 @@ impl Plan {
             self.image = self.image.with_entry(index, term, &records)?;
             self.records.extend(records);
         }
+        Ok(())
+    }
+
+    /// Like [`add`](Self::add), for all records of a request: only together must they keep the invariants. After a refusal the
+    /// plan is unchanged.
+    pub(crate) fn add_request(&mut self, records: Vec<Record>) -> Result<(), Refusal> {
+        let mut next = Self::on(&self.image);
+        next.add(records)?;
+        next.image.check_invariants(&self.image, &next.records).map_err(ReplayError::from)?;
+        self.image = next.image;
+        self.records.append(&mut next.records);
         Ok(())
     }
 

@@ -4,6 +4,7 @@ pub(crate) mod delta;
 pub(crate) mod entry_id;
 pub(crate) mod field;
 pub(crate) mod image;
+mod invariants;
 pub(crate) mod record;
 pub(crate) mod record_error;
 pub(crate) mod replay;

@@ -4,6 +4,7 @@ use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId,
     TopicId, TopicName, TopicPartition,
 };
+use thalweg_storage::invariants::Violation;
 
 use super::image::PartitionEpoch;
 use super::record::METADATA_VERSION;
@@ -104,6 +105,9 @@ pub enum ReplayError {
         /// The record's number.
         new: u32,
     },
+    /// A planned change would violate an invariant. Stored records never cause this.
+    #[error(transparent)]
+    Invariant(#[from] Violation),
     /// These producer ids are reserved already.
     #[error("producer ids up to {new} cannot be reserved: those up to {old} are")]
     ProducerIds {

@@ -5,14 +5,16 @@ use std::fmt;
 use std::sync::Arc;
 
 use thalweg_protocol::TimestampMs;
+use thalweg_storage::invariants::Violation;
 
-use crate::controller::{Plan, Rules};
+use crate::controller::{Plan, Refusal, Rules};
 use crate::log::metadata_log::{
     MetadataLog, MetadataLogError, MetadataPart, MetadataPosition, Proposal,
 };
 use crate::metadata::entry_id::{EntryId, Term};
 use crate::metadata::image::Image;
 use crate::metadata::record::{Record, RequestsAnswered, SEVERAL_BROKERS_SINCE};
+use crate::metadata::replay_error::ReplayError;
 use crate::metadata::request_id::{AnsweredRequest, RequestId};
 use crate::metadata_error::MetadataError;
 use crate::request::{ControllerRequest, ControllerResponse};
@@ -163,9 +165,20 @@ impl ControllerCore {
 
     fn plan(&mut self, request: &ControllerRequest, plan: &mut Plan) -> RequestResult {
         tracing::debug!(request = request.name(), "metadata request");
-        let (records, response) = request.plan(plan.image(), &self.rules, &mut self.random)?;
-        plan.add(records)?;
-        Ok(response)
+        let planned = request.plan(plan.image(), &self.rules, &mut self.random);
+        let added =
+            planned.and_then(|(records, response)| plan.add_request(records).map(|()| response));
+        if let Err(Refusal::Planned(error)) = &added {
+            let violation = match error {
+                ReplayError::Invariant(violation) => violation.clone(),
+                misfit => Violation::new("planned records fit the image", misfit.to_string()),
+            };
+            tracing::error!(
+                request = request.name(),
+                "a metadata change is refused: {violation}; report this bug with the broker's log"
+            );
+        }
+        Ok(added?)
     }
 
     fn remember(&mut self, id: RequestId, result: &RequestResult) {

@@ -139,3 +139,13 @@ fn troubled_replica_is_in_the_isr_only_while_needed() {
     cluster.propose(&[1, 2, 3], &[]).unwrap();
     cluster.check(2, &[1, 2], &[]);
 }
+
+#[test]
+fn change_that_violates_an_invariant_is_refused() {
+    let mut cluster = Cluster::with_partition(&[]);
+    let _planted = plant(Defect::KeepEligible);
+    let refusal = cluster.propose(&[1, 2], &[]).unwrap_err().to_string();
+    assert!(refusal.contains("an ISR that commits ends eligibility"), "{refusal}");
+    cluster.check(2, &[1, 2, 3], &[]);
+    cluster.create(new_topic("other", 1, 3));
+}

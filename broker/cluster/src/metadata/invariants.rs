@@ -1,0 +1,58 @@
+//! The invariants that the controller checks before it commits a change.
+//!
+//! Every broker checks the form of each record in `replay.rs`, where a stricter rule could keep stored metadata from opening.
+//! The rules here concern only the planned change, so a state that an earlier release has left blocks no request.
+
+use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_storage::invariant;
+use thalweg_storage::invariants::Violation;
+
+use super::image::{Image, Partition, Topic};
+use super::record::{Record, SEVERAL_BROKERS_SINCE};
+
+impl Image {
+    /// Checks what `records` have changed since `before`. A debug build also checks the totals if topics have changed.
+    pub(crate) fn check_invariants(
+        &self,
+        before: &Self,
+        records: &[Record],
+    ) -> Result<(), Violation> {
+        // The first version has neither eligible replicas nor unclean epochs.
+        let has_lists = before.metadata_version >= SEVERAL_BROKERS_SINCE;
+        for record in records.iter().filter(|_| has_lists) {
+            let Record::PartitionChanged(changed) = record else { continue };
+            let at = TopicPartition::new(changed.topic, changed.partition);
+            if let (Some(topic), Some(old), Some(new)) =
+                (self.topic(at.topic), before.partition(at), self.partition(at))
+            {
+                check_change(topic, old, new)?;
+            }
+        }
+        if cfg!(debug_assertions) && self.partition_count != before.partition_count {
+            let partitions = self.topics.values().map(|topic| topic.partitions.len()).sum();
+            let counted = (self.topics.len(), partitions);
+            let totals = (self.names.len(), self.partition_count);
+            invariant!(
+                totals == counted,
+                "topics and partitions add up to their totals",
+                totals,
+                counted
+            );
+        }
+        Ok(())
+    }
+}
+
+/// Checks that every replica that may be elected still has all committed records.
+fn check_change(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), Violation> {
+    let name = &topic.name;
+    if old.leader == BrokerId::NONE && new.unclean_epoch == old.unclean_epoch {
+        let were_electable = new.isr.iter().chain(&new.eligible).all(|it| old.is_electable(*it));
+        invariant!(were_electable, "only a leader makes a replica electable", name, old, new);
+    }
+    let commits = new.leader != BrokerId::NONE && new.isr.len() >= topic.insync_replicas_min();
+    if commits && (new.leader != old.leader || new.isr != old.isr) {
+        invariant!(new.eligible.is_empty(), "an ISR that commits ends eligibility", name, old, new);
+    }
+    Ok(())
+}
