@@ -13,6 +13,7 @@ mod client_info;
 mod describe;
 mod error;
 mod figures;
+mod invariants;
 mod kind;
 mod limits;
 mod member;

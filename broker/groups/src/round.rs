@@ -12,7 +12,7 @@ use crate::request::{Answer, GroupState, Heartbeat, PendingId, Request};
 use crate::sessions::Fenced;
 use crate::state::Groups;
 
-/// The result of a round.
+/// The result of a round. It must be discarded if the groups have a [violation](Groups::violation).
 #[derive(Debug, Default)]
 pub struct Round {
     /// The records to write, in order. They are already applied to the groups.
@@ -117,6 +117,7 @@ impl Groups {
     pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
         self.expire_offsets(context.wall);
         self.expire_topics(context);
+        self.check_totals();
         self.finish_round(context)
     }
 }

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use thalweg_base::Monotonic;
 use thalweg_protocol::{GroupEpoch, MemberEpoch, TimestampMs, TopicId, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariants::Violation;
 
 use crate::classic::{Classic, ClassicMember, ReservedIds};
 use crate::figures::Figures;
@@ -53,6 +54,7 @@ pub struct Groups {
     pub(crate) offset_topics: HashMap<TopicId, OffsetTopic>,
     /// The times since which topics with offsets are missing.
     pub(crate) absent: HashMap<TopicId, Monotonic>,
+    pub(crate) violation: Option<Violation>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -163,6 +165,7 @@ impl Groups {
             patterns: Patterns::default(),
             offset_topics: HashMap::new(),
             absent: HashMap::new(),
+            violation: None,
         }
     }
 
@@ -224,6 +227,7 @@ impl Groups {
             self.dirty.insert(name);
         }
         self.settle(context);
+        self.check_totals();
         std::mem::take(&mut self.written)
     }
 
@@ -260,6 +264,9 @@ impl Groups {
 
     /// Applies a record and adds it to the records to write.
     pub(crate) fn write(&mut self, record: Record) {
+        if self.violation.is_none() {
+            self.violation = self.check_invariants(&record).err();
+        }
         self.replay(record.clone());
         self.written.push(record);
     }

@@ -30,7 +30,7 @@ pub enum CoordinatorError {
     NoDirectory { code: ErrorCode, reason: String },
     /// The shard's worker has panicked repeatedly. A restart of the broker or another leader is needed.
     #[error(
-        "shard {shard} of __consumer_offsets: its worker has panicked too often; see the broker's log and restart it"
+        "shard {shard} of __consumer_offsets: its worker has panicked too often, or violated invariants; see the broker's log and restart it"
     )]
     GivenUp { shard: PartitionIndex },
     /// No broker coordinates the group.

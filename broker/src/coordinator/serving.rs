@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariants::Violation;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -45,6 +46,8 @@ pub(super) struct Serving {
 pub(super) enum Ended {
     /// A record could not be written.
     Failed(WriteFailure),
+    /// The groups have violated an invariant. Nothing of that round was written or answered.
+    Violated(Violation),
     /// The shard is no longer led here.
     Stopped,
 }
@@ -129,6 +132,9 @@ impl Serving {
     ) -> Ended {
         let mut jobs = Vec::with_capacity(ROUND_MAX);
         loop {
+            if let Some(violation) = self.groups.violation() {
+                return Ended::Violated(violation.clone());
+            }
             let has_groups = self.groups.has_deadlines();
             let next_tick = self.next_tick;
             tokio::select! {
@@ -220,6 +226,10 @@ impl Serving {
 
     /// Passes a round to the writer. Waits while too many rounds are being written.
     async fn write(&mut self, round: Round, replies: Vec<Reply>) {
+        if self.groups.violation().is_some() {
+            // The replies are dropped, so the clients are asked to repeat their requests.
+            return;
+        }
         for fenced in &round.fenced {
             tracing::info!(group = %fenced.group, member = %fenced.member, reason = fenced.reason, "a member was fenced");
         }

@@ -3,8 +3,8 @@
 //! ```text
 //! Loading -> Serving:  the log was read to its end, and all of it is committed; requests have waited in the queue
 //! Serving -> Loading:  a record could not be written, so the state in memory may be wrong
-//! Serving -> Loading:  the worker has panicked, but not too often
-//! any     -> Given up: it has panicked too often; requests get an error, and the broker is not ready
+//! Serving -> Loading:  the worker has panicked or violated an invariant, but not too often
+//! any     -> Given up: that has happened too often; requests get an error, and the broker is not ready
 //! any     -> gone:     this broker no longer leads the partition
 //! ```
 //! Each shard has a worker on the control runtime, which loads the log and then processes requests (`serving.rs`).
@@ -16,6 +16,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{LeaderEpoch, PartitionIndex, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariants::Violation;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -104,7 +105,7 @@ impl Shard {
     pub(super) async fn run(mut self) {
         let (tasks, clock) = (self.options.tasks.clone(), Arc::clone(&self.options.clock));
         let mut restarts = Restarts::default();
-        while tasks.watch("group shard", self.work()).await.is_none() {
+        while tasks.watch("group shard", self.work()).await != Some(Ok(())) {
             self.options.metrics.reloads.increment(1);
             if !restarts.may_after_panic(clock.now()) {
                 return self.give_up().await;
@@ -116,19 +117,24 @@ impl Shard {
         }
     }
 
-    async fn work(&mut self) {
+    async fn work(&mut self) -> Result<(), Violation> {
         let stop = self.stop.clone();
         while !stop.is_cancelled() {
-            let Some(mut serving) = self.load().await else { return };
+            let Some(mut serving) = self.load().await else { break };
             self.failure = None;
             match serving.run(&mut self.jobs, &stop).await {
-                Ended::Stopped => return,
+                Ended::Stopped => break,
+                Ended::Violated(violation) => {
+                    tracing::error!(shard = %self.number(), "a shard of __consumer_offsets drops its state: {violation}; report this bug with the broker's log");
+                    return Err(violation);
+                }
                 Ended::Failed(failure) => {
                     self.failure = Some(failure);
                     self.options.metrics.reloads.increment(1);
                 }
             }
         }
+        Ok(())
     }
 
     /// Loads the shard. `None` if it is no longer led here.
@@ -174,7 +180,7 @@ impl Shard {
     async fn give_up(&mut self) {
         let (part, shard) = (self.load_failure.part(), self.number());
         self.options.readiness.not_ready(&part, CoordinatorError::GivenUp { shard }.to_string());
-        tracing::error!(%shard, "a shard of __consumer_offsets is given up, because its worker has panicked too often");
+        tracing::error!(%shard, "a shard of __consumer_offsets is given up, because its worker has panicked too often, or violated invariants");
         let given_up = |this: &Self, job| this.refuse(job, CoordinatorError::GivenUp { shard });
         self.answer_during(std::future::pending::<()>(), given_up).await;
         self.options.readiness.ready(&part);

@@ -273,7 +273,7 @@ async fn killed_and_paused_members_miss_nothing() {
 async fn assignment_before_release_is_detected() {
     let _turn = Turn::take();
     let folder = tempfile::tempdir().unwrap();
-    let broker = broker(&folder, Some("assign-before-release"));
+    let broker = broker(&folder, Some("assign-before-release,ignore-second-owner"));
     let mut group = Group::new(&broker);
     // More records than the members can read, so that new members always join busy ones.
     let publishing = Publishing::start(&broker.address, 20 * RECORDS).await;

@@ -1,0 +1,94 @@
+//! Checks the invariants of groups.
+//!
+//! A step is one record. The checks concern what the record changes, not the state before it: a shard that was loaded
+//! with skipped damage may contradict itself, and must be able to continue.
+
+use thalweg_protocol::TopicPartition;
+use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariant;
+use thalweg_storage::invariants::Violation;
+
+use crate::record::Record;
+use crate::state::{Group, Groups};
+use crate::stored::Current;
+
+impl Groups {
+    /// The first violated invariant. If there is one, no record of the last round may be written, none of its responses may
+    /// be sent, and these groups must be dropped.
+    pub const fn violation(&self) -> Option<&Violation> {
+        self.violation.as_ref()
+    }
+
+    /// Checks a new record before it is applied.
+    pub(crate) fn check_invariants(&self, record: &Record) -> Result<(), Violation> {
+        let name = record.group();
+        let Some(group) = self.groups.get(name) else { return Ok(()) };
+        match record {
+            Record::Group(_, Some(stored)) => {
+                let (old, new) = (group.epoch(), stored.epoch);
+                invariant!(new >= old, "a group's epoch never falls", name, old, new);
+            }
+            Record::Group(_, None) => {
+                let members = group.members.len() + group.classic.members.len();
+                let offsets = group.offsets.len();
+                invariant!(
+                    members + offsets == 0,
+                    "only an empty group ends",
+                    name,
+                    members,
+                    offsets
+                );
+            }
+            Record::Current(_, member, Some(current)) => {
+                check_owners(name, group, member, current)?
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// In a debug build, compares the totals and owners with the members. Takes as long as a look at all groups.
+    pub(crate) fn check_totals(&mut self) {
+        if cfg!(debug_assertions) && self.violation.is_none() {
+            self.violation = self.compare_totals().err();
+        }
+    }
+
+    fn compare_totals(&self) -> Result<(), Violation> {
+        let mut counted = (0, 0);
+        for (name, group) in &self.groups {
+            counted.0 += group.members.len() + group.classic.members.len();
+            counted.1 += group.offsets.len();
+            for (partition, owner) in &group.owners {
+                let member = group.members.get(&owner.member);
+                let owns = member.is_some_and(|member| has(&member.current, *partition));
+                invariant!(owns, "an owner has its partition", name, partition, owner);
+            }
+        }
+        let totals = (self.members, self.offset_topics.values().map(|topic| topic.offsets).sum());
+        invariant!(
+            totals == counted,
+            "members and offsets add up to their totals",
+            totals,
+            counted
+        );
+        Ok(())
+    }
+}
+
+/// Checks that `member` gains no partition that another member has not released.
+fn check_owners(name: &str, group: &Group, member: &str, new: &Current) -> Result<(), Violation> {
+    if planted(Defect::IgnoreSecondOwner) {
+        return Ok(());
+    }
+    let old = group.members.get(member).map(|member| &member.current);
+    for partition in new.assigned.iter().filter(|at| !old.is_some_and(|old| has(old, *at))) {
+        let owner = group.owners.get(&partition);
+        invariant!(owner.is_none(), "a partition has one owner", name, partition, owner, member);
+    }
+    Ok(())
+}
+
+fn has(current: &Current, partition: TopicPartition) -> bool {
+    current.assigned.contains(partition) || current.revoking.contains(partition)
+}
