@@ -350,6 +350,33 @@ tests:
               summary: 'A task of broker one has panicked.'
               description: 'Each panic is a defect of the broker.'
 
+  - name: ThalwegInvariantViolated is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_invariant_violations_total{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegInvariantViolated
+        exp_alerts: []
+
+  - name: ThalwegInvariantViolated rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_invariant_violations_total{job="thalweg",instance="one"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegInvariantViolated
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one has violated an invariant.'
+              description: 'This is a defect of the broker. Its log names the affected partition, shard or request.'
+
   - name: ThalwegProduceSlow is silent
     interval: 1m
     input_series:

@@ -104,6 +104,14 @@ groups:
           summary: 'A task of broker {{ $labels.instance }} has panicked.'
           description: 'Each panic is a defect of the broker.'
 
+      - alert: ThalwegInvariantViolated
+        expr: 'thalweg_invariant_violations_total > 0'
+        labels:
+          severity: page
+        annotations:
+          summary: 'Broker {{ $labels.instance }} has violated an invariant.'
+          description: 'This is a defect of the broker. Its log names the affected partition, shard or request.'
+
       - alert: ThalwegProduceSlow
         expr: 'histogram_quantile(0.99, sum by (job, instance, le) (rate(thalweg_request_seconds_bucket{request="produce"}[5m]))) > 0.5'
         for: 10m

@@ -11,7 +11,7 @@ use thalweg_protocol::{
     BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition,
 };
 use thalweg_storage::EpochEnd;
-use thalweg_storage::defects::Defect;
+use thalweg_storage::defects::{Defect, plant};
 
 use self::caught::assert_caught;
 use self::node::{NOW, Node, leadership};
@@ -506,6 +506,42 @@ fn leader_that_resigns_acknowledges_nothing() {
     let mut commit = leader.append(0).unwrap().commit.expect("it is not synced");
     leader.follow(&other, 2);
     assert_eq!(commit.try_recv(), Ok(Outcome::Unknown));
+}
+
+/// Checks that the replica refuses requests and roles, names the invariant, and tells no leader what it has.
+fn assert_offline(node: &Node, invariant: &str) {
+    let role = node.partition.lead(&leadership(9, 0, &[1, 2]), node.now());
+    for error in [node.append(9).unwrap_err(), read(node, 0).unwrap_err(), role.unwrap_err()] {
+        assert_eq!(error.code(), ErrorCode::StorageOffline);
+        assert!(error.to_string().contains(invariant), "{error}");
+    }
+    assert_eq!(node.partition.position().leader_epoch, LeaderEpoch::UNCHECKED);
+    let other = node.sole_replica(Durability::Replicated);
+    let batch = node.batch(ProducerId::new(9), 0, b"a record").unwrap();
+    assert!(other.append(&batch, LeaderEpoch::UNCHECKED, true, NOW).unwrap().commit.is_none());
+}
+
+#[test]
+fn replica_that_violates_an_invariant_goes_offline() {
+    let leader = Node::new(1, Durability::Synced);
+    let with_isr = |epoch, isr| Leadership { insync_replicas_min: 2, ..leadership(1, epoch, isr) };
+    leader.lead_by(&with_isr(0, &[1, 2]));
+    let mut commit = leader.append(0).unwrap().commit.unwrap();
+    leader.sync();
+    let _planted = plant(Defect::CommitBelowMinimum);
+    leader.partition.lead(&with_isr(1, &[1]), leader.now()).unwrap_err();
+    assert_eq!((commit.try_recv(), leader.high_watermark()), (Ok(Outcome::Unknown), 0));
+    assert_offline(&leader, "a commit needs min.insync.replicas");
+}
+
+#[test]
+fn log_that_violates_an_invariant_goes_offline() {
+    let (_, follower) = diverged(Durability::Synced);
+    follower.sync();
+    let _planted = plant(Defect::KeepSyncedEnd);
+    let end = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::new(1) };
+    follower.partition.truncate_to(LeaderEpoch::new(2), end, NOW).unwrap_err();
+    assert_offline(&follower, "\"synced end <= log end\" is violated (synced_end: ");
 }
 
 #[test]

@@ -7,6 +7,7 @@
 //! ```
 //!
 //! A damaged member of the ISR stays in it: all its other records remain a copy, also for the repair of other replicas.
+//! A replica that a bug has taken offline is not repaired, but its leadership is handed over.
 
 mod attempt;
 
@@ -97,7 +98,9 @@ impl Healer {
         let mut damaged = 0;
         for partition in options.table.online() {
             let ranges = partition.damage().len();
-            if ranges > 0 {
+            if partition.offline_reason().is_some() {
+                self.look_at_offline(partition, now);
+            } else if ranges > 0 {
                 damaged += 1;
                 self.look_at_damaged(partition, ranges, now);
             } else if self.cases.contains_key(&partition.at()) {
@@ -105,6 +108,28 @@ impl Healer {
             }
         }
         options.metrics.damaged_replicas.set(amount(damaged));
+    }
+
+    /// Has another in-sync replica elected. Tries them in turn, because the same bug may stop the first one.
+    fn look_at_offline(&mut self, partition: Arc<Partition>, now: Monotonic) {
+        let case = self.cases.entry(partition.at()).or_default();
+        if case.is_running || now < case.next_attempt || self.running.len() >= RUNNING_MAX {
+            return;
+        }
+        let successors = self.repairer.successors(&partition);
+        let turn = (case.attempts as usize).checked_rem(successors.len());
+        let Some(&successor) = turn.and_then(|turn| successors.get(turn)) else { return };
+        case.is_running = true;
+        self.elect(partition, successor);
+    }
+
+    fn elect(&self, partition: Arc<Partition>, leader: BrokerId) {
+        let repairer = Arc::clone(&self.repairer);
+        let election = async move {
+            repairer.elect(&partition, leader).await;
+            (partition, Attempted::default())
+        };
+        self.running.push(election.boxed());
     }
 
     fn look_at_damaged(&mut self, partition: Arc<Partition>, ranges: usize, now: Monotonic) {
@@ -150,12 +175,7 @@ impl Healer {
         } else if intact_for >= HAND_BACK_AFTER && self.running.len() < RUNNING_MAX {
             case.is_running = true;
             case.has_handed_over = false;
-            let repairer = Arc::clone(&self.repairer);
-            let hand_back = async move {
-                repairer.elect(&partition, BrokerId::NONE).await;
-                (partition, Attempted::default())
-            };
-            self.running.push(hand_back.boxed());
+            self.elect(partition, BrokerId::NONE);
         }
     }
 

@@ -42,6 +42,7 @@ pub struct BrokerMetrics {
     /// 0 or 1.
     pub ready: Gauge,
     pub task_panics: Counter,
+    pub invariant_violations: Counter,
     /// Of the whole cluster.
     pub topics: Gauge,
     pub partitions_leading: Gauge,
@@ -132,6 +133,7 @@ impl BrokerMetrics {
         Self {
             ready: registry.gauge(names::READY, &[]),
             task_panics: registry.counter(names::TASK_PANICS, &[]),
+            invariant_violations: registry.counter(names::INVARIANT_VIOLATIONS, &[]),
             topics: registry.gauge(names::TOPICS, &[]),
             partitions_leading: partitions("leading"),
             partitions_following: partitions("following"),

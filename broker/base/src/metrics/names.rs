@@ -103,6 +103,8 @@ metrics! {
         "1 when the broker is ready, 0 when /readyz gives reasons why not.";
     TASK_PANICS = Counter, "thalweg_task_panics_total", Count, [],
         "Tasks and threads that ended by a panic: each one is a defect.";
+    INVARIANT_VIOLATIONS = Counter, "thalweg_invariant_violations_total", Count, [],
+        "Violated invariants of replicas, logs, groups and metadata: each one is a defect, and the log names it.";
     TOPICS = Gauge, "thalweg_topics", Count, [], "Topics in the cluster.";
     PARTITIONS = Gauge, "thalweg_partitions", Count, ["state"],
         "Replicas on this broker, each in one state; those that are read-only may lead, too.";

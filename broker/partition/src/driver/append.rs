@@ -148,6 +148,7 @@ impl Partition {
             .append(batch, epoch, now)
             .map_err(|error| PartitionError::Append { name: self.to_string(), error })?;
         let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
+        log.check()?;
         let end = appended.last_offset.next();
         let (mut commit, mut waits) = (None, wait);
         if planted(Defect::AckBeforeSync) {

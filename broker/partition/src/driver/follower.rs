@@ -73,6 +73,7 @@ impl Partition {
         let appended = append(log);
         let has_grown = log.log_end() > log_end;
         let (wants_preparation, made) = (log.wants_preparation(), log.take_unprepared_appends());
+        guard.check()?;
         // Run this step even after an error: the batches before the failed one are in the log.
         self.step(&Input::Fetched { log: self.log_state(), leaders }, |replica| {
             let has_caught_up = replica.follower().is_some_and(FollowerState::has_caught_up);

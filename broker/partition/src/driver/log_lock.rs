@@ -16,18 +16,48 @@ use crate::error::PartitionError;
 /// The pause between two attempts to lock the log for a new role.
 const LOCK_RETRY: Duration = Duration::from_micros(100);
 
-/// The locked log; `None` once it is closed.
+/// The locked log; `None` once it is closed. Checks the invariants of a changed log before it is unlocked.
 #[derive(Debug)]
 pub(crate) struct LockedLog<'a> {
     log: MutexGuard<'a, Option<Log>>,
+    partition: &'a Partition,
+    /// Whether the log may have changed since the last check.
+    is_changed: bool,
     _operation: Operation<'a>,
+}
+
+impl<'a> LockedLog<'a> {
+    fn new(
+        partition: &'a Partition,
+        log: MutexGuard<'a, Option<Log>>,
+        operation: Operation<'a>,
+    ) -> Result<Self, PartitionError> {
+        partition.check_online()?;
+        Ok(Self { log, partition, is_changed: false, _operation: operation })
+    }
+
+    /// Takes the partition offline if the log violates an invariant. Appends call this before their records count.
+    pub(crate) fn check(&mut self) -> Result<(), PartitionError> {
+        let is_changed = std::mem::take(&mut self.is_changed);
+        let Some(log) = self.log.as_mut().filter(|_| is_changed) else { return Ok(()) };
+        log.check_invariants().map_err(|violation| self.partition.violated(violation))
+    }
+}
+
+impl Drop for LockedLog<'_> {
+    fn drop(&mut self) {
+        // A panic poisons the lock, which takes the partition offline, too.
+        if !std::thread::panicking() {
+            drop(self.check());
+        }
+    }
 }
 
 impl Partition {
     pub(crate) fn lock_log(&self) -> Result<LockedLog<'_>, PartitionError> {
         let operation = self.directory.begin_change();
         let log = self.log.lock().map_err(|_| self.poisoned())?;
-        Ok(LockedLog { log, _operation: operation })
+        LockedLog::new(self, log, operation)
     }
 
     /// Locks the log for a new role. If its disk hangs, fails instead of waiting, so that the replicas on other disks get
@@ -46,7 +76,7 @@ impl Partition {
         let operation = self.directory.begin_change();
         loop {
             match self.log.try_lock() {
-                Ok(log) => return Ok(LockedLog { log, _operation: operation }),
+                Ok(log) => return LockedLog::new(self, log, operation),
                 Err(TryLockError::Poisoned(_)) => return Err(self.poisoned()),
                 Err(TryLockError::WouldBlock) if self.directory.hangs() => {
                     return Err(PartitionError::DiskHangs { name: self.to_string() });
@@ -68,6 +98,7 @@ impl Deref for LockedLog<'_> {
 
 impl DerefMut for LockedLog<'_> {
     fn deref_mut(&mut self) -> &mut Self::Target {
+        self.is_changed = true;
         &mut self.log
     }
 }

@@ -4,7 +4,7 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
 use thalweg_base::metrics::{PartitionFigures, PartitionMetrics, TopicSeries};
@@ -12,6 +12,7 @@ use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerId, Sequence, TimestampMs, TopicName, TopicPartition,
 };
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariants::Violation;
 use thalweg_storage::{
     DeletedSegments, Log, LogDir, LogError, LogReader, RecoveryMark, ResumedSequences,
     SegmentAppend, Urgency,
@@ -94,6 +95,8 @@ pub struct Partition {
     dirty: Announced,
     /// Whether its topic was deleted.
     deleted: AtomicBool,
+    /// Why it is out of service until the next start: a violated invariant, or a panic under one of its locks.
+    offline: OnceLock<String>,
     pub(crate) traffic: TopicSeries,
     figures: PartitionMetrics,
 }
@@ -131,6 +134,7 @@ impl Partition {
             follower_events: parts.follower_events,
             dirty: Announced::new(),
             deleted: AtomicBool::new(false),
+            offline: OnceLock::new(),
             traffic: parts.traffic,
             figures: parts.figures,
         }
@@ -326,12 +330,35 @@ impl Partition {
 
     /// The error after a panic that may have left the log inconsistent. The log is not used again.
     pub(crate) fn poisoned(&self) -> PartitionError {
+        self.go_offline("an earlier fault left it in doubt; restart the broker".to_owned())
+    }
+
+    /// Takes the replica offline after a violation in its log or its state. Call it without the `replica` lock.
+    pub(crate) fn violated(&self, violation: Violation) -> PartitionError {
+        let reason =
+            format!("{violation}; report this bug with the broker's log, and restart the broker");
+        self.replica.lock().unwrap_or_else(PoisonError::into_inner).stop(violation);
+        self.go_offline(reason)
+    }
+
+    fn go_offline(&self, reason: String) -> PartitionError {
+        let reason = self.offline.get_or_init(|| {
+            tracing::error!(partition = %self, "the replica is offline: {reason}");
+            reason
+        });
         self.leading.store(LeaderEpoch::UNCHECKED.get(), Ordering::Release);
         self.waiters.fail();
-        PartitionError::Offline {
-            name: self.to_string(),
-            reason: "an earlier fault left it in doubt; restart the broker".to_owned(),
-        }
+        PartitionError::Offline { name: self.to_string(), reason: reason.clone() }
+    }
+
+    /// Why a bug has taken this replica out of service, if one has. The replica then neither leads nor follows.
+    pub fn offline_reason(&self) -> Option<&str> {
+        self.offline.get().map(String::as_str)
+    }
+
+    pub(crate) fn check_online(&self) -> Result<(), PartitionError> {
+        let Some(reason) = self.offline_reason() else { return Ok(()) };
+        Err(PartitionError::Offline { name: self.to_string(), reason: reason.to_owned() })
     }
 
     /// Updates the metrics; returns the size of the log.

@@ -1,7 +1,7 @@
 //! The replica's role: leads, follows or has none. Executes each step of the pure replica and its effects.
 
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, PoisonError};
+use std::sync::{Arc, MutexGuard, PoisonError};
 
 use thalweg_base::Monotonic;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
@@ -112,18 +112,14 @@ impl Partition {
 
     /// A sync has ended.
     pub(crate) fn synced(&self, ended: Offset) {
-        let mut effects = Vec::new();
-        // After a panic the replica commits nothing more, and its waiting requests end at their deadlines.
-        let Ok(mut replica) = self.replica.lock() else { return };
+        let Ok(replica) = self.replica.lock() else { return drop(self.poisoned()) };
         // Read the synced end under the lock: since the sync, the log may have been truncated and another leader elected.
         let mut synced_end = self.reader.synced_end();
         if planted(Defect::CountOldSync) {
             synced_end = ended;
         }
-        replica.step(&Input::Synced { synced_end }, &mut effects);
-        self.publish_high_watermark(&replica);
-        drop(replica);
-        self.carry_out(effects);
+        // After an error the partition is offline, and its waiting requests have failed.
+        drop(self.step_locked(replica, &Input::Synced { synced_end }, |_| {}));
     }
 
     /// Applies the passage of time. Returns when the next tick is due, if that is soon.
@@ -140,6 +136,7 @@ impl Partition {
     pub(crate) fn check_leads(&self, found: LeaderEpoch) -> Result<LeaderEpoch, PartitionError> {
         let current = LeaderEpoch::new(self.leading.load(Ordering::Acquire));
         if current == LeaderEpoch::UNCHECKED {
+            self.check_online()?;
             return Err(self.not_leader());
         }
         if planted(Defect::IgnoreLeaderEpoch) {
@@ -177,9 +174,21 @@ impl Partition {
         input: &Input<'_>,
         then: impl FnOnce(&Replica),
     ) -> Result<(), PartitionError> {
+        self.step_locked(self.replica.lock().map_err(|_| self.poisoned())?, input, then)
+    }
+
+    fn step_locked(
+        &self,
+        mut replica: MutexGuard<'_, Replica>,
+        input: &Input<'_>,
+        then: impl FnOnce(&Replica),
+    ) -> Result<(), PartitionError> {
         let mut effects = Vec::new();
-        let mut replica = self.replica.lock().map_err(|_| self.poisoned())?;
         replica.step(input, &mut effects);
+        if let Some(violation) = replica.violation().cloned() {
+            drop(replica);
+            return Err(self.violated(violation));
+        }
         self.publish_high_watermark(&replica);
         then(&replica);
         drop(replica);

@@ -16,17 +16,12 @@ use crate::placement::Placement;
 /// The state of a replica that this broker should hold.
 #[derive(Clone, Debug)]
 enum Entry {
+    /// Its log is open. It stays open if a bug takes the replica offline, so that nobody opens it a second time.
     Online(Arc<Partition>),
     /// Its disk, folder or log cannot be used, with the reason.
-    Offline {
-        name: String,
-        reason: String,
-    },
+    Offline { name: String, reason: String },
     /// It is not created yet, because no log directory has space, with the reason.
-    NoSpace {
-        name: String,
-        reason: String,
-    },
+    NoSpace { name: String, reason: String },
 }
 
 /// The partitions of this broker. Read by every request, changed when the metadata changes.
@@ -150,15 +145,19 @@ impl Table {
 
     /// Whether the partition is here, but its disk, folder or log cannot be used.
     pub fn is_offline(&self, at: TopicPartition) -> bool {
-        let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
-        matches!(entries.get(&at), Some(Entry::Offline { .. }))
+        match self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&at) {
+            Some(Entry::Online(partition)) => partition.offline_reason().is_some(),
+            entry => matches!(entry, Some(Entry::Offline { .. })),
+        }
     }
 
     /// Whether the partition is led or followed here in this epoch or a later one, or is known to be offline.
     pub fn is_served(&self, at: TopicPartition, epoch: LeaderEpoch) -> bool {
         match self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&at) {
             Some(Entry::Online(partition)) => {
-                partition.leads_in(epoch) || partition.follows_in(epoch)
+                partition.leads_in(epoch)
+                    || partition.follows_in(epoch)
+                    || partition.offline_reason().is_some()
             }
             Some(Entry::Offline { .. } | Entry::NoSpace { .. }) => true,
             None => false,
@@ -199,7 +198,9 @@ impl Table {
             Entry::Offline { name, reason } | Entry::NoSpace { name, reason } => {
                 Some((name.clone(), reason.clone()))
             }
-            Entry::Online(_) => None,
+            Entry::Online(partition) => {
+                Some((partition.to_string(), partition.offline_reason()?.to_owned()))
+            }
         });
         offline.collect()
     }

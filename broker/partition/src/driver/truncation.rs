@@ -76,7 +76,8 @@ impl<'a> Step<'a> {
     /// Tells the replica where its log ends. Call it even after an error, because the high watermark may be below the log
     /// start now.
     fn end(self, truncated: Result<(), PartitionError>) -> Answer {
-        let Self { partition, log, .. } = self;
+        let Self { partition, mut log, .. } = self;
+        log.check()?;
         let state = partition.log_state();
         partition.step(&Input::Truncated { log: state }, |_| {})?;
         drop(log);

@@ -3,6 +3,8 @@
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::EpochEnd;
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariant;
+use thalweg_storage::invariants::Violation;
 
 use super::high_watermark::{Durability, Ends};
 
@@ -177,6 +179,21 @@ impl FollowerState {
     pub(crate) fn truncated(&mut self, log: LogState) {
         self.log = log;
         self.high_watermark = self.high_watermark.max(log.log_start).min(log.ends.log_end);
+    }
+
+    pub(crate) fn check_invariants(&self) -> Result<(), Violation> {
+        let Self { high_watermark, log, .. } = *self;
+        invariant!(
+            high_watermark <= log.ends.log_end,
+            "high watermark <= log end",
+            high_watermark,
+            log
+        );
+        invariant!(log.ends.synced_end <= log.ends.log_end, "synced end <= log end", log);
+        // A replica that starts over lowers its high watermark before its log start.
+        let is_above = log.log_start <= high_watermark || !self.is_compared;
+        invariant!(is_above, "log start <= high watermark", high_watermark, log);
+        Ok(())
     }
 
     pub(crate) const fn halt(&mut self) {

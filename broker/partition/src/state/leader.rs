@@ -8,6 +8,8 @@ use std::time::Duration;
 use thalweg_base::Monotonic;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariant;
+use thalweg_storage::invariants::Violation;
 
 use self::progress::FollowerProgress;
 pub use self::progress::{FollowerStatus, Progress};
@@ -329,10 +331,41 @@ impl Leader {
             self.high_watermark = to;
             effects.push(Effect::AdvanceHighWatermark { to });
         }
-        assert!(
-            self.high_watermark <= self.ends.log_end,
-            "nothing is committed before it is appended"
+    }
+
+    /// Checks the offsets, and after a commit also that enough replicas have the records.
+    pub(super) fn check_invariants(&self, has_committed: bool) -> Result<(), Violation> {
+        let Self { high_watermark, ends, deleted_to: log_start, .. } = *self;
+        let is_within = (log_start..=ends.log_end).contains(&high_watermark);
+        invariant!(
+            is_within,
+            "log start <= high watermark <= log end",
+            log_start,
+            high_watermark,
+            ends
         );
+        invariant!(ends.synced_end <= ends.log_end, "synced end <= log end", ends);
+        if planted(Defect::AckBeforeFollowers) {
+            // Tests and the demo show that their checkers notice the lost records.
+            return Ok(());
+        }
+        if has_committed {
+            let isr = &self.isr;
+            invariant!(self.has_enough_in_sync(), "a commit needs min.insync.replicas", isr);
+            for broker in isr.maximal() {
+                let is_me = broker == self.me.broker;
+                let end = if is_me { ends.counted(self.durability) } else { self.counted(broker) };
+                let has_all = end >= high_watermark;
+                invariant!(
+                    has_all,
+                    "the ISR has all committed records",
+                    broker,
+                    end,
+                    high_watermark
+                );
+            }
+        }
+        Ok(())
     }
 
     /// The lowest counted end in the maximal ISR. Includes a follower that is about to join.

@@ -7,7 +7,7 @@
 //! ```text
 //! any      -> Leader   : the image names this broker as leader, in a newer epoch
 //! any      -> Follower : the image names another leader, or none
-//! any      -> Idle     : the replica is closed
+//! any      -> Idle     : the replica is closed; or an invariant is violated, and then for good
 //! ```
 
 use std::time::Duration;
@@ -15,6 +15,8 @@ use std::time::Duration;
 use thalweg_base::Monotonic;
 use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariant;
+use thalweg_storage::invariants::Violation;
 
 use super::effect::Effect;
 use super::following::{FollowerState, Following, LeaderOffsets, LogState};
@@ -125,12 +127,13 @@ pub struct Replica {
     /// The longest time that a follower in the ISR may lag behind.
     lag_max: Duration,
     role: Role,
+    violation: Option<Violation>,
 }
 
 impl Replica {
     /// A replica on broker `me` without a role.
     pub const fn new(me: Member, durability: Durability) -> Self {
-        Self { me, durability, lag_max: LAG_MAX, role: Role::Idle }
+        Self { me, durability, lag_max: LAG_MAX, role: Role::Idle, violation: None }
     }
 
     /// Sets how long followers may lag behind before they leave the ISR.
@@ -182,8 +185,58 @@ impl Replica {
         }
     }
 
-    /// Applies an input, and adds its effects to `effects`.
+    /// The violated invariant that has stopped this replica.
+    pub const fn violation(&self) -> Option<&Violation> {
+        self.violation.as_ref()
+    }
+
+    /// Gives up the role, and ignores all later inputs.
+    pub(crate) fn stop(&mut self, violation: Violation) {
+        self.role = Role::Idle;
+        self.violation.get_or_insert(violation);
+    }
+
+    /// Applies an input, and adds its effects to `effects`. A step that violates an invariant has no effects, and stops the
+    /// replica: see [`violation`](Self::violation).
     pub fn step(&mut self, input: &Input<'_>, effects: &mut Vec<Effect>) {
+        if self.violation.is_some() {
+            return;
+        }
+        let (before, earlier) = (self.epoch().zip(self.high_watermark()), effects.len());
+        self.apply(input, effects);
+        let is_commit = |effect: &Effect| matches!(effect, Effect::AdvanceHighWatermark { .. });
+        let has_committed = effects.iter().skip(earlier).any(is_commit);
+        if let Err(violation) = self.check_invariants(input, before, has_committed) {
+            effects.truncate(earlier);
+            self.stop(violation);
+        }
+    }
+
+    /// Checks the state after `input`. `before` has the epoch and the high watermark that the step began with.
+    fn check_invariants(
+        &self,
+        input: &Input<'_>,
+        before: Option<(LeaderEpoch, Offset)>,
+        has_committed: bool,
+    ) -> Result<(), Violation> {
+        let after = self.epoch().zip(self.high_watermark());
+        if let Some(((old_epoch, old), (new_epoch, new))) = before.zip(after) {
+            invariant!(new_epoch >= old_epoch, "the epoch never falls", old_epoch, new_epoch);
+            let may_fall = new_epoch > old_epoch
+                || matches!(
+                    input,
+                    Input::Truncating { .. } | Input::StartingOver { .. } | Input::Truncated { .. }
+                );
+            invariant!(new >= old || may_fall, "the high watermark never falls", old, new, input);
+        }
+        match &self.role {
+            Role::Idle => Ok(()),
+            Role::Leader(leader) => leader.check_invariants(has_committed),
+            Role::Follower(follower) => follower.check_invariants(),
+        }
+    }
+
+    fn apply(&mut self, input: &Input<'_>, effects: &mut Vec<Effect>) {
         match input {
             Input::Lead { leadership, log, high_watermark, now } => {
                 self.lead(leadership, *log, *high_watermark, *now, effects);

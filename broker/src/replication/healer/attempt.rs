@@ -66,7 +66,7 @@ impl Repairer {
     }
 
     /// The healthy in-sync replicas on other brokers if this broker leads, otherwise none.
-    fn successors(&self, partition: &Partition) -> Vec<BrokerId> {
+    pub(super) fn successors(&self, partition: &Partition) -> Vec<BrokerId> {
         let (image, me) = (self.metadata.image(), self.options.me.broker);
         let led = image.partition(partition.at()).filter(|entry| entry.leader == me);
         let Some(entry) = led else { return Vec::new() };

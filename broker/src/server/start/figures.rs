@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_protocol::LeaderEpoch;
+use thalweg_storage::invariants::violations;
 
 use crate::cluster::{Heartbeats, MetadataHandle};
 use crate::metrics::{DirectoryState, Metrics, amount};
@@ -19,6 +20,7 @@ pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metric
         let figures = &metrics.broker;
         figures.topics.set(amount(image.borrow().topic_count() as u64));
         figures.metadata_queue.set(amount(queue() as u64));
+        figures.invariant_violations.absolute(violations());
         // All directories share one table of open files.
         if let Some(directory) = table.directories().first() {
             let files = directory.dir().open_files().counts();
@@ -67,6 +69,9 @@ fn show_partitions(table: &Table, metrics: &Metrics) {
             && let Some(sum) = log_bytes.get_mut(place)
         {
             *sum += bytes;
+        }
+        if partition.offline_reason().is_some() {
+            continue;
         }
         let count = match DirectoryState::from(&partition.dir().state()) {
             DirectoryState::Offline => &mut offline,

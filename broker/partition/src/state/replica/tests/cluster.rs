@@ -296,6 +296,9 @@ impl Cluster {
         let mut effects = Vec::new();
         let broker = &mut self.brokers[at];
         broker.replica.step(input, &mut effects);
+        if let Some(violation) = broker.replica.violation() {
+            return Err(violation.to_string());
+        }
         broker.high_watermark = broker.replica.high_watermark().unwrap_or(broker.high_watermark);
         let follower = broker.follower();
         let leader = broker.replica.follower().map(|follower| follower.following().leader);
