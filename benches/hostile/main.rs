@@ -35,7 +35,7 @@ mod mutate;
 mod raw;
 #[path = "../../tools/tests/hostile/stalled.rs"]
 mod stalled;
-#[path = "../../tools/tests/support/mod.rs"]
+#[path = "../../tools/harness/src/testing/mod.rs"]
 mod support;
 
 use std::process::ExitCode;

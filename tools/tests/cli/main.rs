@@ -16,6 +16,6 @@ mod command_line;
 mod examples;
 mod groups;
 mod screen;
-#[path = "../support/mod.rs"]
+#[path = "../../harness/src/testing/mod.rs"]
 mod support;
 mod tour;

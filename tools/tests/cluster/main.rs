@@ -65,6 +65,6 @@ mod readers;
 mod removal;
 mod sick;
 mod stored;
-#[path = "../support/mod.rs"]
+#[path = "../../harness/src/testing/mod.rs"]
 mod support;
 mod upgrade;

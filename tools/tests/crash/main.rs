@@ -17,5 +17,5 @@ mod broker_kill;
 mod flights;
 mod group_kill;
 mod power_cut;
-#[path = "../support/mod.rs"]
+#[path = "../../harness/src/testing/mod.rs"]
 mod support;

@@ -23,7 +23,7 @@ mod flipped;
 mod full_disk;
 mod memory;
 mod paused;
-#[path = "../support/mod.rs"]
+#[path = "../../harness/src/testing/mod.rs"]
 mod support;
 mod traffic;
 

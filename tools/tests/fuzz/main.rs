@@ -21,7 +21,7 @@
 mod decoders;
 mod mutate;
 mod run;
-#[path = "../support/mod.rs"]
+#[path = "../../harness/src/testing/mod.rs"]
 mod support;
 
 use std::time::Duration;

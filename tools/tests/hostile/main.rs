@@ -33,7 +33,7 @@ mod raw;
 mod readers;
 mod stalled;
 mod storm;
-#[path = "../support/mod.rs"]
+#[path = "../../harness/src/testing/mod.rs"]
 mod support;
 
 /// The broker's own memory may grow by at most this much.

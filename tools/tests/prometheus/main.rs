@@ -25,7 +25,7 @@ mod queries;
 mod rules;
 mod scrape;
 mod server;
-#[path = "../support/mod.rs"]
+#[path = "../../harness/src/testing/mod.rs"]
 mod support;
 
 use std::io::Write;

@@ -17,7 +17,7 @@ impl Shim {
     /// Builds the library with the C compiler that the project needs anyway.
     pub fn build() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support/shim.c");
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("harness/src/testing/shim.c");
         let built = Command::new("cc")
             .args(["-shared", "-fPIC", "-O1", "-o"])
             .arg(folder.path().join("shim.so"))
