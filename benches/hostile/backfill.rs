@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::fs::{Advice, fadvise};
 use thalweg_client::{Client, StartAt};
+use thalweg_harness::runtime;
 
 use crate::good::{self, TARGET};
 use crate::measure::{Fixture, PART, ROUNDS, Side, fill, fixture};
@@ -89,7 +90,7 @@ fn beside_a_reader(fixture: &Fixture, side: &mut Side, again_after: u64) -> Cost
         let (done, broker) = (&done, &fixture.broker);
         let reader = scope.spawn(move || {
             let client = good::client(broker);
-            good::runtime().block_on(read_until(&client, done, again_after))
+            runtime().block_on(read_until(&client, done, again_after))
         });
         side.latency(fixture);
         done.store(true, Ordering::Relaxed);

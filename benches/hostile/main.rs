@@ -23,22 +23,18 @@ mod readers;
 mod attacker;
 #[path = "../../tools/tests/hostile/generator.rs"]
 mod generator;
-#[path = "../../tools/tests/fuzz/decoders/golden.rs"]
-mod golden;
 #[path = "../../tools/tests/hostile/good.rs"]
 mod good;
 #[path = "../../tools/tests/hostile/kinds.rs"]
 mod kinds;
-#[path = "../../tools/tests/fuzz/mutate.rs"]
-mod mutate;
 #[path = "../../tools/tests/hostile/raw.rs"]
 mod raw;
 #[path = "../../tools/tests/hostile/stalled.rs"]
 mod stalled;
-#[path = "../../tools/harness/src/testing/mod.rs"]
-mod support;
 
 use std::process::ExitCode;
+
+use thalweg_harness as support;
 
 const BENCHMARKS: [(&str, fn()); 3] =
     [("frames", frames::run), ("readers", readers::run), ("backfill", backfill::run)];

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use thalweg_client::{Acks, Client, Record};
+use thalweg_harness::runtime;
 use tokio::runtime::Runtime;
 
 use crate::good::{self, Figures, TARGET, TOPIC, at_full_speed, at_rate};
@@ -25,7 +26,7 @@ pub struct Fixture {
 pub fn fixture(settings: &[&str]) -> Fixture {
     let temp = tempfile::tempdir().unwrap();
     let broker = Broker::start_set(&temp.path().join("data"), settings, &[]);
-    let (runtime, client) = (good::runtime(), good::client(&broker));
+    let (runtime, client) = (runtime(), good::client(&broker));
     runtime.block_on(async {
         good::create(&client, TOPIC, &[("retention.bytes", "2000000000")]).await;
         good::create(&client, TARGET, &[("segment.bytes", "67108864")]).await;

@@ -19,9 +19,10 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use support::{Cluster, eventually};
+use support::Cluster;
 use thalweg_client::{Consumer, Producer, Receipt, Record, StartAt};
 use thalweg_counting::{Heap, measure};
+use thalweg_harness::until;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Semaphore;
 
@@ -161,7 +162,7 @@ fn reading(records: usize, read: impl AsyncFnOnce(Consumer) -> usize) -> Heap {
     let cluster = apart.cluster.clone();
     let letting_go = apart.server.spawn(async move {
         let asked = || cluster.state().fetches.len() > 1;
-        eventually("prefetching behind the first response", asked).await;
+        until("prefetching behind the first response", asked).await;
         gate.add_permits(BATCHES);
     });
     let (count, heap) = measure(|| {

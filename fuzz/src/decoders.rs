@@ -4,7 +4,7 @@
 mod batch;
 #[path = "../../tools/tests/fuzz/decoders/decoder.rs"]
 mod decoder;
-#[path = "../../tools/tests/fuzz/decoders/golden.rs"]
+#[path = "../../tools/harness/src/testing/golden.rs"]
 mod golden;
 #[path = "../../tools/tests/fuzz/decoders/kafka.rs"]
 mod kafka;

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use thalweg_broker::config::{Address, BrokerConfig, Listener};
 use thalweg_client::{BrokerId, NewTopic, Record, StartAt, VoterChoice};
+use thalweg_harness::{until, until_async};
 
 use crate::support::{
     Cluster, in_sync, partition_until, publish, read, topic_on, voters_until, within,
@@ -51,17 +52,12 @@ async fn moved_voters_meet_through_a_broker_without_vote() {
     let admin = cluster.client_of(4).admin();
     let others = VoterChoice::Brokers([2, 3, 4].map(BrokerId::new).to_vec());
     // It is refused while the fourth broker is still fenced.
-    within(async { while admin.choose_voters(others.clone()).await.is_err() {} }).await;
+    until_async("the voters are chosen", async || admin.choose_voters(others.clone()).await).await;
     let has_resigned = |number| {
         let image = cluster.image(number);
         image.voters().of(BrokerId::new(1)).is_none() && image.controller().get() != 1
     };
-    within(async {
-        while !(1..=4).all(has_resigned) {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await;
+    until("the first broker has resigned", || (1..=4).all(has_resigned)).await;
     move_all(&mut cluster, &[1, 2, 3, 4]).await;
 }
 
@@ -77,7 +73,7 @@ async fn exchange_disk(cluster: &mut Cluster, disk: &Path, former: &Path) {
     std::fs::rename(&config.data_dirs[0], former).unwrap();
     std::fs::rename(disk, &config.data_dirs[0]).unwrap();
     cluster.start_with(3, config);
-    within(async { while !cluster.ready(3).await.contains("200 OK") {} }).await;
+    until_async("the broker is ready", async || cluster.get(3, "/readyz").await.0 == 200).await;
     let image = cluster.image(3);
     assert_eq!(image.brokers().len(), 3);
     assert!(image.topic_named("events").unwrap().partitions[0].isr.contains(&THIRD));
@@ -123,7 +119,10 @@ async fn address_of_two_brokers_is_named_by_both() {
     }
     for number in [1, 2] {
         let text = format!("{shared} (listener 2 of broker {number}) is also the address of");
-        let is_named = |ready: String| ready.contains("200 OK") && ready.contains(&text);
-        within(async { while !is_named(cluster.ready(number).await) {} }).await;
+        let is_named = |(status, ready): (u16, String)| status == 200 && ready.contains(&text);
+        until_async("/readyz names the address", async || {
+            is_named(cluster.get(number, "/readyz").await)
+        })
+        .await;
     }
 }

@@ -7,8 +7,9 @@ use thalweg_client::{
     BrokerId, Client, DescribedPartition, LeaderChoice, NewTopic, OffsetQuery, Producer, Record,
     StartAt,
 };
+use thalweg_harness::PATIENCE;
 
-use crate::support::{Cluster, PATIENCE, number, partition_until, within};
+use crate::support::{Cluster, number, partition_until, within};
 
 const TOPIC: &str = "accounts";
 

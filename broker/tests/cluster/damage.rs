@@ -4,7 +4,6 @@
 //! fails on any damage, and waits until the files have the written bytes again.
 
 use std::path::PathBuf;
-use std::time::Duration;
 
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::Address;
@@ -12,6 +11,7 @@ use thalweg_client::{
     Acks, BrokerId, Client, CommitOffset, ConsumeError, DescribedPartition, LeaderChoice, NewTopic,
     Offset, Record, StartAt,
 };
+use thalweg_harness::{until, until_async};
 
 use crate::support::{Cluster, number, partition_until, within};
 
@@ -100,25 +100,14 @@ fn flip(cluster: &Cluster, broker: u16, topic: &str, texts: &[&str]) {
     std::fs::write(path, bytes).unwrap();
 }
 
-async fn until(holds: impl Fn() -> bool) {
-    within(async {
-        while !holds() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await;
-}
-
 async fn until_repaired(cluster: &Cluster, broker: u16, topic: &str, text: &str) {
-    until(|| position(cluster, broker, topic, text).is_some()).await;
+    until("the record is repaired", || position(cluster, broker, topic, text).is_some()).await;
 }
 
 async fn until_found(cluster: &Cluster, broker: u16) {
     let counts = |line: &str| line == "thalweg_damaged_replicas 1";
-    within(async {
-        while !cluster.http(broker, "/metrics").await.lines().any(counts) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+    until_async("the damage is found", async || {
+        cluster.get(broker, "/metrics").await.1.lines().any(counts)
     })
     .await;
 }
@@ -236,9 +225,9 @@ async fn differently_compacted_replica_is_copied_again() {
         let has = |record| position(cluster, broker, TOPIC, &value(record)).is_some();
         !has(4) && has(RECORDS - 1)
     };
-    until(|| is_compacted(&cluster, 1)).await;
+    until("the replica is compacted", || is_compacted(&cluster, 1)).await;
     start(&mut cluster, 2, Finder::Scrub);
-    until(|| is_compacted(&cluster, 2)).await;
+    until("the replica is compacted", || is_compacted(&cluster, 2)).await;
     in_sync(&client, TOPIC, 2).await;
 }
 

@@ -6,10 +6,10 @@ use thalweg_broker::config::Address;
 use thalweg_client::{
     Acks, BrokerId, Client, CommitOffset, DescribedPartition, LeaderChoice, Offset, Record, StartAt,
 };
+use thalweg_harness::{Gate, copy_folder, until_async};
 use thalweg_storage::fs::sim::SimDisk;
 
-use crate::gate::Gate;
-use crate::support::{Cluster, copy_folder, number, partition_until, topic_on, within};
+use crate::support::{Cluster, number, partition_until, topic_on, within};
 
 async fn publish(client: &Client, topic: &str, value: &str) {
     let producer = client.producer().build().await.unwrap();
@@ -24,15 +24,9 @@ async fn first_value(client: &Client, topic: &str) -> Vec<u8> {
 
 /// Waits until the cluster reports this state for a broker.
 async fn state_until(client: &Client, broker: u16, expected: &str) {
-    within(async {
-        loop {
-            let brokers = client.admin().describe_cluster().await.unwrap().brokers;
-            let it = brokers.iter().find(|it| number(it.id) == broker).unwrap();
-            if it.state == expected {
-                return;
-            }
-            tokio::task::yield_now().await;
-        }
+    until_async(&format!("broker {broker} is {expected}"), async || {
+        let brokers = client.admin().describe_cluster().await.unwrap().brokers;
+        brokers.iter().any(|it| number(it.id) == broker && it.state == expected)
     })
     .await;
 }
@@ -121,14 +115,10 @@ async fn blank_disk_counts_only_once_it_has_the_records() {
     cluster.start_with(2, blank);
     state_until(&client, 2, "online").await;
     let advice = "thalweg cluster rebuild 2";
-    within(async {
-        loop {
-            let ready = cluster.ready(2).await;
-            assert!(ready.contains("503") && ready.contains(advice), "{ready}");
-            if !ready.contains("fenced") {
-                return;
-            }
-        }
+    until_async("the broker is no longer fenced", async || {
+        let (status, ready) = cluster.get(2, "/readyz").await;
+        assert!(status == 503 && ready.contains(advice), "{ready}");
+        !ready.contains("fenced")
     })
     .await;
     let nobody = |it: &DescribedPartition| it.leader.get() < 0 && it.isr == [BrokerId::new(3)];
@@ -136,7 +126,7 @@ async fn blank_disk_counts_only_once_it_has_the_records() {
 
     cluster.start_broker(3);
     partition_until(&client, &topic, "in sync on both again", |it| it.isr.len() == 2).await;
-    within(async { while !cluster.ready(2).await.contains("200 OK") {} }).await;
+    until_async("the broker is ready", async || cluster.get(2, "/readyz").await.0 == 200).await;
     assert!(cluster.stop_broker(3));
     partition_until(&client, &topic, "led by the new disk", |it| it.leader.get() == 2).await;
     assert_eq!(first_value(&client, &topic).await, b"kept");
@@ -180,13 +170,9 @@ async fn lost_log_counts_only_after_a_rebuild() {
         config.http_address = Some(Address::new("127.0.0.1", 0));
         cluster.start_with(2, config);
         let is_named = |ready: &str| ready.contains("thalweg cluster rebuild 2");
-        within(async {
-            loop {
-                let ready = cluster.ready(2).await;
-                if ready.contains("200 OK") && is_named(&ready) {
-                    return;
-                }
-            }
+        until_async("/readyz names the partition", async || {
+            let (status, ready) = cluster.get(2, "/readyz").await;
+            status == 200 && is_named(&ready)
         })
         .await;
 
@@ -199,7 +185,10 @@ async fn lost_log_counts_only_after_a_rebuild() {
         let ordered = within(client.admin().rebuild_replicas(BrokerId::new(2))).await.unwrap();
         assert_eq!((ordered.replicas, ordered.without_copy), (1, 0));
         partition_until(&client, &topic, "in sync on both again", |it| it.isr.len() == 2).await;
-        within(async { while is_named(&cluster.ready(2).await) {} }).await;
+        until_async("/readyz no longer names the partition", async || {
+            !is_named(&cluster.get(2, "/readyz").await.1)
+        })
+        .await;
     }
     assert!(cluster.stop_broker(3));
     partition_until(&client, &topic, "led by the new log", |it| it.leader.get() == 2).await;

@@ -1,9 +1,8 @@
 //! Leaders that stop while records are produced.
 
-use std::time::Duration;
-
 use thalweg_broker::config::{Address, BrokerConfig};
 use thalweg_client::{Client, NewTopic, OffsetQuery, Producer, Record, StartAt};
+use thalweg_harness::{until, until_async};
 
 use crate::support::{Cluster, number, partition_until, topic_on, within};
 
@@ -89,7 +88,7 @@ async fn restarted_broker_is_ready_once_it_is_in_sync() {
     let mut config = cluster.config(2);
     config.http_address = Some(Address::new("127.0.0.1", 0));
     cluster.start_with(2, config);
-    within(async { while !cluster.ready(2).await.contains("200 OK") {} }).await;
+    until_async("the broker is ready", async || cluster.get(2, "/readyz").await.0 == 200).await;
     let partitions = client.admin().describe_topic("events").await.unwrap().partitions;
     assert!(partitions.iter().all(|it| it.isr.len() == 2), "{partitions:?}");
 }
@@ -109,8 +108,10 @@ async fn newest_offset_is_known_without_the_controller() {
     cluster.abandon_broker(1);
     for number in [2, 3] {
         let is_silent = "thalweg_controller_answers 0";
-        within(async { while !cluster.http(number, "/metrics").await.contains(is_silent) {} })
-            .await;
+        until_async("the metrics show the silence", async || {
+            cluster.get(number, "/metrics").await.1.contains(is_silent)
+        })
+        .await;
     }
     let admin = client.admin();
     let newest = admin.list_offset(&topic, 0, OffsetQuery::Latest);
@@ -124,12 +125,7 @@ async fn producers_start_without_the_controller() {
     let client = cluster.client();
     let topic = topic_on(&client, &[2, 3], &[]).await;
     for number in [2, 3] {
-        within(async {
-            while cluster.producer_ids(number) < 2 * 1_000 {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        })
-        .await;
+        until("producer ids are reserved", || cluster.producer_ids(number) >= 2 * 1_000).await;
     }
     cluster.abandon_broker(1);
     let producer = within(client.producer().build()).await.unwrap();

@@ -42,7 +42,7 @@ async fn lag_in_partitions_of_other_leaders() {
     ];
     let shown = async {
         loop {
-            let text = cluster.http(number(coordinator), "/metrics").await;
+            let text = cluster.get(number(coordinator), "/metrics").await.1;
             if expected.iter().all(|line| text.lines().any(|it| it == *line)) {
                 return;
             }

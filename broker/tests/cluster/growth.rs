@@ -3,6 +3,7 @@
 use thalweg_broker::cluster::OFFSETS_TOPIC;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{CommitOffset, NewTopic, Offset};
+use thalweg_harness::until;
 
 use crate::support::{Cluster, within};
 
@@ -41,10 +42,5 @@ async fn coordinators_spread_over_brokers_that_join_later() {
         leaders.sort_unstable();
         leaders
     };
-    within(async {
-        while leaders() != [1, 1, 2, 2, 3, 3] {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await;
+    until("the leaders are balanced", || leaders() == [1, 1, 2, 2, 3, 3]).await;
 }

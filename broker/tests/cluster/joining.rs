@@ -2,8 +2,9 @@
 
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::NewTopic;
+use thalweg_harness::copy_folder;
 
-use crate::support::{Cluster, copy_folder, start, within};
+use crate::support::{Cluster, start, within};
 
 /// Checks that a broker with these settings does not start, and that the error contains all these texts.
 #[track_caller]

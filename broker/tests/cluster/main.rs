@@ -18,8 +18,6 @@ mod damage;
 mod deletion;
 mod disks;
 mod failover;
-#[path = "../support/gate.rs"]
-mod gate;
 mod groups;
 mod growth;
 mod joining;

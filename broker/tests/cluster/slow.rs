@@ -13,6 +13,7 @@ use thalweg_broker::base::ByteSize;
 use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{Address, BrokerConfig, Listener};
 use thalweg_client::{Client, NewTopic};
+use thalweg_harness::{Gate, until};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use tokio::net::TcpListener;
@@ -20,11 +21,7 @@ use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::Instant;
 
 use self::link::{SharedLink, forward};
-use crate::gate::Gate;
 use crate::support::number;
-
-/// The time for each step, of which some take ten seconds on an idle machine.
-const PATIENCE: Duration = Duration::from_secs(50);
 
 struct Machine {
     broker: Option<Broker>,
@@ -80,10 +77,7 @@ impl Machines {
     async fn until(&self, what: &str, but: Option<u16>, holds: impl Fn(&Image) -> bool) {
         let began = Instant::now();
         for id in self.0.keys().filter(|id| Some(**id) != but) {
-            while !holds(&self.image(*id)) {
-                assert!(began.elapsed() < PATIENCE, "broker {id} waits until {what}");
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
+            until(&format!("broker {id}: {what}"), || holds(&self.image(*id))).await;
         }
         eprintln!("{what}: after {:?}", began.elapsed());
     }

@@ -1,26 +1,21 @@
 //! Starts clusters and their clients.
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
-use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::cluster::{Image, Voters};
 use thalweg_broker::config::{Address, BrokerConfig, Listener, Voter};
 use thalweg_broker::{Broker, StartError};
-use thalweg_client::{BrokerId, Client, DescribedPartition, NewTopic, Producer, Record, StartAt};
+use thalweg_client::{
+    BrokerId, Client, DescribedPartition, DescribedVoter, NewTopic, Producer, Record, StartAt,
+};
+pub use thalweg_harness::within;
+use thalweg_harness::{ClosedPort, get, until_async};
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::sync::oneshot;
-
-/// The timeout of each step.
-pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The brokers in this process, by the number of their folder.
 pub struct Cluster {
@@ -29,7 +24,7 @@ pub struct Cluster {
     /// The port of each broker, which it keeps after a restart.
     ports: BTreeMap<u16, u16>,
     /// Reserves the ports of stopped brokers, so that connections to them are refused.
-    held: BTreeMap<u16, Socket>,
+    held: BTreeMap<u16, ClosedPort>,
     /// Whether the first broker is the only voter.
     has_sole_controller: bool,
 }
@@ -134,17 +129,12 @@ impl Cluster {
     pub fn reserve(&mut self, number: u16) -> Address {
         self.ports.insert(number, 0);
         self.hold_port(number);
-        let bound = self.held[&number].local_addr().unwrap().as_socket().unwrap();
-        self.ports.insert(number, bound.port());
+        self.ports.insert(number, self.held[&number].socket_address().port());
         self.address(number)
     }
 
     fn hold_port(&mut self, number: u16) {
-        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
-        socket.set_reuse_address(true).unwrap();
-        let address = SocketAddr::from(([127, 0, 0, 1], self.ports[&number]));
-        socket.bind(&address.into()).unwrap();
-        self.held.insert(number, socket);
+        self.held.insert(number, ClosedPort::bind(self.ports[&number]).unwrap());
     }
 
     /// The address of a running broker.
@@ -175,20 +165,9 @@ impl Cluster {
         self.image(number).producer_next().get()
     }
 
-    /// The response of a broker's `/readyz`.
-    pub async fn ready(&self, number: u16) -> String {
-        self.http(number, "/readyz").await
-    }
-
-    /// The response of a broker to an HTTP request.
-    pub async fn http(&self, number: u16, path: &str) -> String {
-        let address = self.brokers[&number].http_address().unwrap();
-        let mut stream = TcpStream::connect(address).await.unwrap();
-        let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        answer
+    /// An HTTP request to a broker; returns the status and the body.
+    pub async fn get(&self, number: u16, path: &str) -> (u16, String) {
+        get(self.brokers[&number].http_address().unwrap(), path).await
     }
 
     /// A client that knows the addresses of all running brokers.
@@ -249,57 +228,24 @@ pub async fn partition_until(
     what: &str,
     holds: impl Fn(&DescribedPartition) -> bool,
 ) -> DescribedPartition {
-    let mut last = None;
-    let wait = async {
-        loop {
-            if let Ok(described) = client.admin().describe_topic(topic).await
-                && let Some(partition) = described.partitions.into_iter().next()
-            {
-                if holds(&partition) {
-                    return partition;
-                }
-                last = Some(partition);
-            }
-            tokio::task::yield_now().await;
+    until_async(&format!("{topic}: {what}"), async || {
+        let described = client.admin().describe_topic(topic).await;
+        match described.map(|it| it.partitions.into_iter().next()) {
+            Ok(Some(partition)) if holds(&partition) => Ok(partition),
+            other => Err(other),
         }
-    };
-    let Ok(partition) = tokio::time::timeout(PATIENCE, wait).await else {
-        panic!("{topic}: {what}: {last:?}");
-    };
-    partition
+    })
+    .await
 }
 
 /// Waits until this number of voters is online.
 pub async fn voters_until(client: &Client, count: usize) {
-    let mut last = None;
-    let wait = async {
-        loop {
-            if let Ok(found) = client.admin().voters().await {
-                let live =
-                    found.voters.iter().filter(|it| it.state == "online" && it.role != "learner");
-                if live.count() == count {
-                    return;
-                }
-                last = Some(found);
-            }
-            tokio::task::yield_now().await;
-        }
-    };
-    let waited = tokio::time::timeout(PATIENCE, wait).await;
-    assert!(waited.is_ok(), "{count} voters: {last:?}");
-}
-
-/// Copies a data folder, like a backup.
-pub fn copy_folder(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).unwrap();
-    for entry in std::fs::read_dir(from).unwrap().map(Result::unwrap) {
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        if from.is_dir() {
-            copy_folder(&from, &to);
-        } else {
-            std::fs::copy(&from, &to).unwrap();
-        }
-    }
+    let votes = |it: &&DescribedVoter| it.state == "online" && it.role != "learner";
+    until_async(&format!("{count} voters"), async || match client.admin().voters().await {
+        Ok(found) if found.voters.iter().filter(votes).count() == count => Ok(()),
+        other => Err(other),
+    })
+    .await;
 }
 
 /// Waits until this number of replicas of the topic "events" is in sync, and one of them leads.
@@ -326,11 +272,6 @@ pub async fn read(client: &Client, count: usize) -> Vec<usize> {
         values.push(std::str::from_utf8(&record.value.unwrap()).unwrap().parse().unwrap());
     }
     values
-}
-
-/// Limits the time of a wait.
-pub async fn within<F: IntoFuture>(future: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, future.into_future()).await.expect("took too long")
 }
 
 /// The number of a broker's folder. Brokers get their ids in the order in which they join.

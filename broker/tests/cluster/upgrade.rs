@@ -7,8 +7,9 @@
 use std::path::Path;
 
 use thalweg_broker::cluster::QUORUM_SINCE;
+use thalweg_harness::copy_folder;
 
-use crate::support::{Cluster, copy_folder, in_sync, publish, read, voters_until};
+use crate::support::{Cluster, in_sync, publish, read, voters_until};
 
 #[tokio::test]
 async fn cluster_without_voters_gets_three() {

@@ -2,8 +2,9 @@
 
 use thalweg_broker::cluster::VoterId;
 use thalweg_client::{BrokerId, NewTopic, VoterChoice};
+use thalweg_harness::{copy_folder, until, until_async};
 
-use crate::support::{Cluster, copy_folder, start, within};
+use crate::support::{Cluster, start, within};
 
 const SECOND: BrokerId = BrokerId::new(2);
 
@@ -23,12 +24,8 @@ async fn operators_choice_of_voters_reaches_all_brokers() {
     assert!(refusal.contains("choose an odd number"), "{refusal}");
     within(admin.choose_voters(brokers(&[3, 2, 1]))).await.unwrap();
     let others = cluster.client_of(3).admin();
-    within(async {
-        while others.voters().await.unwrap().chosen.len() != 3 {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await;
+    until_async("the choice is known", async || others.voters().await.unwrap().chosen.len() == 3)
+        .await;
     let automatic = within(admin.choose_voters(VoterChoice::Automatic)).await.unwrap();
     assert!(automatic.chosen.is_empty(), "{automatic:?}");
 }
@@ -44,11 +41,10 @@ async fn three_voters() -> Cluster {
 
 /// Waits until a broker knows of no change of the voters in progress, and they satisfy the condition.
 async fn members_until(cluster: &Cluster, number: u16, holds: impl Fn(&[VoterId]) -> bool) {
-    within(async {
-        while !matches!(&cluster.voters(number).groups[..], [voters] if holds(voters)) {
-            tokio::task::yield_now().await;
-        }
-    })
+    until(
+        "the voters match",
+        || matches!(&cluster.voters(number).groups[..], [voters] if holds(voters)),
+    )
     .await;
 }
 
@@ -135,15 +131,10 @@ async fn controller_can_be_voted_out() {
     let admin = cluster.client_of(4).admin();
     let others = VoterChoice::Brokers([2, 3, 4].map(BrokerId::new).to_vec());
     // It is refused while the new broker is still fenced.
-    within(async { while admin.choose_voters(others.clone()).await.is_err() {} }).await;
+    until_async("the voters are chosen", async || admin.choose_voters(others.clone()).await).await;
     let lacks_first = |voters: &[VoterId]| voters.iter().all(|it| it.broker.get() != 1);
     members_until(&cluster, 4, lacks_first).await;
-    within(async {
-        while cluster.image(1).controller().get() == 1 {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await;
+    until("another broker is the controller", || cluster.image(1).controller().get() != 1).await;
     cluster.abandon_broker(1);
     second_broker_votes(&mut cluster).await;
 }

@@ -9,6 +9,7 @@
 //! `RULE=JoiningNeedsEpochStart` omits one rule and prints the shortest schedule that fails without it. `N` is the limit
 //! on the states of each larger search, in millions.
 
+use thalweg_harness::number;
 use thalweg_isr_model::rules::Rule;
 use thalweg_isr_model::scenario::{Budget, Durability, Scenario};
 use thalweg_isr_model::search::{Found, search};
@@ -144,10 +145,9 @@ fn all_rules_together_lose_nothing() {
             searched.push(scenario);
         }
     }
-    let Some(millions) = std::env::var("N").ok().filter(|it| !it.is_empty()) else { return };
-    let millions: usize = millions.parse().expect("N is a number of million states");
+    let Some(millions) = number("N") else { return };
     for scenario in larger() {
-        find_no_loss(scenario, millions * 1_000_000);
+        find_no_loss(scenario, usize::try_from(millions * 1_000_000).unwrap());
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::{Arc, Condvar, Mutex};
 
 use thalweg_client::StartAt;
+use thalweg_harness::until_blocking;
 
 use crate::machine::{Machine, TOPIC};
 
@@ -65,10 +66,10 @@ fn cold_reads_delay_no_other_request() {
             })
         })
         .collect();
-    Machine::until("vacuous: no read waits for the disk", || gate.waiting() == READERS);
+    until_blocking("reads wait for the disk", || gate.waiting() == READERS);
 
     machine.publish(0, "while others wait");
-    assert!(machine.http("/readyz").starts_with("HTTP/1.1 200"));
+    assert_eq!(machine.get("/readyz").0, 200);
     assert_eq!(gate.waiting(), READERS);
 
     gate.open();

@@ -9,13 +9,13 @@ use std::thread::current;
 
 use bytes::Bytes;
 use thalweg_broker::partition::{Commit, Outcome, Partition};
+use thalweg_harness::until_blocking;
 use thalweg_protocol::batch::{Batch, BatchReader};
 use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 
 use crate::flushed::{EPOCH, Flushed, append};
-use crate::machine::Machine;
 use crate::verdict::{Verdict, assert_caught, assert_caught_in_process, demand};
 
 const PARTITIONS: i32 = 8;
@@ -119,7 +119,7 @@ fn scenario() -> Verdict {
     let looking = Arc::clone(&seen);
     disk.during_sync(move || looking.lock().unwrap().look());
     seen.lock().unwrap().books.iter_mut().for_each(Book::append);
-    Machine::until("all is acknowledged", || seen.lock().unwrap().has_ended());
+    until_blocking("all is acknowledged", || seen.lock().unwrap().has_ended());
     disk.clear_hook();
     let seen = seen.lock().unwrap();
     demand(seen.wrong.is_none(), seen.wrong.clone().unwrap_or_default())?;

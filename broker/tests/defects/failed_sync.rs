@@ -1,6 +1,7 @@
 //! After a failed sync, nothing more is acknowledged in that directory, and records synced before remain readable.
 
 use thalweg_client::NewTopic;
+use thalweg_harness::until_blocking;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 
 use crate::machine::{Machine, TOPIC};
@@ -24,8 +25,8 @@ fn reads_continue_after_a_failed_sync() {
     let read = machine.read();
     assert_eq!(read.len(), 10, "only synced records are readable");
     machine.check_acknowledged().unwrap();
-    let ready = machine.http("/readyz");
-    assert!(ready.starts_with("HTTP/1.1 503"), "{ready}");
+    let (status, ready) = machine.get("/readyz");
+    assert_eq!(status, 503, "{ready}");
     assert!(
         ready.contains("/data") && ready.contains("offline") && ready.contains("sync"),
         "{ready}"
@@ -34,7 +35,7 @@ fn reads_continue_after_a_failed_sync() {
     machine.lose_power(Crash::seeded(1).leaving(Survivors::Everything));
     machine.start_broker();
     machine.check_acknowledged().unwrap();
-    assert!(machine.http("/readyz").starts_with("HTTP/1.1 200"));
+    assert_eq!(machine.get("/readyz").0, 200);
     machine.publish(0, "after the restart");
     machine.publish(1, "after the restart too");
     machine.check_acknowledged().unwrap();
@@ -49,9 +50,9 @@ fn failed_metadata_log_makes_the_broker_not_ready() {
     // The request is retried until its deadline.
     let creating =
         machine.spawn(async move { client.admin().create_topic(NewTopic::new(TOPIC)).await });
-    Machine::until("the broker says that it is ready", || {
-        let ready = machine.http("/readyz");
-        ready.starts_with("HTTP/1.1 503") && ready.contains("no topic can be created or changed")
+    until_blocking("the broker is not ready", || {
+        let (status, ready) = machine.get("/readyz");
+        status == 503 && ready.contains("no topic can be created or changed")
     });
     creating.abort();
 }

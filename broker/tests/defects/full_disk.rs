@@ -2,6 +2,7 @@
 //! it has space.
 
 use thalweg_client::{ConsumedRecord, ErrorCode, NewTopic, Offset, SendError};
+use thalweg_harness::until_blocking;
 
 use crate::machine::{Machine, TOPIC};
 
@@ -25,9 +26,9 @@ fn full_disk_refuses_early_and_recovers() {
     assert!(machine.acknowledged_count() > 50, "refused far too early");
     // Blocks are allocated before writing, so that a record is refused before the write.
     assert_eq!(machine.disk.stats().writes_cut_as_full, 0, "a write failed half-way");
-    Machine::until("the broker says that it is ready", || {
-        let ready = machine.http("/readyz");
-        ready.starts_with("HTTP/1.1 503") && ready.contains("read-only")
+    until_blocking("the broker is not ready", || {
+        let (status, ready) = machine.get("/readyz");
+        status == 503 && ready.contains("read-only")
     });
 
     machine.check_acknowledged().unwrap();
@@ -42,9 +43,7 @@ fn full_disk_refuses_early_and_recovers() {
     machine.publish(0, "there is enough space");
     let read = machine.read();
     assert_eq!((read.len(), read[0].offset), (1, end));
-    Machine::until("the broker says that it is not ready", || {
-        machine.http("/readyz").starts_with("HTTP/1.1 200")
-    });
+    until_blocking("the broker is ready", || machine.get("/readyz").0 == 200);
 }
 
 /// A topic must not be created if its partitions would be unusable.
@@ -53,15 +52,11 @@ fn new_topics_need_free_space() {
     let machine = Machine::start();
     let used = machine.disk.used_bytes();
     machine.disk.set_capacity(Some(used + 512 * 1024));
-    Machine::until("vacuous: the disk is not full", || {
-        machine.http("/readyz").contains("read-only")
-    });
+    until_blocking("the disk is full", || machine.get("/readyz").1.contains("read-only"));
     let admin = machine.client().admin();
     let refused = machine.run(admin.create_topic(NewTopic::new("new"))).unwrap_err();
     assert_eq!(refused.code(), Some(ErrorCode::StorageFull), "{refused}");
     machine.disk.set_capacity(None);
-    Machine::until("the broker says that it is not ready", || {
-        machine.http("/readyz").starts_with("HTTP/1.1 200")
-    });
+    until_blocking("the broker is ready", || machine.get("/readyz").0 == 200);
     machine.run(admin.create_topic(NewTopic::new("new"))).unwrap();
 }

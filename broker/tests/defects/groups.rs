@@ -9,6 +9,7 @@ use thalweg_broker::coordinator::{Coordinator, CoordinatorOptions, FetchOffsets,
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{NoPeers, Table};
 use thalweg_client::CommitOffset;
+use thalweg_harness::until_blocking;
 use thalweg_protocol::{ErrorCode, MemberEpoch, Offset};
 use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::sim::{Crash, Survivors};
@@ -77,7 +78,7 @@ fn acknowledged_commit_survives_a_power_cut() {
         demand(machine.run(commit(1)).unwrap(), "vacuous: nothing can be committed")?;
         machine.disk.crash_at_sync(1);
         let mut committing = commit(2);
-        Machine::until("vacuous: nothing was synced", || machine.disk.is_down());
+        until_blocking("a sync begins", || machine.disk.is_down());
         let answer = machine.run(async { timeout(answered_after(), &mut committing).await });
         committing.abort();
         let answered = answer.is_ok_and(Result::unwrap);

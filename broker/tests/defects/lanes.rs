@@ -1,8 +1,8 @@
 //! A producer that waits for a sync does not wait for background syncs of other topics.
 
 use thalweg_client::{Acks, Client, NewTopic, Producer, Record};
+use thalweg_harness::{Gate, until_blocking};
 
-use crate::gate::Gate;
 use crate::machine::{Machine, TOPIC};
 
 /// A topic without `synced` durability, and the number of unsynced bytes that makes a sync of it due.
@@ -85,7 +85,7 @@ fn ack_waits_only_for_its_own_log() {
     // Both logs join the next round, in which one thread syncs them in this order.
     let (mine, others) = (publish(0), publish(1));
     let directory = r#"thalweg_sync_queue_logs{directory="/data"}"#;
-    Machine::until("both wait", || machine.metric(directory) == Some(3.0));
+    until_blocking("both wait", || machine.metric(directory) == Some(3.0));
     syncs.release_sync();
     machine.run(first).unwrap();
     syncs.wait_for_sync();

@@ -5,23 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_broker::Broker;
-use thalweg_broker::base::{ByteSize, Clock, Millis, SystemClock};
+use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::{Address, BrokerConfig, Listener};
 use thalweg_client::{Client, ConsumedRecord, Delivered, NewTopic, Record, SendError, StartAt};
+use thalweg_harness::{Metrics, PATIENCE, get_blocking, has_defect, until_blocking, within};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, SimDisk};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
-use crate::verdict::{Verdict, demand, is_planted};
+use crate::verdict::{Verdict, demand};
 
 /// The topic of all scenarios.
 pub const TOPIC: &str = "events";
-
-/// The timeout of each step.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// The timeout of a record that should be refused.
 const REFUSED_AFTER: Duration = Duration::from_secs(3);
@@ -32,7 +28,7 @@ const TRIES_MAX: usize = 8;
 /// The time to wait for a response that may never arrive. A planted defect does respond, so a slow machine gets more
 /// time for it.
 pub fn answered_after() -> Duration {
-    if is_planted() { PATIENCE / 2 } else { REFUSED_AFTER }
+    if has_defect() { PATIENCE / 2 } else { REFUSED_AFTER }
 }
 
 pub struct Machine {
@@ -102,8 +98,7 @@ impl Machine {
     }
 
     pub fn run<T>(&self, future: impl Future<Output = T>) -> T {
-        let bounded = async { timeout(PATIENCE, future).await };
-        self.runtime.block_on(bounded).expect("took too long")
+        self.runtime.block_on(within(future))
     }
 
     pub fn create_topic(&self, partitions: i32, configs: &[(&str, &str)]) {
@@ -165,7 +160,7 @@ impl Machine {
             let record = Record::to(TOPIC).partition(partition).value(&record);
             producer.send(record).await?.await
         });
-        Self::until("vacuous: the fault did not happen", || fault(&self.disk));
+        until_blocking("the fault happens", || fault(&self.disk));
         let answer = self.run(async { timeout(answered_after(), &mut publishing).await });
         publishing.abort();
         if let Ok(answered) = answer
@@ -231,31 +226,11 @@ impl Machine {
 
     /// The value of a series in `/metrics`, if it exists.
     pub fn metric(&self, series: &str) -> Option<f64> {
-        let shown = self.http("/metrics");
-        let number = |line: &str| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok();
-        shown.lines().find_map(number)
+        Metrics::parse(&self.get("/metrics").1).get(series)
     }
 
-    /// Waits until the condition holds.
-    pub fn until(what: &str, holds: impl Fn() -> bool) {
-        let clock = SystemClock::new();
-        let began = clock.now();
-        while !holds() {
-            assert!(clock.now().since(began) < PATIENCE, "{what}");
-            std::thread::yield_now();
-        }
-    }
-
-    /// The response to an HTTP request, including its head.
-    pub fn http(&self, path: &str) -> String {
-        let address = self.broker().http_address().unwrap();
-        self.run(async {
-            let mut stream = TcpStream::connect(address).await.unwrap();
-            let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-            stream.write_all(request.as_bytes()).await.unwrap();
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer).await.unwrap();
-            answer
-        })
+    /// An HTTP request to the broker; returns the status and the body.
+    pub fn get(&self, path: &str) -> (u16, String) {
+        get_blocking(self.broker().http_address().unwrap(), path)
     }
 }

@@ -19,8 +19,6 @@ mod covered;
 mod failed_sync;
 mod flushed;
 mod full_disk;
-#[path = "../support/gate.rs"]
-mod gate;
 mod groups;
 mod lanes;
 mod machine;

@@ -1,6 +1,7 @@
 //! Power failures while partitions are being created.
 
 use thalweg_client::NewTopic;
+use thalweg_harness::until_blocking;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 
 use crate::machine::{Machine, TOPIC};
@@ -28,9 +29,7 @@ fn cut_at_sync(nth: u64, survivors: Survivors) -> bool {
     let (client, disk) = (machine.client(), machine.disk.clone());
     let topic = || NewTopic::new(TOPIC).partitions(PARTITIONS);
     let making = machine.spawn(async move { client.admin().create_topic(topic()).await });
-    Machine::until("the topic is neither created nor missing", || {
-        making.is_finished() || disk.is_down()
-    });
+    until_blocking("the topic is created or missing", || making.is_finished() || disk.is_down());
     if !disk.is_down() {
         return false;
     }

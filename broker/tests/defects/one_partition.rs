@@ -5,11 +5,11 @@ use std::sync::Arc;
 use thalweg_broker::partition::{
     Accepted, Directory, Fetched, Partition, PartitionError, ReadRequest,
 };
+use thalweg_harness::Gate;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 pub use crate::flushed::EPOCH;
 use crate::flushed::{Flushed, append};
-use crate::gate::Gate;
 
 pub struct OnePartition {
     pub partition: Arc<Partition>,

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_client::Offset;
+use thalweg_harness::until_blocking;
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::frame::request_frame;
 use thalweg_protocol::native::{
@@ -97,7 +98,7 @@ fn reader_of_deleted_segments_is_closed_for_space() {
     let topic = machine.run(machine.client().admin().describe_topic(TOPIC)).unwrap().id;
     let mut sleeper = machine.request_without_reading(topic);
     let begun = "thalweg_requests_total{door=\"native\",request=\"fetch\"}";
-    Machine::until("the requests were not processed", || {
+    until_blocking("the requests are processed", || {
         machine.metric(begun).unwrap_or_default() >= f64::from(REQUESTS)
     });
     let first = machine.log_file(0);
@@ -113,8 +114,8 @@ fn reader_of_deleted_segments_is_closed_for_space() {
     assert_eq!(machine.metric(CLOSED), Some(0.0));
 
     machine.disk.set_capacity(Some(used));
-    Machine::until("the connection remains open", || machine.metric(CLOSED) == Some(1.0));
-    Machine::until("the space was not released", || machine.metric(PINNED) == Some(0.0));
+    until_blocking("the connection is closed", || machine.metric(CLOSED) == Some(1.0));
+    until_blocking("the space is released", || machine.metric(PINNED) == Some(0.0));
     // The client reads the buffered bytes and then the end of the stream.
     machine.run(async {
         let mut sink = vec![0; 1 << 20];

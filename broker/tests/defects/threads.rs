@@ -2,6 +2,7 @@
 
 use thalweg_broker::base::Millis;
 use thalweg_client::{NewTopic, Record};
+use thalweg_harness::until_blocking;
 
 use crate::machine::{Machine, TOPIC};
 
@@ -16,12 +17,12 @@ impl Machine {
     }
 
     fn assert_counted_and_not_ready(&self, thread: &str) {
-        Self::until("the panic is not counted", || self.metric(PANICS) == Some(1.0));
+        until_blocking("the panic is counted", || self.metric(PANICS) == Some(1.0));
         // The reason is set after the panic was counted.
-        Self::until("the broker says that it is ready", || {
-            let ready = self.http("/readyz");
+        until_blocking("the broker is not ready", || {
+            let (status, ready) = self.get("/readyz");
             let is_told = ready.contains(&format!("{thread} thread")) && ready.contains("planned");
-            ready.starts_with("HTTP/1.1 503") && is_told
+            status == 503 && is_told
         });
     }
 }
@@ -35,7 +36,7 @@ fn flusher_panic_takes_the_directory_offline() {
     // No thread is left to sync this record. Its producer must get an error immediately instead of a timeout.
     machine.refused(0, "never synced", &["offline"]);
     machine.assert_counted_and_not_ready("flusher");
-    assert!(machine.http("/readyz").contains("flusher has panicked"));
+    assert!(machine.get("/readyz").1.contains("flusher has panicked"));
     machine.check_acknowledged().unwrap();
 }
 

@@ -2,14 +2,12 @@
 
 use bytes::Bytes;
 use fastrand::Rng;
+use thalweg_harness::mutate;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 use crate::client::KafkaClient;
 use crate::data::batch;
-use crate::mutate::mutate;
 use crate::support::{Fixture, within};
 
 /// One message of each API, direction and version, as Kafka's own classes encode it.
@@ -64,9 +62,5 @@ async fn broker_survives_altered_requests() {
 }
 
 pub async fn metrics(fixture: &Fixture) -> String {
-    let mut stream = TcpStream::connect(fixture.broker().http_address().unwrap()).await.unwrap();
-    stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n").await.unwrap();
-    let mut text = String::new();
-    within(stream.read_to_string(&mut text)).await.unwrap();
-    text
+    fixture.get("/metrics").await.1
 }

@@ -31,6 +31,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_harness::Gate;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::fetch::{FetchRequest, FetchedPartition};
 use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
@@ -46,7 +47,6 @@ use thalweg_storage::fs::sim::SimDisk;
 
 use crate::client::KafkaClient;
 use crate::data::{batch, fetch, fetched_values, idempotent_batch, produce};
-use crate::gate::Gate;
 use crate::groups::{commit, committed, offset_fetch};
 use crate::support::{Fixture, create, within};
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{GroupKind, GroupState};
+use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::consumer_group_describe::ConsumerGroupDescribeRequest;
 use thalweg_protocol::kafka::consumer_group_heartbeat::{
@@ -98,10 +99,8 @@ impl Consumer {
 
     /// Sends heartbeats until the consumer has these partitions.
     async fn until_assigned(&mut self, partitions: &[i32]) {
-        within(async {
-            while self.heartbeat().await.assignment.is_some() || self.assigned != partitions {
-                tokio::time::sleep(Duration::from_millis(5)).await;
-            }
+        until_async("the partitions are assigned", async || {
+            self.heartbeat().await.assignment.is_none() && self.assigned == partitions
         })
         .await;
     }
@@ -388,16 +387,12 @@ async fn kafka_consumer_shares_a_group_with_a_native_one() {
     let native = fixture.client().consumer().group("g").subscribe(["t"]).build().await.unwrap();
     let admin = fixture.client().admin();
     let mut kafka = Consumer::new(&fixture, "g", "a").await;
-    let owners = within(async {
-        loop {
-            kafka.heartbeat().await;
-            let group = admin.describe_group("g").await.unwrap();
-            if (group.members.len(), group.state) == (2, GroupState::Stable) {
-                let partitions = group.offsets[0].partitions.iter();
-                break partitions.map(|one| one.owner.clone()).collect::<Vec<_>>();
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let owners = until_async("the group is stable", async || {
+        kafka.heartbeat().await;
+        let group = admin.describe_group("g").await.unwrap();
+        let partitions = group.offsets.iter().flat_map(|topic| &topic.partitions);
+        let owners: Vec<_> = partitions.map(|one| one.owner.clone()).collect();
+        ((group.members.len(), group.state) == (2, GroupState::Stable)).then_some(owners)
     })
     .await;
     let of_kafka: Vec<bool> = owners.iter().map(|owner| owner == "a").collect();
@@ -445,15 +440,9 @@ async fn group_changes_its_protocol_only_while_it_is_empty() {
 async fn consumer_commits_without_joining() {
     let fixture = start().await;
     let mut consumer = Consumer::new(&fixture, "g", "m").await;
-    let committed = within(async {
-        loop {
-            match consumer.commit(-1, 1, 7).await {
-                ErrorCode::COORDINATOR_LOAD_IN_PROGRESS => {
-                    tokio::time::sleep(Duration::from_millis(5)).await;
-                }
-                result => break result,
-            }
-        }
+    let committed = until_async("the coordinator has loaded", async || {
+        let code = consumer.commit(-1, 1, 7).await;
+        (code != ErrorCode::COORDINATOR_LOAD_IN_PROGRESS).then_some(code)
     });
     assert_eq!(committed.await, ErrorCode::NONE);
     // Not beside members.

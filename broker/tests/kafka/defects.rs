@@ -1,7 +1,6 @@
 //! Planted defects in Kafka's protocol. The test beside each one fails with it.
 
-use std::process::{Command, Output};
-
+use thalweg_harness::assert_fails_with;
 use thalweg_storage::defects::Defect;
 
 const CAUGHT_BY: [(Defect, &str); 12] = [
@@ -23,22 +22,11 @@ const CAUGHT_BY: [(Defect, &str); 12] = [
     (Defect::TrustRepeatedSequence, "produce::kafkajs_encodes_a_repeated_batch_anew"),
 ];
 
-/// Runs one test of this program in a process of its own, with this defect.
-fn run(defect: Defect, test: &str) -> Output {
-    let program = std::env::current_exe().unwrap();
-    let mut command = Command::new(program);
-    command.args(["--exact", test]).env("THALWEG_DEFECT", defect.name()).output().unwrap()
-}
-
 #[test]
 fn each_defect_makes_its_test_fail() {
     std::thread::scope(|scope| {
-        let runs =
-            CAUGHT_BY.map(|(defect, test)| (defect, test, scope.spawn(move || run(defect, test))));
-        for (defect, test, output) in runs {
-            let text = String::from_utf8_lossy(&output.join().unwrap().stdout).into_owned();
-            let has_failed = text.contains(&format!("test {test} ... FAILED"));
-            assert!(has_failed, "{test} does not catch {defect}:\n{text}");
+        for (defect, test) in CAUGHT_BY {
+            scope.spawn(move || assert_fails_with(defect, test));
         }
     });
 }

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{GroupKind, GroupState};
+use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::delete_groups::DeleteGroupsRequest;
 use thalweg_protocol::kafka::describe_groups::DescribeGroupsRequest;
@@ -49,9 +50,10 @@ pub async fn start_without_topics(change: impl FnOnce(&mut BrokerConfig)) -> Fix
     let mut client = KafkaClient::connect(&fixture).await;
     let all = OffsetFetchRequest { group_id: "g".to_owned(), topics: None, ..Default::default() };
     // Like clients, ask again while the coordinator loads.
-    while client.call(2, &all).await.error_code == ErrorCode::COORDINATOR_LOAD_IN_PROGRESS {
-        tokio::task::yield_now().await;
-    }
+    until_async("the coordinator has loaded", async || {
+        client.call(2, &all).await.error_code != ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
+    })
+    .await;
     fixture
 }
 

@@ -22,8 +22,6 @@ mod damage;
 mod data;
 mod defects;
 mod fetch;
-#[path = "../support/gate.rs"]
-mod gate;
 mod group_errors;
 mod groups;
 mod kcat;
@@ -33,8 +31,6 @@ mod malformed;
 #[allow(dead_code, reason = "other tests use the rest")]
 mod messages;
 mod metadata;
-#[path = "../../../tools/tests/fuzz/mutate.rs"]
-mod mutate;
 mod positions;
 mod produce;
 mod rejected_batches;

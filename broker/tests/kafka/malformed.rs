@@ -2,12 +2,13 @@
 //! counts the request.
 
 use thalweg_broker::base::ByteSize;
+use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 
 use crate::bad_input::metrics;
 use crate::client::KafkaClient;
-use crate::support::{Fixture, create, within};
+use crate::support::{Fixture, create};
 
 /// A frame with this body.
 fn frame(api: ApiKey, version: i16, body: &[u8]) -> Vec<u8> {
@@ -54,7 +55,10 @@ async fn malformed_request_ends_its_connection() {
     let counted =
         format!("thalweg_malformed_requests_total{{door=\"kafka\"}} {}", malformed.len() + 1);
     // Connections are counted just after their end.
-    within(async { while !metrics(&fixture).await.contains(&counted) {} }).await;
+    until_async("the closed connection is counted", async || {
+        metrics(&fixture).await.contains(&counted)
+    })
+    .await;
 }
 
 #[tokio::test]

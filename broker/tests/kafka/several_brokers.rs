@@ -1,6 +1,7 @@
 //! Two brokers, and a client that asks the wrong one: the response sends it to the other.
 
 use thalweg_broker::config::Address;
+use thalweg_harness::until;
 use thalweg_protocol::kafka::create_topics::{
     CreatableTopic, CreateTopicsRequest, ReplicaAssignment,
 };
@@ -12,7 +13,7 @@ use thalweg_protocol::{BrokerId, PartitionIndex};
 use crate::client::KafkaClient;
 use crate::data::{batch, fetch, fetched_values, produce};
 use crate::groups::{Member, commit, offset_fetch};
-use crate::support::{Fixture, until, within};
+use crate::support::{Fixture, within};
 
 /// The controller comes last, so that it is dropped last: the other broker sends it a request when it stops.
 async fn start() -> [Fixture; 2] {
@@ -35,7 +36,7 @@ fn id(fixture: &Fixture) -> BrokerId {
 /// Waits until all brokers know the topic.
 async fn until_known(brokers: &[Fixture], topic: &str) {
     let knows = |it: &Fixture| it.broker().cluster().unwrap().1.topic_named(topic).is_some();
-    until("a broker does not know the topic", || brokers.iter().all(knows)).await;
+    until("all brokers know the topic", || brokers.iter().all(knows)).await;
 }
 
 #[tokio::test]

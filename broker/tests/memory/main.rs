@@ -15,14 +15,13 @@
 #[path = "../cluster/support.rs"]
 mod support;
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use support::{Cluster, voters_until, within};
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::Address;
 use thalweg_client::{Client, NewTopic, Producer, Record, StartAt};
 use thalweg_counting::bytes_live;
+use thalweg_harness::until_async;
 
 #[global_allocator]
 static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;
@@ -81,18 +80,14 @@ async fn churn(cluster: &Cluster, topics: std::ops::Range<usize>) -> usize {
 /// Waits until no broker has a metric of a deleted topic.
 async fn until_forgotten(cluster: &Cluster) {
     for broker in 1..=BROKERS {
-        let forgotten = async {
-            while cluster.http(broker, "/metrics").await.contains("passing-") {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        };
-        within(forgotten).await;
+        let is_forgotten = async || !cluster.get(broker, "/metrics").await.1.contains("passing-");
+        until_async("the metrics of deleted topics end", is_forgotten).await;
     }
 }
 
 #[tokio::test]
 async fn heap_levels_off_while_topics_come_and_go() {
-    let topics = TOPICS * std::env::var("N").map_or(1, |n| n.parse().unwrap());
+    let topics = TOPICS * usize::try_from(thalweg_harness::number("N").unwrap_or(1)).unwrap();
     let mut cluster = Cluster::start(0);
     for broker in 1..=BROKERS {
         let mut config = cluster.config(broker);

@@ -1,6 +1,7 @@
 //! Small requests with large effects: many items, large responses, long waits.
 
 use thalweg_broker::base::ByteSize;
+use thalweg_harness::until_async;
 use thalweg_protocol::native::{
     Acks, DescribeGroupsRequest, DescribeGroupsResponse, DescribeTopicsRequest,
     DescribeTopicsResponse, FetchPartition, FetchRequest, FetchResponse, FetchTopic,
@@ -10,7 +11,6 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use crate::bad_input::{Raw, good_batch, long_poll, produce, request};
-use crate::limits::http;
 use crate::support::{Fixture, create, within};
 
 const MIB: f64 = 1_048_576.0;
@@ -36,7 +36,7 @@ fn described(name: &str, times: usize) -> DescribeTopicsRequest {
 }
 
 async fn figure(fixture: &Fixture, name: &str) -> f64 {
-    let text = http(fixture, "/metrics").await;
+    let text = fixture.get("/metrics").await.1;
     let lines = text.lines().filter(|line| line.starts_with(name));
     lines.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
 }
@@ -104,12 +104,8 @@ async fn fetch_with_many_repeated_partitions() {
     };
     let (mut reader, mut writer) = (Raw::open(&fixture).await, Raw::open(&fixture).await);
     reader.send(&request(1, &fetch)).await;
-    within(async {
-        while figure(&fixture, "thalweg_requests_waiting{door=\"native\",request=\"fetch\"").await
-            < 1.0
-        {
-            tokio::task::yield_now().await;
-        }
+    until_async("the fetch waits", async || {
+        figure(&fixture, "thalweg_requests_waiting{door=\"native\",request=\"fetch\"").await >= 1.0
     })
     .await;
     writer.send(&request(2, &produce(topic, Acks::All, good_batch()))).await;
@@ -200,7 +196,7 @@ async fn unread_responses_leave_memory_to_others() {
         }
     })
     .await;
-    within(async { while figure(&fixture, ANSWERS).await > 0.0 {} }).await;
+    until_async("the responses are freed", async || figure(&fixture, ANSWERS).await <= 0.0).await;
 }
 
 /// A connection without waiting requests is always served, regardless of how many others wait.
@@ -224,12 +220,7 @@ async fn waiting_requests_are_limited_globally() {
         }
     }
     // Each request counts as 1 KiB.
-    within(async {
-        while figure(&fixture, WAITING).await < 2_048.0 {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await;
+    until_async("the requests wait", async || figure(&fixture, WAITING).await >= 2_048.0).await;
     let held = figure(&fixture, "thalweg_waiting_request_memory_bytes").await;
     let max = figure(&fixture, "thalweg_request_memory_max_bytes").await;
     assert!(held >= max && held <= max + 3.0 * 1_024.0, "{held} of {max} bytes are in use");

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use thalweg_broker::base::Millis;
 use thalweg_client::{AdminError, Client, CompactionStatus, ErrorCode, Offset, Record, StartAt};
+use thalweg_harness::until_async;
 
-use crate::support::{Fixture, PATIENCE, create, numbered, publish, within};
+use crate::support::{Fixture, create, numbered, publish, within};
 
 const SMALL: [(&str, &str); 3] =
     [("cleanup.policy", "compact"), ("segment.bytes", "4096"), ("max.message.bytes", "2048")];
@@ -42,14 +43,14 @@ async fn read_to(client: &Client, topic: &str, end: i64) -> BTreeMap<String, Vec
 /// Requests a run and waits until it has ended.
 async fn compacted(client: &Client, topic: &str) -> CompactionStatus {
     let admin = client.admin();
-    let mut status = admin.compact(topic, 0).await.unwrap();
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    while status.waits {
-        assert!(tokio::time::Instant::now() < deadline, "{status:?}");
-        tokio::task::yield_now().await;
-        status = admin.compaction_status(topic, 0).await.unwrap();
+    let requested = admin.compact(topic, 0).await.unwrap();
+    if !requested.waits {
+        return requested;
     }
-    status
+    until_async("the compaction ends", async || {
+        Some(admin.compaction_status(topic, 0).await.unwrap()).filter(|status| !status.waits)
+    })
+    .await
 }
 
 #[tokio::test]
@@ -101,15 +102,11 @@ async fn due_log_is_compacted_automatically() {
     let settings = [&SMALL[..], &[("min.cleanable.dirty.ratio", "0.1")]].concat();
     create(&client, "due", 1, &settings).await;
     write_rounds(&client, "due", 30).await;
-    let deadline = tokio::time::Instant::now() + PATIENCE;
-    loop {
+    until_async("the topic is compacted", async || {
         let status = client.admin().compaction_status("due", 0).await.unwrap();
-        if status.runs > 0 && status.cleaned_end.get() > 200 {
-            break;
-        }
-        assert!(tokio::time::Instant::now() < deadline, "{status:?}");
-        tokio::task::yield_now().await;
-    }
+        (status.runs > 0 && status.cleaned_end.get() > 200).then_some(()).ok_or(status)
+    })
+    .await;
     let found = read_to(&client, "due", 300).await;
     assert!(found.values().all(|records| records.last().unwrap().1 == "round 29"));
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{AlterTopic, Client, CommitOffset, NewTopic, Record};
+use thalweg_harness::{until, until_async};
 use thalweg_protocol::{ErrorCode, Offset};
 
-use crate::limits::http;
 use crate::support::{Fixture, create, numbered, publish, within};
 
 const INTERNAL: &str = "__consumer_offsets";
@@ -163,16 +163,12 @@ async fn skip_damage_loads_the_remaining_groups() {
     assert!(fixture.stop());
     damage_last_commit(&fixture);
     fixture.restart_with(configure);
-    let named = async {
-        loop {
-            let ready = http(&fixture, "/readyz").await;
-            if ready.contains("groups of __consumer_offsets:0") {
-                return ready;
-            }
-        }
-    };
-    let ready = within(named).await;
-    assert!(ready.contains("groups.skip_damage") && ready.starts_with("HTTP/1.1 200"), "{ready}");
+    let (status, ready) = until_async("/readyz names the damage", async || {
+        let (status, ready) = fixture.get("/readyz").await;
+        ready.contains("groups of __consumer_offsets:0").then_some((status, ready))
+    })
+    .await;
+    assert!(ready.contains("groups.skip_damage") && status == 200, "{ready}");
     assert!(fixture.stop());
     fixture.restart_with(|config| {
         configure(config);
@@ -180,16 +176,11 @@ async fn skip_damage_loads_the_remaining_groups() {
     });
     let committed = within(fixture.client().admin().group_offsets("g")).await.unwrap();
     assert_eq!(committed[0].offset, Offset::new(2), "the last commit is lost, and only that");
-    assert!(!http(&fixture, "/readyz").await.contains("__consumer_offsets"));
+    assert!(!fixture.get("/readyz").await.1.contains("__consumer_offsets"));
 
     // The broker writes the remaining state again and deletes the damaged segment, so the setting is no longer needed.
     let folder = groups_folder(&fixture);
-    within(async {
-        while folder.join(FIRST_SEGMENT).exists() {
-            tokio::task::yield_now().await;
-        }
-    })
-    .await;
+    until("the damaged segment is deleted", || !folder.join(FIRST_SEGMENT).exists()).await;
     assert!(fixture.stop());
     fixture.restart_with(configure);
     let committed = within(fixture.client().admin().group_offsets("g")).await.unwrap();

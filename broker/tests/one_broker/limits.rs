@@ -1,8 +1,7 @@
 //! Limits on connections, deadlines, slow readers, and health checks.
 
 use thalweg_broker::base::Millis;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::AsyncWriteExt;
 
 use crate::bad_input::Raw;
 use crate::support::{Fixture, create, within};
@@ -49,27 +48,13 @@ async fn idle_connection_is_closed() {
     Raw::open(&fixture).await.closed().await;
 }
 
-/// The response of the broker to an HTTP request, with head and body.
-pub async fn http(fixture: &Fixture, path: &str) -> String {
-    http_at(fixture.broker().http_address().unwrap(), path).await
-}
-
-pub async fn http_at(address: std::net::SocketAddr, path: &str) -> String {
-    let mut stream = TcpStream::connect(address).await.unwrap();
-    let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.unwrap();
-    let mut answer = String::new();
-    within(stream.read_to_string(&mut answer)).await.unwrap();
-    answer
-}
-
 #[tokio::test]
 async fn full_directory_makes_the_broker_not_ready() {
     let fixture = Fixture::start_with(|config| {
         config.storage.free_bytes_min = thalweg_broker::base::ByteSize::gib(1024 * 1024);
     });
-    let answer = http(&fixture, "/readyz").await;
-    assert!(answer.starts_with("HTTP/1.1 503"), "{answer}");
+    let (status, answer) = fixture.get("/readyz").await;
+    assert_eq!(status, 503, "{answer}");
     assert!(answer.contains("read-only") && answer.contains("storage.free_bytes_min"), "{answer}");
 }
 

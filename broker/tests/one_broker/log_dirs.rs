@@ -3,8 +3,9 @@
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::Address;
 use thalweg_client::{AlterTopic, ErrorCode, NewTopic};
+use thalweg_harness::{copy_folder, until};
 
-use crate::support::{Fixture, create, numbered, publish, read, until, values, within};
+use crate::support::{Fixture, create, numbered, publish, read, values, within};
 
 #[tokio::test]
 async fn second_broker_on_the_same_folder_is_refused() {
@@ -145,7 +146,7 @@ async fn next_start_removes_a_deleted_topic() {
     copy_folder(&folder, &copy);
     client.admin().delete_topic("gone").await.unwrap();
     // The topic is deleted when the response arrives, its folder shortly after.
-    until("the folder is still there", || !folder.exists()).await;
+    until("the folder is deleted", || !folder.exists()).await;
     drop(client);
     assert!(fixture.stop());
     // Simulate a process that ended in between.
@@ -157,7 +158,7 @@ async fn next_start_removes_a_deleted_topic() {
         let mut entries = std::fs::read_dir(folder.parent().unwrap()).unwrap();
         entries.any(|entry| entry.unwrap().file_name().to_str().unwrap().starts_with(&name))
     };
-    until("its files are still there", || !is_left()).await;
+    until("its files are deleted", || !is_left()).await;
 }
 
 /// The metadata is restored from a backup, and later replaced with the newest version.
@@ -217,12 +218,4 @@ fn partition_folder(fixture: &Fixture) -> std::path::PathBuf {
     let entries = std::fs::read_dir(fixture.data()).unwrap();
     let mut paths = entries.map(|entry| entry.unwrap().path());
     paths.find(|path| path.to_string_lossy().ends_with("-0")).unwrap()
-}
-
-pub fn copy_folder(from: &std::path::Path, to: &std::path::Path) {
-    std::fs::create_dir_all(to).unwrap();
-    for entry in std::fs::read_dir(from).unwrap() {
-        let path = entry.unwrap().path();
-        std::fs::copy(&path, to.join(path.file_name().unwrap())).unwrap();
-    }
 }

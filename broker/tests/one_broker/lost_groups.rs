@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::{Client, CommitOffset};
+use thalweg_harness::{until, until_async};
 use thalweg_protocol::{ErrorCode, Offset};
 
 use crate::groups::groups_folder;
-use crate::limits::http;
-use crate::support::{Fixture, create, numbered, publish, until, within};
+use crate::support::{Fixture, create, numbered, publish, within};
 
 fn one_shard(config: &mut BrokerConfig) {
     config.groups.offsets_partitions = 1;
@@ -45,9 +45,10 @@ async fn committed(fixture: &Fixture) -> Vec<i64> {
 /// `/readyz` and clients say what is lost and what to do.
 async fn assert_reported(fixture: &Fixture) {
     let part = "groups of __consumer_offsets:0";
-    within(async { while !http(fixture, "/readyz").await.contains(part) {} }).await;
-    let ready = http(fixture, "/readyz").await;
-    assert!(ready.contains("groups.skip_damage") && ready.starts_with("HTTP/1.1 200"), "{ready}");
+    until_async("/readyz names the damage", async || fixture.get("/readyz").await.1.contains(part))
+        .await;
+    let (status, ready) = fixture.get("/readyz").await;
+    assert!(ready.contains("groups.skip_damage") && status == 200, "{ready}");
     let patience = Duration::from_millis(500);
     let client = Client::builder().bootstrap(fixture.address()).api_timeout(patience).build();
     let admin = client.unwrap().admin();
@@ -72,7 +73,10 @@ async fn assert_replaced(fixture: &mut Fixture, configure: impl Fn(&mut BrokerCo
     });
     assert!(committed(fixture).await.is_empty(), "its commits are lost");
     commit(&fixture.client(), 4).await;
-    within(async { while http(fixture, "/readyz").await.contains("__consumer_offsets") {} }).await;
+    until_async("/readyz names no damage", async || {
+        !fixture.get("/readyz").await.1.contains("__consumer_offsets")
+    })
+    .await;
     assert!(fixture.stop());
     fixture.restart_with(configure);
     assert_eq!(committed(fixture).await, [4], "the setting is needed once");
@@ -145,5 +149,5 @@ async fn groups_on_a_lost_disk_are_replaced_on_another() {
     fixture.restart_with(configure);
     assert_reported(&fixture).await;
     assert_replaced(&mut fixture, configure).await;
-    until("a partition is offline", || fixture.broker().offline_partitions().is_empty()).await;
+    until("no partition is offline", || fixture.broker().offline_partitions().is_empty()).await;
 }

@@ -7,35 +7,32 @@ use std::process::{Command, Stdio};
 
 use thalweg_broker::base::ByteSize;
 use thalweg_client::Offset;
+use thalweg_harness::until_async;
 use thalweg_protocol::native::PREFACE;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::bad_input::{Raw, handshake, long_poll, request};
-use crate::limits::http;
-use crate::support::{Fixture, PATIENCE, create, numbered, publish, read};
+use crate::support::{Fixture, create, numbered, publish, read};
 
 /// The response of `/metrics`.
 pub struct Shown(String);
 
 impl Shown {
     pub async fn now(fixture: &Fixture) -> Self {
-        let answer = http(fixture, "/metrics").await;
-        let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-        assert!(head.starts_with("HTTP/1.1 200"), "{head}");
-        Self(body.to_owned())
+        let (status, body) = fixture.get("/metrics").await;
+        assert_eq!(status, 200, "{body}");
+        Self(body)
     }
 
     /// Polls until `series` has this value, then reads all metrics once more. Events in other tasks are counted with a
     /// delay, and a counter that is updated before `series` may have been read before it.
     pub async fn once(fixture: &Fixture, series: &str, value: f64) -> Self {
-        let began = tokio::time::Instant::now();
-        loop {
-            let shown = Self::now(fixture).await;
-            if shown.find(series) == Some(value) {
-                return Self::now(fixture).await;
-            }
-            assert!(began.elapsed() < PATIENCE, "{series} is not {value} in\n{}", shown.0);
-        }
+        until_async(&format!("{series} is {value}"), async || {
+            let found = Self::now(fixture).await.find(series);
+            if found == Some(value) { Ok(()) } else { Err(found) }
+        })
+        .await;
+        Self::now(fixture).await
     }
 
     fn find(&self, series: &str) -> Option<f64> {
@@ -350,11 +347,9 @@ async fn series_of_a_deleted_topic_are_removed() {
         ]);
         drop(producer);
         client.admin().delete_topic(name).await.unwrap();
-        let began = tokio::time::Instant::now();
         let label = format!("topic=\"{name}\"");
-        while Shown::now(&fixture).await.0.contains(&label) {
-            assert!(began.elapsed() < PATIENCE, "{name} is deleted, but its series still exist");
-        }
+        let is_gone = async || !Shown::now(&fixture).await.0.contains(&label);
+        until_async("the series of a deleted topic end", is_gone).await;
     }
     assert!(!Shown::now(&fixture).await.0.contains("(other)"));
 }

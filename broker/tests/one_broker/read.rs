@@ -3,6 +3,7 @@
 use thalweg_client::{
     Compression, ConsumeError, ErrorCode, Offset, OffsetQuery, Record, StartAt, TimestampMs,
 };
+use thalweg_harness::until_async;
 
 use crate::support::{Fixture, create, numbered, publish, values, within};
 
@@ -146,14 +147,9 @@ async fn retention_by_size_during_a_read() {
         }
     }
     let admin = client.admin();
-    let deleted = within(async {
-        loop {
-            let start = admin.list_offset("kept", 0, OffsetQuery::Earliest).await.unwrap().offset;
-            if start.get() > 0 {
-                return start;
-            }
-            tokio::task::yield_now().await;
-        }
+    let deleted = until_async("retention deletes a segment", async || {
+        let start = admin.list_offset("kept", 0, OffsetQuery::Earliest).await.unwrap().offset;
+        (start.get() > 0).then_some(start)
     })
     .await;
     assert!(deleted.get() < 1_500);

@@ -1,9 +1,9 @@
 //! Clean restarts, and those that look like a crash.
 
 use thalweg_client::{NewTopic, Record};
+use thalweg_harness::{get, until_async};
 
 use crate::bad_input::{Raw, long_poll, request};
-use crate::limits::{http, http_at};
 use crate::support::{Fixture, create, numbered, publish, read, values, within};
 
 #[tokio::test]
@@ -148,7 +148,7 @@ async fn stuck_client(fixture: &Fixture) -> Raw {
     let asked = request(1, &thalweg_protocol::native::DescribeTopicsRequest { names });
     let mut stuck = Raw::open(fixture).await;
     within(async {
-        while http(fixture, "/metrics").await.contains("\nthalweg_answer_memory_bytes 0\n") {
+        while fixture.get("/metrics").await.1.contains("\nthalweg_answer_memory_bytes 0\n") {
             stuck.send(&asked).await;
         }
     })
@@ -166,8 +166,8 @@ async fn readyz_reports_stopping_until_the_end() {
     let at = fixture.broker().http_address().unwrap();
     let stopping = tokio::task::spawn_blocking(move || fixture.stop());
     // New connections are refused while the broker still waits for pending responses.
-    within(async { while !http_at(at, "/readyz").await.contains("the broker is stopping") {} })
-        .await;
+    let is_stopping = async || get(at, "/readyz").await.1.contains("the broker is stopping");
+    until_async("/readyz reports the stop", is_stopping).await;
     drop(stuck);
     assert!(within(stopping).await.unwrap());
 }

@@ -4,6 +4,7 @@ use std::os::unix::fs::FileExt;
 
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_client::{Compression, ConsumeError, StartAt};
+use thalweg_harness::until_async;
 
 use crate::metrics::Shown;
 use crate::support::{Fixture, create, numbered, publish, within};
@@ -35,12 +36,8 @@ async fn scrub_finds_a_flipped_bit() {
     Shown::once(&fixture, &found, 1.0).await;
     // Damage is counted immediately, the bytes of a segment at its end, and the pass at the end of all segments.
     let bytes = format!("thalweg_scrubbed_bytes_total{{directory=\"{directory}\"}}");
-    let read_through = async {
-        while Shown::now(&fixture).await.get(&bytes) <= 16_000.0 {
-            tokio::task::yield_now().await;
-        }
-    };
-    within(read_through).await;
+    let shown = async |series: &str| Shown::now(&fixture).await.get(series);
+    until_async("the segment is scrubbed", async || shown(&bytes).await > 16_000.0).await;
     let mut consumer = client.consumer().topic("old", StartAt::Earliest).build().await.unwrap();
     let mut read = 0;
     let error = loop {
@@ -55,11 +52,7 @@ async fn scrub_finds_a_flipped_bit() {
     let ConsumeError::Corrupt { next_good, .. } = &error else { panic!("{error:?}") };
     assert!(read > 0 && next_good.get() > read, "{error}");
     // Further passes must not count the same damage again.
-    let passed = async {
-        while Shown::now(&fixture).await.get("thalweg_scrub_last_pass_timestamp_seconds") <= 1.7e9 {
-            tokio::task::yield_now().await;
-        }
-    };
-    within(passed).await;
+    let passed = async || shown("thalweg_scrub_last_pass_timestamp_seconds").await > 1.7e9;
+    until_async("a pass ends", passed).await;
     assert!((Shown::now(&fixture).await.get(&found) - 1.0).abs() < 1e-9);
 }

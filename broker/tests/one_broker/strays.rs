@@ -4,8 +4,8 @@
 use std::path::PathBuf;
 
 use thalweg_client::{AlterTopic, Client};
+use thalweg_harness::copy_folder;
 
-use crate::log_dirs::copy_folder;
 use crate::support::{Fixture, create, numbered, publish, read, values, within};
 
 const TOPIC: &str = "events";

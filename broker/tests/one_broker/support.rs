@@ -2,17 +2,15 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use tempfile::TempDir;
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::{Address, BrokerConfig, Listener};
 use thalweg_broker::{Broker, StartError};
 use thalweg_client::{Client, ConsumedRecord, NewTopic, Producer, Record, StartAt};
+use thalweg_harness::get;
+pub use thalweg_harness::{PATIENCE, within};
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
-
-/// The timeout of each step.
-pub const PATIENCE: Duration = Duration::from_secs(30);
 
 /// A broker with a temporary folder.
 pub struct Fixture {
@@ -71,6 +69,11 @@ impl Fixture {
 
     pub fn address(&self) -> String {
         self.broker().addresses()[0].to_string()
+    }
+
+    /// An HTTP request to the broker; returns the status and the body.
+    pub async fn get(&self, path: &str) -> (u16, String) {
+        get(self.broker().http_address().unwrap(), path).await
     }
 
     pub fn client(&self) -> Client {
@@ -143,18 +146,4 @@ pub fn values(records: &[ConsumedRecord]) -> Vec<String> {
 /// The values `<prefix><number>`.
 pub fn numbered(prefix: &str, count: usize) -> Vec<String> {
     (0..count).map(|number| format!("{prefix}{number}")).collect()
-}
-
-/// Limits the time of a wait.
-pub async fn within<F: IntoFuture>(future: F) -> F::Output {
-    tokio::time::timeout(PATIENCE, future.into_future()).await.expect("took too long")
-}
-
-/// Waits until the condition holds.
-pub async fn until(what: &str, holds: impl Fn() -> bool) {
-    let began = tokio::time::Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < PATIENCE, "{what}");
-        tokio::task::yield_now().await;
-    }
 }

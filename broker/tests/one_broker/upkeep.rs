@@ -2,8 +2,10 @@
 
 use std::path::PathBuf;
 
+use thalweg_harness::until;
+
 use crate::metrics::Shown;
-use crate::support::{Fixture, create, numbered, publish, until};
+use crate::support::{Fixture, create, numbered, publish};
 
 impl Fixture {
     /// The files with this name in the folders of partitions.
@@ -22,7 +24,7 @@ async fn next_segment_is_preallocated() {
     let producer = client.producer().batch_bytes(4_000).build().await.unwrap();
     publish(&producer, "busy", 0, &numbered("a", 1)).await;
     let next = "next-segment.tmp";
-    until("no file was prepared", || !fixture.files_named(next).is_empty()).await;
+    until("a file is prepared", || !fixture.files_named(next).is_empty()).await;
     // Partitions without writes have no prepared file, and a stop removes them.
     assert_eq!(fixture.files_named(next).len(), 1);
     let large: Vec<String> = numbered(&"x".repeat(1_000), 200);

@@ -9,9 +9,10 @@ use thalweg_client::{
     AdminError, AlterTopic, Client, ErrorCode, LeaderEpoch, NewTopic, Offset, OffsetQuery, Record,
     TimestampMs,
 };
+use thalweg_harness::ClosedPort;
 use tokio::time::timeout;
 
-use crate::support::{ClosedPort, Cluster};
+use crate::support::Cluster;
 
 /// A timeout for several attempts, even if the machine pauses for a moment.
 const SOON: Duration = Duration::from_secs(1);
@@ -90,7 +91,7 @@ async fn one_reachable_bootstrap_address_is_enough() {
     let cluster = Cluster::start(1).await;
     cluster.create("events", 1);
     let closed = ClosedPort::reserve();
-    let dead = closed.address.to_string();
+    let dead = closed.address.clone();
     for addresses in [[dead.clone(), cluster.address(0)], [cluster.address(0), dead]] {
         let client = Client::builder().bootstrap(addresses).build().unwrap();
         assert_eq!(client.admin().list_topics().await.unwrap().len(), 1);
@@ -100,7 +101,7 @@ async fn one_reachable_bootstrap_address_is_enough() {
 #[tokio::test]
 async fn operation_without_brokers_ends_at_deadline() {
     let closed = ClosedPort::reserve();
-    let dead = closed.address.to_string();
+    let dead = closed.address.clone();
     let client = Client::builder().bootstrap(&dead).api_timeout(SOON).build().unwrap();
     let ended = timeout(Duration::from_secs(20), client.admin().describe_cluster()).await;
     let error = ended.expect("the deadline").unwrap_err();

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_client::{Consumer, ConsumerBuilder, Offset, Record, StartAt};
+use thalweg_harness::{number, until};
 use tokio::sync::Semaphore;
 
-use crate::support::{Cluster, eventually};
+use crate::support::Cluster;
 
 const VALUE_BYTES: usize = 100_000;
 
@@ -53,7 +54,7 @@ fn asked(cluster: &Cluster) -> Vec<i64> {
 }
 
 async fn asked_for(cluster: &Cluster, offsets: &[i64]) {
-    eventually(&format!("asking for {offsets:?}"), || asked(cluster) == offsets).await;
+    until(&format!("asking for {offsets:?}"), || asked(cluster) == offsets).await;
 }
 
 async fn next(consumer: &mut Consumer) -> (i32, i64) {
@@ -148,7 +149,7 @@ async fn prefetches_keep_memory_limit() {
     let bound = 1024 * 1024;
     let builder = reader(&cluster).prefetch_bytes_max(bound).fetch_bytes_max(256 * 1024);
     let mut consumer = builder.stop_at_end().build().await.unwrap();
-    eventually("prefetching", || consumer.prefetched_bytes() > bound - 200_000).await;
+    until("prefetching", || consumer.prefetched_bytes() > bound - 200_000).await;
     for offset in 0..60 {
         // One batch may exceed the limit.
         let ahead = consumer.prefetched_bytes();
@@ -164,15 +165,14 @@ async fn dropped_consumer_ends_tasks_and_connections() {
     let before = tasks();
     let (cluster, _gate, consumer) = two_under_way().await;
     drop(consumer);
-    eventually("no connection", || cluster.connections() == 0).await;
+    until("no connection", || cluster.connections() == 0).await;
     // The fake broker keeps listening.
-    eventually("no task", || tasks() <= before + 1).await;
+    until("no task", || tasks() <= before + 1).await;
 }
 
 /// Seeks and pauses while responses are arriving.
 #[tokio::test]
 async fn random_seeks_and_pauses_keep_positions() {
-    let number = |name: &str| std::env::var(name).ok().and_then(|value| value.parse().ok());
     let seed = number("SEED").unwrap_or_else(|| fastrand::u64(..));
     let steps = 400 * number("N").unwrap_or(1);
     let mut random = fastrand::Rng::with_seed(seed);

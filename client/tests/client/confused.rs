@@ -9,10 +9,11 @@ use thalweg_client::{
     Client, CommitError, CommitOffset, ConsumeError, Consumer, ConsumerBuilder, ErrorCode,
     GroupEvent, Offset, Record, StartAt,
 };
+use thalweg_harness::{number, until};
 use tokio::sync::Semaphore;
 
+use crate::support::Cluster;
 use crate::support::chaos::Chaos;
-use crate::support::{Cluster, eventually};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -62,7 +63,7 @@ fn heartbeats(cluster: &Cluster) -> usize {
 /// Waits for `count` more heartbeats, which gives a member time to send other requests.
 async fn heartbeats_more(cluster: &Cluster, count: usize) {
     let before = heartbeats(cluster);
-    eventually("heartbeats", || heartbeats(cluster) >= before + count).await;
+    until("heartbeats", || heartbeats(cluster) >= before + count).await;
 }
 
 #[tokio::test]
@@ -93,7 +94,7 @@ async fn member_leaves_although_last_commit_has_no_response() {
     let closed = tokio::time::timeout(Duration::from_secs(20), consumer.close()).await.unwrap();
     let error = closed.unwrap_err().to_string();
     assert!(error.contains("not committed within") && error.contains("CommitOffsets"), "{error}");
-    eventually("leaving", || cluster.state().groups.members.is_empty()).await;
+    until("leaving", || cluster.state().groups.members.is_empty()).await;
 }
 
 /// Regression: the member left before the response to the commit, and rejoined at once although the
@@ -109,11 +110,11 @@ async fn idle_application_leaves_after_commit() {
     assert_eq!([next(&mut consumer).await, next(&mut consumer).await], [(0, 0), (0, 1)]);
     let gate = hold_commits(&cluster);
     let overdue = |event: &GroupEvent| matches!(event, GroupEvent::PollOverdue { .. });
-    eventually("the guard", || events.lock().unwrap().iter().any(overdue)).await;
+    until("the guard", || events.lock().unwrap().iter().any(overdue)).await;
     heartbeats_more(&cluster, 2).await;
     assert_eq!(cluster.state().groups.members.len(), 1, "waiting for the commit");
     gate.add_permits(1);
-    eventually("leaving", || cluster.state().groups.members.is_empty()).await;
+    until("leaving", || cluster.state().groups.members.is_empty()).await;
     let log = cluster.state().groups.log.clone();
     assert_eq!((committed(&cluster), &log[..]), (vec![1], &["commit", "leave"][..]));
 
@@ -121,7 +122,7 @@ async fn idle_application_leaves_after_commit() {
     let late = consumer.commit_offsets([CommitOffset::new("events", 0, 2)]).await;
     assert!(matches!(late, Err(CommitError::NotMember { .. })), "{late:?}");
     let back = tokio::time::timeout(300 * MS, async {
-        eventually("rejoining", || !cluster.state().groups.members.is_empty()).await;
+        until("rejoining", || !cluster.state().groups.members.is_empty()).await;
     });
     assert!(back.await.is_err(), "the application is idle");
     assert_eq!(next(&mut consumer).await, (0, 1), "the unfinished record comes again");
@@ -140,7 +141,7 @@ async fn queued_commit_ends_with_membership() {
     let disturb = async {
         heartbeats_more(&cluster, 2).await;
         cluster.state().groups.fence(&id);
-        eventually("joining", || !cluster.state().groups.members.is_empty()).await;
+        until("joining", || !cluster.state().groups.members.is_empty()).await;
         gate.add_permits(10);
     };
     let (first, second, ()) = tokio::join!(first, second, disturb);
@@ -156,7 +157,7 @@ async fn partition_added_after_subscription_is_read_from_start() {
     let (cluster, client) = cluster(1, 5).await;
     let builder = subscribed(&client).start_at(StartAt::Latest);
     let mut consumer = builder.build().await.unwrap();
-    eventually("a start offset", || consumer.position("events", 0) == Some(Offset::new(5))).await;
+    until("a start offset", || consumer.position("events", 0) == Some(Offset::new(5))).await;
     // From now on, the coordinator is unavailable.
     cluster.state().groups.loading = usize::MAX;
     let more = thalweg_client::AlterTopic::new("events").partitions(2);
@@ -179,13 +180,13 @@ async fn pause_does_not_finish_current_record() {
     let mut consumer = subscribed(&client).auto_commit(10 * MS).build().await.unwrap();
     assert_eq!([next(&mut consumer).await, next(&mut consumer).await], [(0, 0), (0, 1)]);
     consumer.pause("events", 0).unwrap();
-    eventually("committing finished records", || committed(&cluster) == [1]).await;
+    until("committing finished records", || committed(&cluster) == [1]).await;
     heartbeats_more(&cluster, 5).await;
     consumer.resume("events", 0).unwrap();
     heartbeats_more(&cluster, 5).await;
     assert_eq!(committed(&cluster), [1], "the second record is in progress");
     assert_eq!(next(&mut consumer).await, (0, 2));
-    eventually("committing the second", || committed(&cluster) == [2]).await;
+    until("committing the second", || committed(&cluster) == [2]).await;
 }
 
 /// Regression: the start offset was committed only after the commit interval.
@@ -194,7 +195,7 @@ async fn start_at_log_end_is_committed_at_once() {
     let (cluster, client) = cluster(2, 6).await;
     let builder = subscribed(&client).start_at(StartAt::Latest);
     let consumer = builder.auto_commit(Duration::from_hours(1)).build().await.unwrap();
-    eventually("committing", || committed(&cluster) == [3, 3]).await;
+    until("committing", || committed(&cluster) == [3, 3]).await;
     drop(consumer);
 }
 
@@ -205,7 +206,7 @@ async fn offset_requests_have_delays() {
     cluster.state().groups.offsets_unknown = usize::MAX;
     let mut consumer = subscribed(&client).build().await.unwrap();
     heartbeats_more(&cluster, 10).await;
-    eventually("asking again", || cluster.state().groups.asked > 1).await;
+    until("asking again", || cluster.state().groups.asked > 1).await;
     let said = heartbeats(&cluster);
     let asked = cluster.state().groups.asked;
     assert!(asked < 10 * said, "{asked} requests within {said} heartbeats");
@@ -259,10 +260,7 @@ async fn live(client: Client, seed: u64, read: Read, end: Arc<Semaphore>) {
 
 #[tokio::test]
 async fn random_faults_lose_no_record_and_no_progress() {
-    let number = |name: &str, default: u64| {
-        std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
-    };
-    let (first, runs) = (number("SEED", 1), number("N", 2));
+    let (first, runs) = (number("SEED").unwrap_or(1), number("N").unwrap_or(2));
     for seed in first..first + runs {
         let (cluster, client) = cluster(5, 200).await;
         cluster.state().groups.chaos = Chaos::seeded(seed, 6);
@@ -273,11 +271,10 @@ async fn random_faults_lose_no_record_and_no_progress() {
                 tokio::spawn(live(cluster.client(), seed, read.clone(), end.clone()))
             })
             .collect();
-        eventually("faults of all kinds", || cluster.state().groups.chaos.happened.len() == 8)
-            .await;
+        until("faults of all kinds", || cluster.state().groups.chaos.happened.len() == 8).await;
         publish(&client, 5, 200).await;
         cluster.state().groups.chaos.one_in = 0;
-        eventually("reading and committing all", || committed(&cluster) == [80; 5]).await;
+        until("reading and committing all", || committed(&cluster) == [80; 5]).await;
         end.close();
         for life in lives {
             life.await.unwrap();

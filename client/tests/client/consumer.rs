@@ -10,8 +10,9 @@ use thalweg_client::{
     Client, Compression, ConsumeError, Consumer, ErrorCode, Offset, OnCorrupt, OnOutOfRange,
     Record, StartAt, TimestampMs,
 };
+use thalweg_harness::until;
 
-use crate::support::{Cluster, eventually};
+use crate::support::Cluster;
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -131,7 +132,7 @@ async fn seek_discards_prefetched_data() {
     for _ in 0..5 {
         consumer.next().await.unwrap().unwrap();
     }
-    eventually("prefetching", || consumer.prefetched_bytes() > 0).await;
+    until("prefetching", || consumer.prefetched_bytes() > 0).await;
     consumer.seek("events", 0, StartAt::Offset(Offset::new(200))).await.unwrap();
     assert_eq!(consumer.prefetched_bytes(), 0);
     assert_eq!(consumer.position("events", 0), Some(Offset::new(200)));
@@ -152,7 +153,7 @@ async fn seek_discards_response_in_flight() {
     let gate = std::sync::Arc::new(tokio::sync::Semaphore::new(0));
     cluster.state().fetch_gate = Some(gate.clone());
     let mut consumer = from(&cluster.client(), StartAt::Offset(Offset::new(200))).await;
-    eventually("the first fetch", || cluster.state().fetch_bytes_max.len() == 1).await;
+    until("the first fetch", || cluster.state().fetch_bytes_max.len() == 1).await;
     consumer.seek("events", 0, StartAt::Offset(Offset::new(10))).await.unwrap();
     gate.add_permits(1000);
     assert_eq!(offsets(&mut consumer, 1).await, range(10..300));
@@ -186,7 +187,7 @@ async fn prefetched_data_is_limited() {
     let builder = builder.prefetch_bytes_max(128 * 1024).stop_at_end();
     let mut consumer = builder.build().await.unwrap();
     let bound = 128 * 1024 + 64 * 1024;
-    eventually("prefetching", || consumer.prefetched_bytes() > 100 * 1024).await;
+    until("prefetching", || consumer.prefetched_bytes() > 100 * 1024).await;
     for offset in 0..20_000 {
         assert!(consumer.prefetched_bytes() <= bound, "{}", consumer.prefetched_bytes());
         assert_eq!(consumer.next().await.unwrap().unwrap().offset.get(), offset);
@@ -321,7 +322,7 @@ async fn restarted_broker_loses_no_record() {
         async move {
             for asked in [10, 20, 30, 40, 50] {
                 let fetches = || cluster.state().fetches.len();
-                eventually("reading before the restart", || fetches() >= asked).await;
+                until("reading before the restart", || fetches() >= asked).await;
                 cluster.kill(0);
                 cluster.restart(0).await;
             }
@@ -445,7 +446,7 @@ async fn lag_and_end_offsets() {
 #[tokio::test]
 async fn dropped_consumer_ends_task_and_connections() {
     let cluster = filled(1, 10).await;
-    eventually("the producer's connections end", || cluster.connections() == 0).await;
+    until("the producer's connections end", || cluster.connections() == 0).await;
     let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
     let before = tasks();
     let mut consumer =
@@ -453,6 +454,6 @@ async fn dropped_consumer_ends_task_and_connections() {
     consumer.next().await.unwrap().unwrap();
     assert!(cluster.connections() > 0);
     drop(consumer);
-    eventually("all connections end", || cluster.connections() == 0).await;
-    eventually("all tasks end", || tasks() <= before).await;
+    until("all connections end", || cluster.connections() == 0).await;
+    until("all tasks end", || tasks() <= before).await;
 }

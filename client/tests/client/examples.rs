@@ -1,37 +1,29 @@
 //! Proves that the examples work: each runs as a separate process against a fake broker.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use thalweg_client::{Record, TimestampMs};
+use thalweg_harness::{built, until};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::support::{Cluster, eventually};
+use crate::support::Cluster;
 
 /// The time limit of an example.
 const LIMIT: Duration = Duration::from_secs(20);
-
-/// Cargo builds the examples before the tests, into the directory next to theirs.
-fn example(name: &str) -> PathBuf {
-    let test = std::env::current_exe().unwrap();
-    let target = test.parent().unwrap().parent().unwrap();
-    let program = target.join("examples").join(name);
-    assert!(program.exists(), "`--test` builds no examples: run `cargo build --examples` first");
-    program
-}
 
 async fn run(name: &str, arguments: &[&str]) -> (String, String) {
     ended(name, start(name, arguments)).await
 }
 
 fn start(name: &str, arguments: &[&str]) -> Child {
-    let mut command = Command::new(example(name));
+    let mut command = Command::new(built(&format!("examples/{name}")));
     command.args(arguments).kill_on_drop(true).stdout(Stdio::piped()).stderr(Stdio::piped());
     command.spawn().unwrap()
 }
@@ -105,16 +97,16 @@ async fn workers_share_records_and_take_over() {
     cluster.create("events", 4);
     let broker = cluster.address(0);
     let workers = [(); 2].map(|()| start("worker_pool", &[&broker, "events", "pool"]));
-    eventually("sharing", || cluster.state().groups.owned() == [2, 2]).await;
+    until("sharing", || cluster.state().groups.owned() == [2, 2]).await;
     let mut sent = publish(&cluster, 4, 10).await;
-    eventually("committing", || committed(&cluster) == 40).await;
+    until("committing", || committed(&cluster) == 40).await;
 
     let [one, two] = workers;
     let mut done = interrupted("worker_pool", one).await;
     assert_eq!(done.len(), 20, "{done:?}");
     assert_eq!(cluster.state().groups.members.len(), 1, "one has left");
     sent.extend(publish(&cluster, 4, 2).await);
-    eventually("committing all", || committed(&cluster) == 48).await;
+    until("committing all", || committed(&cluster) == 48).await;
     let others = interrupted("worker_pool", two).await;
     assert_eq!(others.len(), 28, "{others:?}");
     assert!(cluster.state().groups.members.is_empty());
@@ -178,7 +170,7 @@ async fn replay_reads_time_range_and_commits_nothing() {
     let again = publish(&cluster, 2, 20).await;
     let broker = cluster.address(0);
     let worker = start("worker_pool", &[&broker, "events", "pool"]);
-    eventually("committing", || committed(&cluster) == 80).await;
+    until("committing", || committed(&cluster) == 80).await;
     interrupted("worker_pool", worker).await;
     let kept = || {
         let state = cluster.state();

@@ -12,9 +12,10 @@ use std::time::Duration;
 use thalweg_client::{
     Client, ClusterId, ConnectionEvent, Consumer, GroupEvent, Offset, Producer, Record, StartAt,
 };
+use thalweg_harness::until;
 use tokio::sync::Semaphore;
 
-use crate::support::{Cluster, eventually};
+use crate::support::Cluster;
 
 /// A client with default options and the address of a single broker.
 fn client(cluster: &Cluster) -> Client {
@@ -66,8 +67,7 @@ async fn metadata_is_refreshed_until_leader_is_alive() {
     cluster.kill(0);
     let next = publish(&producer, "next");
     let electing = async {
-        eventually("repeated metadata requests", || cluster.state().metadata_requests > asked + 5)
-            .await;
+        until("repeated metadata requests", || cluster.state().metadata_requests > asked + 5).await;
         cluster.state().fence(0);
     };
     let (offset, ()) = tokio::join!(next, electing);
@@ -86,7 +86,7 @@ async fn slow_leader_keeps_its_batches() {
     let asked = cluster.state().metadata_requests;
     let next = publish(&producer, "slow");
     let answering = async {
-        eventually("asking others", || cluster.state().metadata_requests > asked + 2).await;
+        until("asking others", || cluster.state().metadata_requests > asked + 2).await;
         gate.add_permits(1);
     };
     let (offset, ()) = tokio::join!(next, answering);
@@ -107,7 +107,7 @@ async fn paused_leader_is_replaced_by_successor() {
     let asked = cluster.state().metadata_requests;
     let next = publish(&producer, "second");
     let electing = async {
-        eventually("asking others", || cluster.state().metadata_requests > asked).await;
+        until("asking others", || cluster.state().metadata_requests > asked).await;
         cluster.state().fence(0);
     };
     tokio::join!(next, electing);
@@ -136,7 +136,7 @@ async fn reader_tolerates_lagging_high_watermark() {
         state.topics.get_mut("events").unwrap().partitions[0].lags_at = Some(1);
     }
     let refused = || cluster.state().topics["events"].partitions[0].refused_above;
-    eventually("asking again", || refused() > 2).await;
+    until("asking again", || refused() > 2).await;
     cluster.state().topics.get_mut("events").unwrap().partitions[0].lags_at = None;
     publish(&producer, "third").await;
     assert_eq!(read(&mut consumer).await, "third");
@@ -155,7 +155,7 @@ async fn new_producer_leaves_paused_leader() {
         publish(&producer, "first").await
     };
     let electing = async {
-        eventually("asking others", || cluster.state().metadata_requests > 2).await;
+        until("asking others", || cluster.state().metadata_requests > 2).await;
         cluster.state().fence(0);
     };
     let (offset, ()) = tokio::join!(making, electing);

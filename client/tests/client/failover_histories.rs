@@ -158,13 +158,10 @@ impl History {
     }
 }
 
-fn from_environment(name: &str, default: u64) -> u64 {
-    std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default)
-}
-
 #[test]
 fn records_arrive_once_and_in_order_despite_faults() {
-    let (first, count) = (from_environment("SEED", 0), from_environment("N", 48));
+    let (first, count) =
+        (thalweg_harness::number("SEED").unwrap_or(0), thalweg_harness::number("N").unwrap_or(48));
     let (next, happened) = (AtomicU64::new(first), Mutex::new(Counts::new()));
     // Histories mostly wait, so run many at a time.
     std::thread::scope(|scope| {

@@ -10,8 +10,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{Compression, Delivered, Record, SendError};
+use thalweg_harness::until;
 
-use crate::support::{Cluster, Fault, Faults, eventually};
+use crate::support::{Cluster, Fault, Faults};
 
 /// Faults that a producer must survive without giving up a record.
 const CHANCES: [(Fault, f64); 9] = [
@@ -84,7 +85,7 @@ fn run(plan: &Plan) -> (Vec<Sent>, Vec<Vec<String>>, BTreeMap<Fault, usize>) {
         let told = flushed.err().map_or(0, |error| error.records_failed);
         assert_eq!(told, failed as u64, "seed {}: the flush reports every failure", plan.seed);
         // A batch that was given up in flight keeps its memory until its request ends.
-        eventually("releasing the memory", || producer.memory_bytes() == 0).await;
+        until("releasing the memory", || producer.memory_bytes() == 0).await;
         let text = |value: Vec<u8>| String::from_utf8(value).unwrap();
         let stored = (0..partitions)
             .map(|index| cluster.values("events", index).into_iter().map(text).collect())
@@ -142,8 +143,7 @@ fn run_all(count: u64, history: impl Fn(u64) + Sync) {
 }
 
 fn scale() -> u64 {
-    let scale = std::env::var("N").ok().and_then(|n| n.parse().ok());
-    scale.unwrap_or(1)
+    thalweg_harness::number("N").unwrap_or(1)
 }
 
 #[test]

@@ -8,8 +8,9 @@ use thalweg_client::{
     Client, CommitError, Consumer, ConsumerBuilder, ErrorCode, Event, GroupEvent, Offset,
     OnOutOfRange, Record, StartAt, Work,
 };
+use thalweg_harness::{until, within};
 
-use crate::support::{Cluster, PartitionLog, eventually};
+use crate::support::{Cluster, PartitionLog};
 
 async fn cluster(brokers: usize, partitions: usize, records: usize) -> (Cluster, Client) {
     let cluster = Cluster::start(brokers).await;
@@ -29,10 +30,6 @@ fn subscribed(client: &Client) -> ConsumerBuilder {
     client.consumer().group("g").subscribe(["events"]).auto_commit(Duration::from_millis(30))
 }
 
-async fn within<F: IntoFuture>(future: F) -> F::Output {
-    tokio::time::timeout(Duration::from_secs(20), future.into_future()).await.unwrap()
-}
-
 async fn next(consumer: &mut Consumer) -> i64 {
     within(consumer.next()).await.unwrap().unwrap().offset.get()
 }
@@ -50,7 +47,7 @@ async fn loading_and_moved_coordinators_are_retried() {
     assert_eq!(next(&mut consumer).await, 0);
     cluster.state().groups.coordinator = 1;
     assert_eq!([next(&mut consumer).await, next(&mut consumer).await], [1, 2]);
-    eventually("committing at the new one", || committed(&cluster) == [2]).await;
+    until("committing at the new one", || committed(&cluster) == [2]).await;
     assert_eq!(consumer.member_id(), id, "the same membership");
     consumer.close().await.unwrap();
     assert_eq!(committed(&cluster), [3]);
@@ -120,7 +117,7 @@ async fn fenced_member_reports_loss_and_rejoins() {
     let id = consumer.member_id().unwrap();
     cluster.state().groups.fence(&id);
     let lost = |event: &GroupEvent| matches!(event, GroupEvent::Lost { .. });
-    eventually("reporting the loss", || events.lock().unwrap().iter().any(lost)).await;
+    until("reporting the loss", || events.lock().unwrap().iter().any(lost)).await;
     assert_eq!(next(&mut consumer).await, 0, "nothing was committed");
     assert_eq!(consumer.member_id().unwrap(), id);
     consumer.commit().await.unwrap();
@@ -154,14 +151,14 @@ async fn rebalance_repeats_no_finished_record() {
     let two = subscribed(&client).build().await.unwrap();
     // This call marks the last record as done, and there is no next one.
     let reading = tokio::spawn(async move { one.next().await });
-    eventually("sharing", || two.assignment().len() == 2).await;
+    until("sharing", || two.assignment().len() == 2).await;
     let positions: Vec<_> = two
         .assignment()
         .iter()
         .map(|at| two.position(at.topic.as_str(), at.partition).unwrap().get())
         .collect();
     assert_eq!(positions, [10, 10], "moved partitions were committed before");
-    eventually("committing the kept partitions", || committed(&cluster) == [10; 4]).await;
+    until("committing the kept partitions", || committed(&cluster) == [10; 4]).await;
     assert!(!reading.is_finished(), "a record was read twice, or reading failed");
     reading.abort();
 }
@@ -174,9 +171,9 @@ async fn dropped_consumer_leaves_group_and_ends_tasks() {
     next(&mut consumer).await;
     next(&mut consumer).await;
     drop(consumer);
-    eventually("leaving", || cluster.state().groups.members.is_empty()).await;
+    until("leaving", || cluster.state().groups.members.is_empty()).await;
     assert_eq!(committed(&cluster), [1], "the last record was not finished");
-    eventually("ending", || {
+    until("ending", || {
         drop(client.clone());
         let now = tokio::runtime::Handle::current().metrics().num_alive_tasks();
         // The client's connections remain: two tasks at the broker, two here.

@@ -9,11 +9,12 @@ use std::time::Duration;
 use thalweg_client::{
     Acks, AdminError, CallError, Client, ErrorCode, Offset, Record, SendError, TimestampMs,
 };
+use thalweg_harness::until;
 use thalweg_protocol::batch::Batch;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use crate::support::{Cluster, Fault, Faults, eventually};
+use crate::support::{Cluster, Fault, Faults};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -140,7 +141,7 @@ async fn single_record_is_sent_at_once_and_later_ones_batched() {
     let gate = hold(&cluster);
     let producer = cluster.client().producer().build().await.unwrap();
     let first = producer.send(Record::to("events").value("first")).await.unwrap();
-    eventually("the first request", || requests(&cluster) == 1).await;
+    until("the first request", || requests(&cluster) == 1).await;
     let begun = tokio::time::Instant::now();
     for _ in 0..50 {
         drop(producer.send(Record::to("events").value("more")).await.unwrap());
@@ -211,7 +212,7 @@ async fn at_most_five_batches_of_partition_are_in_flight() {
         drop(producer.send(Record::to("events").value(&[7; 200])).await.unwrap());
         tokio::task::yield_now().await;
     }
-    eventually("five requests", || requests(&cluster) == 5).await;
+    until("five requests", || requests(&cluster) == 5).await;
     for _ in 0..200 {
         tokio::task::yield_now().await;
     }
@@ -269,7 +270,7 @@ async fn killed_broker_loses_and_reorders_nothing() {
                         .map(|p| cluster.state().topics["events"].partitions[p].log_end)
                         .sum::<i64>()
                 };
-                eventually("progress", || total() >= i64::try_from(stored).unwrap()).await;
+                until("progress", || total() >= i64::try_from(stored).unwrap()).await;
                 cluster.kill(0);
                 tokio::time::sleep(20 * MS).await;
                 cluster.restart(0).await;
@@ -356,15 +357,15 @@ async fn dropped_producer_resolves_receipts_and_ends_tasks() {
     // One batch at a time: the second one waits for the response to the first.
     let producer = client.producer().in_flight_max(1).build().await.unwrap();
     let in_flight = producer.send(Record::to("events").value("a")).await.unwrap();
-    eventually("the request", || requests(&cluster) == 1).await;
+    until("the request", || requests(&cluster) == 1).await;
     let waiting = producer.send(Record::to("events").value("b")).await.unwrap();
     drop((producer, client));
     let error = in_flight.await.unwrap_err();
     assert!(matches!(error, SendError::OutcomeUnknown { .. }), "{error}");
     assert!(matches!(waiting.await, Err(SendError::Closed)));
-    eventually("all connections end", || cluster.connections() == 0).await;
+    until("all connections end", || cluster.connections() == 0).await;
     // One task of the fake broker keeps the delayed response.
-    eventually("all tasks end", || tasks() <= before + 1).await;
+    until("all tasks end", || tasks() <= before + 1).await;
 }
 
 #[tokio::test]
@@ -478,7 +479,7 @@ async fn weaker_acks_send_no_sequences() {
         assert_eq!(receipt.await.unwrap().offset.get(), offset);
         producer.close().await.unwrap();
     }
-    eventually("both are stored", || cluster.values("events", 0).len() == 2).await;
+    until("both are stored", || cluster.values("events", 0).len() == 2).await;
     assert_eq!(cluster.state().init_requests, 0);
     let both = cluster.client().producer().acks(Acks::Leader).idempotence(true);
     assert!(matches!(both.build().await, Err(SendError::Config(_))));
@@ -505,10 +506,8 @@ async fn records_for_deleted_topic_fail_with_its_name() {
 async fn repeatedly_failing_broker_is_paused() {
     let cluster = Cluster::start(1).await;
     cluster.kill(0);
-    eventually("refusing connections", || {
-        std::net::TcpStream::connect(cluster.address(0)).is_err()
-    })
-    .await;
+    until("refusing connections", || std::net::TcpStream::connect(cluster.address(0)).is_err())
+        .await;
     let client = Client::builder()
         .bootstrap(cluster.address(0))
         .retry_backoff(MS, 5 * MS)

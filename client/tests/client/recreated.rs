@@ -8,9 +8,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use thalweg_client::{Delivered, ErrorCode, Producer, Record, SendError};
+use thalweg_harness::until;
 use thalweg_protocol::batch::BatchHeader;
 
-use crate::support::{Cluster, Topic, eventually};
+use crate::support::{Cluster, Topic};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -79,7 +80,7 @@ async fn comes_back_while_partitions_wait(same: bool) {
     tokio::time::sleep(3000 * MS).await;
     let late = producer.send(to(1, "late")).await.unwrap();
     assert!(early.try_get().is_none(), "nothing fails during the grace period");
-    eventually("the end of the grace period", || early.try_get().is_some()).await;
+    until("the end of the grace period", || early.try_get().is_some()).await;
     let error = early.try_get().unwrap().unwrap_err();
     assert!(matches!(error, SendError::UnknownTopic { .. }), "{error}");
     if same {

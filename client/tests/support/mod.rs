@@ -16,7 +16,6 @@ pub mod faults;
 pub mod groups;
 pub mod leaders;
 pub mod log;
-pub mod port;
 mod serve;
 
 use std::collections::BTreeMap;
@@ -26,13 +25,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use thalweg_client::{Client, TopicId};
+use thalweg_harness::ClosedPort;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 pub use faults::{Fault, Faults};
 pub use log::PartitionLog;
-pub use port::ClosedPort;
 
 /// The shared state of all brokers in a fake cluster.
 pub struct State {
@@ -111,7 +110,7 @@ impl Cluster {
         let mut cluster = Self { state, brokers: Vec::new(), broken: Arc::default() };
         for id in 0..brokers {
             let port = ClosedPort::reserve();
-            let address = port.address;
+            let address = port.socket_address();
             let listener = TcpListener::bind(address).await.unwrap();
             let broker = Arc::new(Broker {
                 id: i32::try_from(id).unwrap(),
@@ -159,7 +158,7 @@ impl Cluster {
     }
 
     pub fn address(&self, broker: usize) -> String {
-        self.brokers[broker].port.address.to_string()
+        self.brokers[broker].port.address.clone()
     }
 
     pub fn connections(&self) -> usize {
@@ -176,7 +175,7 @@ impl Cluster {
     pub async fn restart(&self, broker: usize) {
         let broker = &self.brokers[broker];
         let listener = loop {
-            match TcpListener::bind(broker.port.address).await {
+            match TcpListener::bind(broker.port.socket_address()).await {
                 Ok(listener) => break listener,
                 Err(_) => tokio::task::yield_now().await,
             }
@@ -197,15 +196,4 @@ impl Cluster {
             .build()
             .unwrap()
     }
-}
-
-/// Waits until `condition` holds; fails after 20 s.
-pub async fn eventually(what: &str, condition: impl Fn() -> bool) {
-    let waiting = async {
-        while !condition() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
-        }
-    };
-    let waited = tokio::time::timeout(Duration::from_secs(20), waiting).await;
-    assert!(waited.is_ok(), "{what} did not happen");
 }

@@ -3,14 +3,10 @@
 use std::io;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use thalweg_harness::{Metrics, http};
 use tokio::time::timeout;
 
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(5);
-
-/// Larger than the metrics of a broker with the maximum number of partition series.
-const RESPONSE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Counters {
@@ -28,9 +24,11 @@ pub(super) struct Counters {
 }
 
 impl Counters {
-    pub(super) async fn read(http: &str) -> io::Result<Self> {
-        let text = timeout(RESPONSE_TIME_MAX, get(http)).await??;
-        Ok(Self::parse(&text))
+    pub(super) async fn read(address: &str) -> io::Result<Self> {
+        match timeout(RESPONSE_TIME_MAX, http::get(address, "/metrics")).await?? {
+            (200, text) => Ok(Self::parse(&text)),
+            _ => Err(io::Error::other("expected the HTTP port of a broker")),
+        }
     }
 
     pub(super) fn since(self, earlier: Self) -> Self {
@@ -55,41 +53,17 @@ impl Counters {
     }
 
     fn parse(text: &str) -> Self {
+        let metrics = Metrics::parse(text);
+        let sum = |name| metrics.sum(name, "");
         Self {
-            cpu_seconds: sum(text, "process_cpu_seconds_total"),
-            flushes: sum(text, "thalweg_syncs_total"),
-            flushed_logs: sum(text, "thalweg_sync_logs_sum"),
-            requests: sum(text, "thalweg_requests_total"),
-            heartbeats: sum_where(text, "thalweg_requests_total", "request=\"group_heartbeat\""),
-            shard_loads: sum(text, "thalweg_group_shard_loads_total"),
-            shard_load_records: sum(text, "thalweg_group_shard_load_records_total"),
+            cpu_seconds: sum("process_cpu_seconds_total"),
+            flushes: sum("thalweg_syncs_total"),
+            flushed_logs: sum("thalweg_sync_logs_sum"),
+            requests: sum("thalweg_requests_total"),
+            heartbeats: metrics.sum("thalweg_requests_total", "request=\"group_heartbeat\""),
+            shard_loads: sum("thalweg_group_shard_loads_total"),
+            shard_load_records: sum("thalweg_group_shard_load_records_total"),
         }
-    }
-}
-
-/// The sum of a metric over all its labels.
-fn sum(text: &str, name: &str) -> f64 {
-    sum_where(text, name, "")
-}
-
-/// The sum of those series whose labels contain `part`.
-fn sum_where(text: &str, name: &str, part: &str) -> f64 {
-    let lines = text.lines().filter_map(|line| line.strip_prefix(name));
-    // Skip metrics whose names merely begin with `name`.
-    let own = lines.filter(|rest| rest.starts_with(['{', ' ']) && rest.contains(part));
-    own.filter_map(|rest| rest.rsplit(' ').next()?.parse::<f64>().ok()).sum()
-}
-
-async fn get(http: &str) -> io::Result<String> {
-    let mut stream = TcpStream::connect(http).await?;
-    let request = format!("GET /metrics HTTP/1.1\r\nHost: {http}\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await?;
-    let mut response = Vec::new();
-    stream.take(RESPONSE_BYTES_MAX).read_to_end(&mut response).await?;
-    let response = String::from_utf8_lossy(&response).into_owned();
-    match response.split_once("\r\n\r\n") {
-        Some((head, body)) if head.starts_with("HTTP/1.1 200") => Ok(body.to_owned()),
-        _ => Err(io::Error::other("expected the HTTP port of a broker")),
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use thalweg_broker::base::process_cpu;
 use thalweg_client::{Client, ClientBuilder, DescribedTopic, NewTopic};
+use thalweg_harness::process::ANY_PORT;
 
 use super::counters::Counters;
 use super::options::WorkloadArgs;
@@ -12,9 +13,6 @@ use super::plan::Plan;
 use crate::broker::Broker;
 use crate::context::broker_in_use;
 use crate::failure::Failure;
-
-/// The system chooses a free port.
-const ANY_PORT: &str = "127.0.0.1:0";
 
 /// The setting with which embedded brokers leave some space on the disk.
 const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1GiB";

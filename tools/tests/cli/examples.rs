@@ -7,18 +7,14 @@ use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
+use thalweg_harness::{built, until_blocking};
 
-use crate::support::ask::{describe, owners, until};
+use crate::support::ask::{describe, owners};
 use crate::support::member::Member;
 use crate::support::{Broker, Ran, run};
 
-/// Cargo builds the examples before the tests, into the folder next to the test programs.
 fn example(name: &str, broker: &Broker, arguments: &[&str]) -> Command {
-    let test = std::env::current_exe().unwrap();
-    let target = test.parent().unwrap().parent().unwrap();
-    let program = target.join("examples").join(format!("client-{name}"));
-    assert!(program.exists(), "`--test` builds no examples: run `cargo build --examples` first");
-    let mut command = Command::new(program);
+    let mut command = Command::new(built(&format!("examples/client-{name}")));
     command.arg(&broker.address).args(arguments);
     command
 }
@@ -67,25 +63,23 @@ fn workers_share_all_records_after_a_kill() {
         let is_all = shares.values().sum::<usize>() == 6 && shares.len() == count;
         (is_all && described["state"] == "stable").then_some(())
     };
-    until("partitions for each worker", || shares(3));
+    until_blocking("partitions for each worker", || shares(3));
     publish(&broker, 300..900);
     let done = |workers: &[Member], count: usize| {
         let read: BTreeSet<String> =
             workers.iter().flat_map(|worker| worker.output().out.clone()).collect();
-        // Each call starts a process, which gives the workers time.
-        describe(&broker, "pool");
-        (read.len() >= count).then_some(())
+        read.len() >= count
     };
-    until("all records are processed", || done(&workers, 900));
+    until_blocking("all records are processed", || done(&workers, 900));
 
     assert_eq!(workers[0].interrupt().code(), Some(0), "{:?}", workers[0].output().err);
-    until("two share", || shares(2));
+    until_blocking("two share", || shares(2));
     publish(&broker, 900..1500);
     // Kill a worker while it is busy. The others must repeat what it had not committed.
     let before = workers[1].output().out.len();
     workers[1].wait_for("work", |said| said.out.len() > before + 20);
     workers[1].kill();
-    until("all new records are processed", || done(&workers, 1500));
+    until_blocking("all new records are processed", || done(&workers, 1500));
     assert_eq!(workers[2].interrupt().code(), Some(0), "{:?}", workers[2].output().err);
 
     let printed: Vec<String> =

@@ -6,7 +6,6 @@
     clippy::panic,
     clippy::indexing_slicing,
     clippy::print_stderr,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
@@ -16,6 +15,6 @@ mod command_line;
 mod examples;
 mod groups;
 mod screen;
-#[path = "../../harness/src/testing/mod.rs"]
-mod support;
 mod tour;
+
+use thalweg_harness as support;

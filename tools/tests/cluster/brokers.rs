@@ -2,24 +2,21 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use rustix::process::Signal;
 use tempfile::TempDir;
 use thalweg_client::{Admin, BrokerId, Client, DescribedTopic, DescribedVoter, LeaderChoice};
-use tokio::time::{interval, timeout};
+use thalweg_harness::proxy::{Backend, Direction, Network, Peer};
+pub use thalweg_harness::until;
+use thalweg_harness::until_async;
 
-use crate::network::{Direction, Network, Peer, Process};
 use crate::support::shim::Shim;
-use crate::support::{Broker, ClosedPort, DEADLINE, Ran, Turn, program, run, say, thalweg};
+use crate::support::{Broker, ClosedPort, Ran, Turn, program, run, say, thalweg};
 
 pub const BROKERS: usize = 3;
 
 /// The index of the broker that forms the cluster, and is its first controller.
 pub const CONTROLLER: usize = 0;
-
-/// The interval between two checks of a condition.
-const LOOK: Duration = Duration::from_millis(10);
 
 /// Brokers 1 to 3, with the indexes 0 to 2.
 pub struct Cluster {
@@ -85,7 +82,7 @@ impl Cluster {
     ) -> Self {
         let mut cluster = Self {
             brokers: (0..BROKERS).map(|_| None).collect(),
-            network: Network::new(BROKERS),
+            network: Network::new(BROKERS).unwrap(),
             files,
             settings: settings.iter().map(ToString::to_string).collect(),
             shims,
@@ -105,8 +102,8 @@ impl Cluster {
     /// Starts the broker with this index, for the first time or again.
     pub fn start_one(&mut self, place: usize) {
         let broker = Broker::spawn(&mut self.serve(place, "127.0.0.1:0"), &self.files[place].1);
-        let process = Process { id: broker.pid(), address: broker.address.parse().unwrap() };
-        self.network.set(place, Some(process));
+        let backend = Backend { pid: broker.pid(), address: broker.address.parse().unwrap() };
+        self.network.set(place, Some(backend));
         self.brokers[place] = Some(broker);
     }
 
@@ -117,8 +114,8 @@ impl Cluster {
         for (&place, port) in places.iter().zip(&ports) {
             let broker =
                 Broker::launch(&mut self.serve(place, &port.address), &self.files[place].1);
-            let process = Process { id: broker.pid(), address: port.address.parse().unwrap() };
-            self.network.set(place, Some(process));
+            let backend = Backend { pid: broker.pid(), address: port.address.parse().unwrap() };
+            self.network.set(place, Some(backend));
             self.brokers[place] = Some(broker);
         }
         for place in places {
@@ -141,7 +138,7 @@ impl Cluster {
             command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
         }
         if place != CONTROLLER {
-            command.args(["--join", &self.network.address(CONTROLLER).to_string()]);
+            command.args(["--join", &self.network.address(CONTROLLER)]);
         }
         command.arg("--data-dir").arg(self.data(place));
         command
@@ -174,7 +171,7 @@ impl Cluster {
         let held = || places.iter().map(|place| self.network.held(*place)).sum::<u64>();
         let before = held();
         self.network.hold(places);
-        until("a batch is in flight", || (held() > before).then_some(())).await;
+        until("a batch is in flight", || held() > before).await;
     }
 
     /// Delivers the held acknowledgements of running brokers.
@@ -194,9 +191,7 @@ impl Cluster {
 
     /// Isolates a broker from clients and brokers.
     pub fn isolate(&self, place: usize) {
-        let others = || (0..BROKERS).map(Peer::Broker).chain([Peer::Client]);
-        let directions = others().flat_map(|other| both_ways(Peer::Broker(place), other));
-        self.block(&directions.collect::<Vec<_>>());
+        self.network.isolate(place, &[Peer::Client]);
     }
 
     /// Blocks data in these directions only; none of them restores the whole network.
@@ -212,8 +207,8 @@ impl Cluster {
     /// Lets another broker answer at the address of one that is down.
     pub fn redirect(&mut self, place: usize, other: usize) {
         let other = self.broker(other);
-        let process = Process { id: other.pid(), address: other.address.parse().unwrap() };
-        self.network.set(place, Some(process));
+        let backend = Backend { pid: other.pid(), address: other.address.parse().unwrap() };
+        self.network.set(place, Some(backend));
     }
 
     pub fn shim(&self, place: usize) -> &Shim {
@@ -222,7 +217,7 @@ impl Cluster {
 
     /// The address at which clients and brokers reach a broker.
     pub fn address(&self, place: usize) -> String {
-        self.network.address(place).to_string()
+        self.network.address(place)
     }
 
     /// Sends SIGTERM to one broker after the other.
@@ -252,8 +247,7 @@ impl Cluster {
 
     /// The addresses of all brokers, so that a client finds the cluster even if some are down.
     pub fn addresses(&self) -> String {
-        let addresses = (0..BROKERS).map(|place| self.address(place));
-        addresses.collect::<Vec<_>>().join(",")
+        self.network.addresses()
     }
 
     /// Runs a client command to its end.
@@ -276,23 +270,12 @@ impl Drop for Cluster {
 
 /// Waits until three brokers vote and answer, so that any one of them may fail.
 pub async fn voters(admin: &Admin) {
-    let mut ticks = interval(LOOK);
-    let joining = async {
-        loop {
-            ticks.tick().await;
-            // The request may have gone to a broker that has just failed.
-            let Ok(found) = admin.voters().await else { continue };
-            let votes = |it: &&DescribedVoter| it.role != "learner" && it.state == "online";
-            if found.voters.iter().filter(votes).count() == BROKERS {
-                return;
-            }
-        }
-    };
-    timeout(DEADLINE, joining).await.expect("the brokers do not all vote");
-}
-
-fn both_ways(one: Peer, other: Peer) -> [Direction; 2] {
-    [(one, other), (other, one)]
+    let votes = |it: &&DescribedVoter| it.role != "learner" && it.state == "online";
+    // A request may go to a broker that has just failed.
+    until_async("all brokers vote", async || {
+        admin.voters().await.is_ok_and(|it| it.voters.iter().filter(votes).count() == BROKERS)
+    })
+    .await;
 }
 
 /// The folder of a topic's only partition.
@@ -340,35 +323,10 @@ pub async fn topic_until(
     what: &str,
     holds: impl Fn(&DescribedTopic) -> bool,
 ) -> DescribedTopic {
-    let mut last = None;
-    let mut ticks = interval(LOOK);
-    let looking = async {
-        loop {
-            ticks.tick().await;
-            // The request may have gone to the broker that has just failed.
-            let Ok(described) = admin.describe_topic(topic).await else { continue };
-            if holds(&described) {
-                return described;
-            }
-            last = Some(described);
-        }
-    };
-    let Ok(described) = timeout(DEADLINE, looking).await else {
-        panic!("{topic} is not {what}: {last:#?}");
-    };
-    described
-}
-
-/// Polls until `look` returns a value.
-pub async fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let mut ticks = interval(LOOK);
-    let looking = async {
-        loop {
-            ticks.tick().await;
-            if let Some(found) = look() {
-                return found;
-            }
-        }
-    };
-    timeout(DEADLINE, looking).await.unwrap_or_else(|_| panic!("not within {DEADLINE:?}: {what}"))
+    // A request may go to the broker that has just failed.
+    until_async(&format!("{topic} is {what}"), async || match admin.describe_topic(topic).await {
+        Ok(described) if holds(&described) => Ok(described),
+        other => Err(other),
+    })
+    .await
 }

@@ -3,10 +3,11 @@
 
 use std::fs::File;
 use std::path::PathBuf;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 
 use tempfile::TempDir;
 use thalweg_client::Client;
+use thalweg_harness::process::Process;
 
 use crate::brokers::{in_sync, until, voters};
 use crate::support::{ClosedPort, run, thalweg, wait};
@@ -19,7 +20,7 @@ struct Group {
 
 /// A broker process that may not be ready yet.
 struct Starting {
-    child: Child,
+    child: Process,
     log: PathBuf,
 }
 
@@ -41,7 +42,7 @@ impl Group {
         command.args(["serve", "--http", "off", "--set", "storage.free_bytes_min=1MiB"]);
         command.args(["--listen", &self.ports[place].address, "--join", join]).args(settings);
         command.arg("--data-dir").arg(data).stdin(Stdio::null()).stdout(Stdio::null());
-        let child = command.stderr(File::create(&log).unwrap()).spawn().unwrap();
+        let child = Process::spawn(command.stderr(File::create(&log).unwrap())).unwrap();
         Starting { child, log }
     }
 }
@@ -54,14 +55,6 @@ impl Starting {
 
     fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
-    }
-}
-
-impl Drop for Starting {
-    fn drop(&mut self) {
-        // The process may have ended already.
-        drop(self.child.kill());
-        drop(self.child.wait());
     }
 }
 

@@ -34,7 +34,6 @@
     clippy::panic,
     clippy::indexing_slicing,
     clippy::print_stderr,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
@@ -57,14 +56,16 @@ mod kafka_connection;
 mod leaders;
 mod load;
 mod majority;
-mod network;
-#[path = "../../src/demo/cluster/origin.rs"]
-mod origin;
 mod power_cut;
 mod readers;
 mod removal;
 mod sick;
 mod stored;
-#[path = "../../harness/src/testing/mod.rs"]
-mod support;
 mod upgrade;
+
+use thalweg_harness::proxy as network;
+
+mod support {
+    pub use thalweg_harness::*;
+    pub use thalweg_shutdown::image;
+}

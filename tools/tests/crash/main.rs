@@ -7,7 +7,6 @@
     clippy::panic,
     clippy::indexing_slicing,
     clippy::print_stderr,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
@@ -17,5 +16,8 @@ mod broker_kill;
 mod flights;
 mod group_kill;
 mod power_cut;
-#[path = "../../harness/src/testing/mod.rs"]
-mod support;
+
+mod support {
+    pub use thalweg_harness::*;
+    pub use thalweg_shutdown::image;
+}

@@ -4,8 +4,10 @@
 use std::net::TcpStream;
 use std::process::Command;
 
+use thalweg_harness::runtime;
+
 use crate::support::{Broker, say, thalweg};
-use crate::traffic::{Ledger, client, create, holds, publish_many, read, runtime};
+use crate::traffic::{Ledger, client, create, holds, publish_many, read};
 
 const TOPIC: &str = "rolling";
 
@@ -20,11 +22,8 @@ fn connections_are_refused_without_descriptors() {
     let mut command = Command::new("sh");
     command
         .args(["-c", &format!("ulimit -n {DESCRIPTORS}; exec \"$0\" \"$@\"")])
-        .arg(thalweg.get_program())
-        .args(["serve", "--output", "json", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"])
-        .args(["--set", "storage.free_bytes_min=1MiB", "--data-dir"])
-        .arg(&data);
-    let mut broker = Broker::spawn(&mut command, &data);
+        .arg(thalweg.get_program());
+    let mut broker = Broker::start_through(&mut command, &data, &data);
     let metrics = broker.metrics();
     let allowed = metrics.sum("process_max_fds", "");
     assert!((allowed - f64::from(DESCRIPTORS)).abs() < 0.5, "vacuous: {allowed} are allowed");

@@ -7,13 +7,13 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use thalweg_client::Client;
+use thalweg_harness::process::{self, ANY_PORT};
+use thalweg_harness::runtime;
+use thalweg_shutdown::image::Image;
 
 use crate::did_not_run;
-use crate::support::image::Image;
 use crate::support::{Broker, say, thalweg};
-use crate::traffic::{
-    Ledger, client, create, holds, impatient, publish, publish_many, read, runtime,
-};
+use crate::traffic::{Ledger, client, create, holds, impatient, publish, publish_many, read};
 
 /// A topic that must lose nothing and is read all the time.
 const KEPT: &str = "kept";
@@ -27,10 +27,7 @@ const RESUME_MAX: Duration = Duration::from_secs(5);
 
 fn serve(data: &Path, log: &Path) -> Broker {
     let mut command = thalweg();
-    command
-        .args(["serve", "--output", "json", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"])
-        .args(["--set", "storage.free_bytes_min=4MiB", "--data-dir"])
-        .arg(data);
+    process::serve(&mut command, data, ANY_PORT, ANY_PORT, &["storage.free_bytes_min=4MiB"]);
     Broker::spawn(&mut command, log)
 }
 

@@ -11,7 +11,6 @@
     clippy::indexing_slicing,
     clippy::disallowed_methods,
     clippy::print_stderr,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
@@ -23,9 +22,9 @@ mod flipped;
 mod full_disk;
 mod memory;
 mod paused;
-#[path = "../../harness/src/testing/mod.rs"]
-mod support;
 mod traffic;
+
+use thalweg_harness as support;
 
 /// Reports that this machine does not support a fault.
 fn did_not_run(what: &str, reason: &str) {

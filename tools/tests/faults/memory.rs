@@ -5,9 +5,11 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use thalweg_harness::runtime;
+
 use crate::did_not_run;
-use crate::support::{Broker, say, thalweg};
-use crate::traffic::{Ledger, client, create, holds, publish_many, read, runtime};
+use crate::support::{Broker, say};
+use crate::traffic::{Ledger, client, create, holds, publish_many, read};
 
 const TOPIC: &str = "tight";
 
@@ -60,12 +62,7 @@ fn broker_works_with_little_memory() {
     };
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");
-    let mut command = thalweg();
-    command
-        .args(["serve", "--output", "json", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"])
-        .args(["--set", "storage.free_bytes_min=1MiB", "--data-dir"])
-        .arg(&data);
-    let mut broker = Broker::spawn(&mut command, &data);
+    let mut broker = Broker::start(&data);
     if let Err(error) = group.admit(broker.pid()) {
         return did_not_run("little memory", &format!("no process joins the group: {error}"));
     }

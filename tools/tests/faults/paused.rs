@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use rustix::process::Signal;
+use thalweg_harness::runtime;
 
 use crate::support::{Broker, number, say};
-use crate::traffic::{Ledger, client, create, holds, publish, read, runtime};
+use crate::traffic::{Ledger, client, create, holds, publish, read};
 
 const TOPIC: &str = "paused";
 

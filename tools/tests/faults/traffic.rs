@@ -4,14 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use thalweg_client::{Client, NewTopic, OnCorrupt, Producer, Record, SendError, StartAt};
-use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
 use crate::support::{Broker, DEADLINE};
-
-pub fn runtime() -> Runtime {
-    Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
-}
 
 pub fn client(broker: &Broker) -> Client {
     Client::builder().bootstrap(broker.address.as_str()).client_name("faults").build().unwrap()

@@ -13,22 +13,19 @@
     clippy::indexing_slicing,
     clippy::disallowed_methods,
     clippy::print_stderr,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
 
 mod decoders;
-mod mutate;
 mod run;
-#[path = "../../harness/src/testing/mod.rs"]
-mod support;
 
 use std::time::Duration;
 
+use thalweg_harness::{number, say};
+
 use crate::decoders::Decoder;
 use crate::run::{Budget, Found, run_all};
-use crate::support::number;
 
 #[global_allocator]
 static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;
@@ -50,7 +47,7 @@ fn no_input_breaks_a_decoder() {
     };
     let decoders = decoders::all();
     let found = run_all(&decoders, budget, number("SEED").unwrap_or(1));
-    support::say(&run::table(&found));
+    say(&run::table(&found));
     let failures: Vec<&str> = found.iter().filter_map(|it| it.failure.as_deref()).collect();
     assert!(failures.is_empty(), "\n{}\n", failures.join("\n"));
     for found in &found {

@@ -6,10 +6,10 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
+use thalweg_harness::mutate;
+use thalweg_harness::observe::proc_status;
 
 use crate::decoders::Decoder;
-use crate::mutate::mutate;
-use crate::support::observe::proc_status;
 
 /// How long or how often decoders run.
 #[derive(Clone, Copy, Debug)]

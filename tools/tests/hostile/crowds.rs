@@ -5,13 +5,14 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, getrlimit, setrlimit};
+use thalweg_harness::runtime;
 use thalweg_protocol::frame::HANDSHAKE_BYTES_MAX;
 use thalweg_protocol::native::AuthenticateRequest;
 
 use crate::good;
 use crate::raw::{Raw, greeting, request};
-use crate::support::observe::{Metrics, Watch};
-use crate::support::{Broker, number, say};
+use crate::support::observe::Watch;
+use crate::support::{Broker, Metrics, number, say};
 
 /// The default number of connections in `make test`. `CONNECTIONS` sets another.
 const CONNECTIONS: u64 = 2_000;
@@ -156,7 +157,7 @@ fn unfinished_handshakes_keep_no_client_out() {
     // A client gives up before idle strangers are disconnected, so it must get in without waiting for that.
     let settings = ["limits.handshakes_max=100", "limits.handshake_ms_max=5m", "log.level=error"];
     let broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
-    let runtime = good::runtime();
+    let runtime = runtime();
     let mut slowest = Duration::ZERO;
     let mut strangers: Vec<Raw> = Vec::new();
     for _ in 0..20 {

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use fastrand::Rng;
+use thalweg_harness::{golden, mutate};
 use thalweg_protocol::batch::{BatchBuilder, Compression, HEADER_BYTES, checksum};
 use thalweg_protocol::native::{
     Acks, Api, DescribeClusterRequest, HandshakeRequest, PREFACE, ProducePartition, ProduceRequest,
@@ -11,9 +12,7 @@ use thalweg_protocol::{
     LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId,
 };
 
-use crate::golden;
 use crate::kinds::Kind;
-use crate::mutate::mutate;
 use crate::raw::{greeting, request};
 
 /// The request header: API, version, correlation, timeout, number of tags.

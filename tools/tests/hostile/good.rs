@@ -10,7 +10,7 @@ use hdrhistogram::Histogram;
 use thalweg_client::{Acks, Client, NewTopic, Record, StartAt};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
 
 use crate::support::{Broker, DEADLINE};
@@ -20,10 +20,6 @@ pub const TOPIC: &str = "good";
 
 /// The topic of the hostile clients.
 pub const TARGET: &str = "target";
-
-pub fn runtime() -> Runtime {
-    Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
-}
 
 pub fn client(broker: &Broker) -> Client {
     let builder = Client::builder().bootstrap(broker.address.as_str());

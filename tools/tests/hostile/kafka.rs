@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
+use thalweg_harness::{mutate, runtime};
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -15,7 +16,6 @@ use thalweg_protocol::kafka::{Request, request_frame};
 use crate::GROWTH_KIB_MAX;
 use crate::attacker::SETTINGS;
 use crate::good::{self, Publisher, TARGET, TOPIC};
-use crate::mutate::mutate;
 use crate::raw::Raw;
 use crate::support::observe::Watch;
 use crate::support::{Broker, number, say};
@@ -147,7 +147,7 @@ fn is_answered(raw: &mut Raw) -> io::Result<bool> {
 fn altered_kafka_requests_do_no_harm() {
     let temp = tempfile::tempdir().unwrap();
     let mut broker = Broker::start_set(&temp.path().join("data"), SETTINGS, &[]);
-    let runtime = good::runtime();
+    let runtime = runtime();
     let client = good::client(&broker);
     runtime.block_on(async {
         good::create(&client, TOPIC, &[]).await;

@@ -12,29 +12,26 @@
     clippy::indexing_slicing,
     clippy::disallowed_methods,
     clippy::print_stderr,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
 
+#[allow(dead_code, reason = "the benchmark uses the rest")]
 mod attacker;
 mod crowds;
 mod foreign;
 mod generator;
-#[path = "../fuzz/decoders/golden.rs"]
-mod golden;
+#[allow(dead_code, reason = "the benchmark uses the rest")]
 mod good;
 mod http;
 mod kafka;
 mod kinds;
-#[path = "../fuzz/mutate.rs"]
-mod mutate;
 mod raw;
 mod readers;
 mod stalled;
 mod storm;
-#[path = "../../harness/src/testing/mod.rs"]
-mod support;
+
+use thalweg_harness as support;
 
 /// The broker's own memory may grow by at most this much.
 const GROWTH_KIB_MAX: u64 = 64 * 1024;

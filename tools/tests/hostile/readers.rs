@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use thalweg_client::Record;
+use thalweg_harness::runtime;
 use thalweg_protocol::native::{DescribeTopicsRequest, MetadataRequest};
 
 use crate::GROWTH_KIB_MAX;
@@ -22,7 +23,7 @@ fn unread_responses_use_little_memory() {
     let temp = tempfile::tempdir().unwrap();
     let settings = ["limits.slow_reader_ms_max=3s", "log.level=error"];
     let mut broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
-    let runtime = good::runtime();
+    let runtime = runtime();
     let client = good::client(&broker);
     let target = runtime.block_on(async {
         good::create(&client, TOPIC, &[]).await;

@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use thalweg_harness::runtime;
+
 use crate::GROWTH_KIB_MAX;
 use crate::attacker::{SETTINGS, Schedule, Tally, attack};
 use crate::generator::Generator;
@@ -19,7 +21,7 @@ const ATTACKERS: u64 = 2;
 fn hostile_frames_do_no_harm() {
     let temp = tempfile::tempdir().unwrap();
     let mut broker = Broker::start_set(&temp.path().join("data"), SETTINGS, &[]);
-    let runtime = good::runtime();
+    let runtime = runtime();
     let client = good::client(&broker);
     let topic = runtime.block_on(async {
         good::create(&client, TOPIC, &[]).await;

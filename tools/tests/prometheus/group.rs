@@ -6,9 +6,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use thalweg_client::{
     Client, CommitOffset, ConsumedRecord, Consumer, NewTopic, Offset, Producer, Record, TimestampMs,
 };
+use thalweg_harness::until;
 
 use crate::say;
-use crate::server::{Prometheus, wait_until};
+use crate::server::Prometheus;
 use crate::support::DEADLINE;
 
 const TOPIC: &str = "behind";
@@ -105,15 +106,15 @@ impl Group {
     async fn waits(&self, prometheus: &Prometheus, partition: i32, records: u64, time: i64) {
         prometheus.wait_for(&of(partition, "records"), records as f64).await;
         // The broker computed the age after `changed` and before this query.
-        let (mut last, mut range) = (None, 0.0..=0.0);
-        let seen = wait_until(|| {
-            last = prometheus.value(&of(partition, "seconds"));
-            range = seconds(self.changed - time)..=seconds(now() - time);
-            last.is_some_and(|age| range.contains(&age))
+        let (age, range) = until("the age of the next record is in its range", || {
+            let age = prometheus.value(&of(partition, "seconds"));
+            let range = seconds(self.changed - time)..=seconds(now() - time);
+            match age {
+                Some(age) if range.contains(&age) => Ok((age, range)),
+                other => Err((other, range)),
+            }
         })
         .await;
-        assert!(seen, "the next record is {last:?} s old, not {range:?}");
-        let age = last.unwrap_or_default();
         say(&format!("PROMETHEUS: {records} records and {age} s behind, by hand {range:?}"));
     }
 

@@ -22,7 +22,6 @@ pub struct Done {
 
 pub struct Load {
     stop: Arc<AtomicBool>,
-    acknowledged: Arc<AtomicU64>,
     writing: JoinHandle<u64>,
     reading: JoinHandle<()>,
 }
@@ -70,12 +69,7 @@ impl Load {
                 read += 1;
             }
         });
-        Self { stop, acknowledged, writing, reading }
-    }
-
-    /// Records acknowledged so far.
-    pub fn acknowledged(&self) -> u64 {
-        self.acknowledged.load(Ordering::Acquire)
+        Self { stop, writing, reading }
     }
 
     /// Stops the producer, and waits until all records are read.

@@ -12,7 +12,6 @@
     clippy::panic,
     clippy::indexing_slicing,
     clippy::print_stderr,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
@@ -25,11 +24,10 @@ mod queries;
 mod rules;
 mod scrape;
 mod server;
-#[path = "../../harness/src/testing/mod.rs"]
-mod support;
 
-use std::io::Write;
 use std::path::{Path, PathBuf};
+
+use thalweg_harness::{self as support, say};
 
 fn project() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
@@ -52,9 +50,4 @@ fn program(name: &str) -> Option<PathBuf> {
         assert!(!required, "PROMETHEUS=required, but there is no {name}");
     }
     found
-}
-
-/// Bypasses the capture of test output, so that the line also appears when the test passes.
-fn say(line: &str) {
-    std::io::stderr().write_all(format!("{line}\n").as_bytes()).unwrap();
 }

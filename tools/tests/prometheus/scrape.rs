@@ -4,11 +4,12 @@
 use std::process::Command;
 
 use thalweg_client::Client;
+use thalweg_harness::until;
 
 use crate::group::Group;
 use crate::load::{Done, Load, create};
 use crate::queries::{of_alerts, of_dashboard};
-use crate::server::{Prometheus, get, wait_until};
+use crate::server::Prometheus;
 use crate::support::{Broker, run};
 use crate::{program, say};
 
@@ -31,12 +32,11 @@ async fn prometheus_agrees_with_clients() {
     let group = Group::start(&client, 12).await;
     let load = Load::start(&client, "load").await;
     let scraped = "count_over_time(thalweg_produced_records_total{topic=\"load\"}[1h])";
-    let enough = wait_until(|| prometheus.value(scraped) >= Some(SCRAPES_MIN)).await;
-    assert!(enough, "it does not scrape");
+    until("Prometheus scrapes", || prometheus.value(scraped) >= Some(SCRAPES_MIN)).await;
     rates_are_seen(&prometheus).await;
     group.is_behind(&prometheus, 12).await;
     every_query_of_the_dashboard_is_answered(&prometheus).await;
-    promtool_accepts(&get(&target, "/metrics").unwrap().1);
+    promtool_accepts(&broker.get("/metrics").1);
     let done = load.finish().await;
     group.leave(&prometheus).await;
     assert!(done.records > 1_000, "vacuous: {done:?}");
@@ -55,8 +55,7 @@ async fn prometheus_agrees_with_clients() {
 
     client.admin().delete_topic("load").await.unwrap();
     let left = "count({topic=\"load\"})";
-    let gone = wait_until(|| prometheus.value(left).is_none()).await;
-    assert!(gone, "series of a deleted topic stay");
+    until("the series of a deleted topic end", || prometheus.value(left).is_none()).await;
     drop(client);
     broker.kill();
     prometheus.wait_for("up{job=\"thalweg\"}", 0.0).await;
@@ -81,13 +80,7 @@ async fn rates_are_seen(prometheus: &Prometheus) {
         "sum(rate(thalweg_request_phase_seconds_sum{phase=\"waiting\",request=\"produce\"}[5s]))",
         "sum(rate(thalweg_request_phase_seconds_sum{phase=\"sending\",request=\"fetch\"}[5s]))",
     ] {
-        let mut last = None;
-        let seen = wait_until(|| {
-            last = prometheus.value(query);
-            last.is_some_and(|rate| rate > 0.0)
-        })
-        .await;
-        assert!(seen, "{query}: {last:?}");
+        until(query, || prometheus.value(query).is_some_and(|rate| rate > 0.0)).await;
     }
 }
 
@@ -100,12 +93,7 @@ async fn every_query_of_the_dashboard_is_answered(prometheus: &Prometheus) {
         let answered = || !prometheus.query(&asked).is_empty();
         // A single broker has no replication lag, and error counters only exist after an error.
         let may_be_empty = ["changes(", "_replication_lag_", "_errors_total"];
-        assert!(
-            answered()
-                || may_be_empty.iter().any(|it| query.contains(it))
-                || wait_until(answered).await,
-            "no result for {query}"
-        );
+        until(&query, || answered() || may_be_empty.iter().any(|it| query.contains(it))).await;
     }
 }
 
@@ -153,14 +141,7 @@ async fn increases_match(prometheus: &Prometheus, done: &Done) {
 
 /// Waits for a result. There is none for a moment after a scrape that took longer than the interval.
 async fn some(prometheus: &Prometheus, query: &str) -> f64 {
-    let mut value = None;
-    let is_there = wait_until(|| {
-        value = prometheus.value(query);
-        value.is_some()
-    })
-    .await;
-    assert!(is_there, "no {query}");
-    value.unwrap()
+    until(query, || prometheus.value(query)).await
 }
 
 /// All alerts are loaded, and none fires for a healthy broker.

@@ -9,8 +9,7 @@
     reason = "tests fail by panicking"
 )]
 
-#[allow(dead_code, reason = "each test program uses its own part")]
-#[path = "../../../groups/tests/groups/histories.rs"]
-mod histories;
 mod metadata;
 mod quorum;
+
+use thalweg_harness::histories;

@@ -11,4 +11,5 @@
 
 mod classic;
 mod groups;
-mod histories;
+
+use thalweg_harness::histories;

@@ -6,8 +6,6 @@
 
 mod clock;
 mod defects;
-#[path = "../../support/gate.rs"]
-mod gate;
 #[path = "../../support/metadata.rs"]
 mod metadata;
 mod one_shard;

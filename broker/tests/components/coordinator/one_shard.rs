@@ -18,6 +18,7 @@ use thalweg_broker::partition::{
     Directory, Flusher, FlusherWorker, Leadership, Member, NoPeers, Partition, Parts, Preparer,
     PreparerWorker, Replica, Settings, Table,
 };
+use thalweg_harness::{Gate, until_blocking};
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs,
@@ -29,7 +30,6 @@ use thalweg_storage::{Log, LogDir, LogDirOptions, OpenFiles, Owner, PartitionMet
 use tokio::runtime::{Builder, Runtime};
 
 use super::clock::FaultyClock;
-use super::gate::Gate;
 
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -166,7 +166,7 @@ impl OneShard {
             runtimes: vec![control, data],
             own,
         };
-        Self::until("the shard is served", || shard.committed().is_ok());
+        until_blocking("the shard is served", || shard.committed().is_ok());
         shard
     }
 
@@ -232,7 +232,7 @@ impl OneShard {
 
     /// The committed offset, once the shard is available.
     pub fn committed_at_last(&self) -> i64 {
-        Self::until("the shard is served again", || self.committed().is_ok());
+        until_blocking("the shard is served again", || self.committed().is_ok());
         self.committed().unwrap()
     }
 
@@ -315,15 +315,6 @@ impl OneShard {
         let text = self.metrics.render();
         let number = |line: &str| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok();
         text.lines().find_map(number).unwrap_or_default()
-    }
-
-    /// Waits until the condition holds.
-    pub fn until(what: &str, holds: impl Fn() -> bool) {
-        let clock = SystemClock::new();
-        while !holds() {
-            assert!(clock.now().get() < PATIENCE, "{what}: not within {PATIENCE:?}");
-            std::thread::yield_now();
-        }
     }
 }
 

@@ -7,6 +7,7 @@ use thalweg_broker::coordinator::{
     Answer, ClientInfo, CoordinatorError, JoinGroup, Joined, LeaveGroup, Leaver, MemberProtocol,
     Request,
 };
+use thalweg_harness::until_blocking;
 use thalweg_protocol::ErrorCode;
 
 use super::one_shard::{OneShard, PATIENCE};
@@ -41,7 +42,7 @@ fn join_waits_for_the_other_member() {
     assert_eq!(joined(shard.ask(join("", "a"))).generation.get(), 1);
     // The timeouts of the members apply, not the one of other requests.
     let waiting = shard.begin_within(join("", "b"), Duration::from_millis(1));
-    OneShard::until("the second member joins", || shard.describe().unwrap().members.len() == 2);
+    until_blocking("the second member joins", || shard.describe().unwrap().members.len() == 2);
     let first = joined(shard.ask(join("a", "")));
     assert!(!first.members.is_empty());
     assert_eq!(joined(shard.end(waiting)).generation, first.generation);
@@ -53,14 +54,14 @@ fn join_is_answered_after_its_records_are_committed() {
     shard.commit(1).unwrap();
     shard.hold_syncs();
     let waiting = shard.begin(join("", "a"));
-    OneShard::until("somebody waits for the commit", || {
+    until_blocking("somebody waits for the commit", || {
         shard.partition.waiters().fail();
         waiting.is_finished()
     });
     let error = shard.end(waiting).unwrap_err();
     assert_eq!(error.code(), ErrorCode::CoordinatorLoading, "{error}");
     shard.let_sync();
-    OneShard::until("the shard is served again", || shard.committed().is_ok());
+    until_blocking("the shard is served again", || shard.committed().is_ok());
 }
 
 #[test]
@@ -68,9 +69,9 @@ fn join_of_a_closed_connection_is_withdrawn() {
     let shard = OneShard::start();
     joined(shard.ask(join("", "a")));
     let waiting = shard.begin(join("", "b"));
-    OneShard::until("the second member joins", || shard.describe().unwrap().members.len() == 2);
+    until_blocking("the second member joins", || shard.describe().unwrap().members.len() == 2);
     waiting.abort();
-    OneShard::until("the second member is gone", || shard.describe().unwrap().members.len() == 1);
+    until_blocking("the second member is gone", || shard.describe().unwrap().members.len() == 1);
     assert_eq!(joined(shard.ask(join("a", ""))).members.len(), 1);
 }
 
@@ -79,13 +80,13 @@ fn reload_refuses_pending_joins() {
     let shard = OneShard::start();
     joined(shard.ask(join("", "a")));
     let waiting = shard.begin_within(join("", "b"), PATIENCE);
-    OneShard::until("the second member joins", || shard.describe().unwrap().members.len() == 2);
+    until_blocking("the second member joins", || shard.describe().unwrap().members.len() == 2);
     shard.resign();
     // The shard notices it with the next record.
     let leaver = Leaver { member: "a".to_owned(), instance: None };
     let leave = LeaveGroup { group: "g".to_owned(), members: vec![leaver] };
     assert!(shard.ask(Request::Leave(leave)).is_err());
-    OneShard::until("the join is refused", || waiting.is_finished());
+    until_blocking("the join is refused", || waiting.is_finished());
     let error = shard.end(waiting).unwrap_err();
     assert_eq!(error.code(), ErrorCode::CoordinatorLoading, "{error}");
     shard.lead();

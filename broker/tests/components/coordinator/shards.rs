@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use thalweg_broker::base::{Clock, SystemClock};
+use thalweg_harness::until_blocking;
 use thalweg_protocol::{ErrorCode, MemberEpoch};
 use thalweg_storage::defects::{Defect, planted};
 
@@ -36,9 +37,9 @@ fn unconfirmed_appends_survive_a_reload() {
     shard.commit(1).unwrap();
     shard.hold_syncs();
     let asked = shard.begin(shard.commit_of(2));
-    OneShard::until("the append", || shard.logged() == 2);
+    until_blocking("the append", || shard.logged() == 2);
     // The record is in the log shortly before a request waits for its commit.
-    OneShard::until("somebody waits", || {
+    until_blocking("somebody waits", || {
         shard.partition.waiters().fail();
         asked.is_finished()
     });
@@ -59,11 +60,11 @@ fn reload_waits_for_the_previous_writer() {
     shard.commit(1).unwrap();
     shard.hold_syncs();
     let first = shard.begin(shard.commit_of(2));
-    OneShard::until("the append", || shard.logged() == 2);
+    until_blocking("the append", || shard.logged() == 2);
     // The writer has received this round, but has not started to append it.
     shard.clock.hold_data();
     let second = shard.begin(shard.commit_of(3));
-    OneShard::until("the writer is blocked", || shard.clock.held() == 1);
+    until_blocking("the writer is blocked", || shard.clock.held() == 1);
     shard.partition.waiters().fail();
     assert!(shard.end(first).is_err());
     shard.let_sync();
@@ -94,7 +95,7 @@ fn panicked_worker_reloads_the_log() {
     let refused = (0..4).find_map(|_| {
         shard.clock.panic_times(1);
         let committed = shard.commit(last + 1);
-        OneShard::until("a panic", || shard.clock.panics_left() == 0);
+        until_blocking("a panic", || shard.clock.panics_left() == 0);
         panics += 1;
         last += i64::from(committed.is_ok());
         assert_eq!(shard.committed_at_last(), last);
@@ -114,7 +115,7 @@ fn repeated_panics_disable_the_shard() {
     let shard = OneShard::start();
     shard.commit(1).unwrap();
     shard.clock.panic_times(1_000);
-    OneShard::until("it is given up", || {
+    until_blocking("it is given up", || {
         shard.commit(2).is_err_and(|error| error.code() == ErrorCode::Internal)
     });
     assert_eq!(shard.clock.panics_left(), 1_000 - 6);
@@ -149,14 +150,14 @@ fn suspended_broker_fences_no_member() {
     let shard = OneShard::start();
     let epoch = shard.beat(MemberEpoch::JOIN).unwrap().epoch;
     shard.clock.hold_control();
-    OneShard::until("the worker is blocked", || shard.clock.held() == 1);
+    until_blocking("the worker is blocked", || shard.clock.held() == 1);
     shard.clock.advance(Duration::from_secs(20));
     let beat = shard.begin(OneShard::heartbeat(epoch));
     shard.clock.release();
     assert!(shard.end(beat).is_ok(), "its heartbeat was in the queue");
     assert_eq!(shard.describe().unwrap().members.len(), 1);
     // A member without heartbeats is still fenced while the broker is running.
-    OneShard::until("it is fenced", || {
+    until_blocking("it is fenced", || {
         shard.clock.advance(Duration::from_millis(100));
         shard.describe().is_err()
     });

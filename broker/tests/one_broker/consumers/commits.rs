@@ -5,8 +5,9 @@ use std::time::Duration;
 use thalweg_client::{
     CommitError, CommitOffset, ErrorCode, Event, GroupEvent, Offset, ResetTo, StartAt,
 };
+use thalweg_harness::{until, until_async};
 
-use super::members::{GROUP, Member, broker, shared, subscribed, until};
+use super::members::{GROUP, Member, broker, shared, subscribed};
 use crate::support::{create, numbered, publish, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -21,7 +22,7 @@ async fn current_records_are_committed_by_the_next_call() {
     for _ in 0..3 {
         within(consumer.next()).await.unwrap().unwrap();
     }
-    until("committing the first two", async || {
+    until_async("committing the first two", async || {
         let committed = consumer.committed("events", 0).await.unwrap();
         committed.is_some_and(|one| one.offset == Offset::new(2))
     })
@@ -29,7 +30,7 @@ async fn current_records_are_committed_by_the_next_call() {
     assert_eq!(consumer.position("events", 0), Some(Offset::new(3)));
     // The consumer is dropped without closing, so the third record is not committed.
     drop(consumer);
-    until("leaving", async || {
+    until_async("leaving", async || {
         client.admin().describe_group(GROUP).await.unwrap().members.is_empty()
     })
     .await;
@@ -94,7 +95,7 @@ async fn reset_policy_without_committed_offsets() {
     client.admin().delete_group(GROUP).await.unwrap();
     let mut consumer =
         subscribed(&client, &["events"]).start_at(StartAt::Latest).build().await.unwrap();
-    until("being assigned", async || !consumer.assignment().is_empty()).await;
+    until("being assigned", || !consumer.assignment().is_empty()).await;
     publish(&producer, "events", 0, &numbered("new-", 1)).await;
     let record = within(consumer.next()).await.unwrap().unwrap();
     assert_eq!(record.offset, Offset::new(5));
@@ -131,7 +132,7 @@ async fn reset_with_active_members_is_refused() {
     }
     let member = Member::start(subscribed(&client, &["events"])).await;
     shared(&[&member], &[2]).await;
-    until("reading", async || member.count() == 20).await;
+    until("reading", || member.count() == 20).await;
     let to = ResetTo::At(StartAt::Earliest);
     let planned = admin.plan_group_reset(GROUP, "events", None, to).await.unwrap();
     let offsets = || planned.iter().map(CommitOffset::from);
@@ -213,7 +214,7 @@ async fn commit_before_a_partition_is_revoked() {
             }
         }
     });
-    until("handing over", async || two.assignment() == revoked).await;
+    until("handing over", || two.assignment() == revoked).await;
     let at = &revoked[0];
     let committed = two.committed(at.topic.as_str(), at.partition).await.unwrap().unwrap();
     assert_eq!(committed.offset, Offset::new(10));

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use thalweg_broker::config::{Address, Listener};
 use thalweg_client::{CommitError, ErrorCode, GroupEvent, Offset};
+use thalweg_harness::{until, until_async};
 
-use super::members::{GROUP, Member, broker, quick, shared, subscribed, tally, until};
+use super::members::{GROUP, Member, broker, quick, shared, subscribed, tally};
 use crate::support::{create, numbered, publish, within};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -24,7 +25,7 @@ async fn uncommitted_records_of_a_dead_member() {
             let builder = subscribed(&client.unwrap(), &["events"]);
             let builder = builder.session_timeout(Duration::from_secs(1));
             let consumer = builder.build().await.unwrap();
-            until("being assigned", async || consumer.assignment().len() == 2).await;
+            until("being assigned", || consumer.assignment().len() == 2).await;
             let id = consumer.member_id().unwrap();
             std::mem::forget(consumer);
             id
@@ -38,7 +39,7 @@ async fn uncommitted_records_of_a_dead_member() {
     }
     let one = Member::start(subscribed(&client, &["events"])).await;
     shared(&[&one], &[2]).await;
-    until("reading everything", async || tally(&[&one]).len() == 20).await;
+    until("reading everything", || tally(&[&one]).len() == 20).await;
     let described = client.admin().describe_group(GROUP).await.unwrap();
     assert!(described.members.iter().all(|member| member.member != dead));
     one.close().await;
@@ -155,7 +156,7 @@ async fn coordinator_restart_keeps_members_and_offsets() {
     let one = Member::start(builder()).await;
     let two = Member::start(builder()).await;
     shared(&[&one, &two], &[2, 2]).await;
-    until("reading everything", async || tally(&[&one, &two]).len() == 40).await;
+    until("reading everything", || tally(&[&one, &two]).len() == 40).await;
     let before = [one.owned(), two.owned()];
     assert!(broker.stop());
     broker.restart_with(|config| {
@@ -165,7 +166,7 @@ async fn coordinator_restart_keeps_members_and_offsets() {
     for partition in 0..4 {
         publish(&producer, "events", partition, &numbered(&format!("b{partition}-"), 10)).await;
     }
-    until("reading on", async || tally(&[&one, &two]).len() == 80).await;
+    until("reading on", || tally(&[&one, &two]).len() == 80).await;
     assert_eq!([one.owned(), two.owned()], before, "no partition moved");
     let described = client.admin().describe_group(GROUP).await.unwrap();
     assert_eq!(described.members.len(), 2);
@@ -185,7 +186,7 @@ async fn rejoin_after_outage_longer_than_session() {
     let two = Member::start(builder().instance("two")).await;
     shared(&[&one, &two], &[2, 2]).await;
     assert!(broker.stop());
-    until("the end of the sessions", async || {
+    until("the end of the sessions", || {
         let is_lost = |event: &GroupEvent| matches!(event, GroupEvent::Lost { .. });
         [&one, &two].iter().all(|member| member.seen.lock().unwrap().events.iter().any(is_lost))
     })
@@ -222,7 +223,7 @@ async fn slow_processing_is_limited_by_the_guard() {
     within(consumer.next()).await.unwrap().unwrap();
     let id = consumer.member_id().unwrap();
     // The application polls no record, first for longer than a session, then for longer than the maximum poll interval.
-    until("the guard", async || {
+    until("the guard", || {
         let overdue = |event: &GroupEvent| matches!(event, GroupEvent::PollOverdue { .. });
         let lost = |event: &GroupEvent| matches!(event, GroupEvent::Lost { .. });
         let events = events.lock().unwrap();
@@ -231,7 +232,7 @@ async fn slow_processing_is_limited_by_the_guard() {
         is_over
     })
     .await;
-    until("leaving", async || {
+    until_async("leaving", async || {
         client.admin().describe_group(GROUP).await.unwrap().members.is_empty()
     })
     .await;

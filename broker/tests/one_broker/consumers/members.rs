@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_client::{Client, Consumer, ConsumerBuilder, GroupEvent, GroupPartition};
+use thalweg_harness::until;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
@@ -118,19 +119,9 @@ impl Seen {
     }
 }
 
-/// Waits until the condition holds. `what` describes it in the error.
-pub async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    };
-    assert!(tokio::time::timeout(PATIENCE, waiting).await.is_ok(), "{what} did not happen");
-}
-
 /// Waits until these members own these numbers of partitions, without overlap.
 pub async fn shared(members: &[&Member], counts: &[usize]) {
-    until(&format!("sharing as {counts:?}"), async || {
+    until(&format!("sharing as {counts:?}"), || {
         let owned: Vec<_> = members.iter().map(|member| member.owned()).collect();
         let all: BTreeSet<_> = owned.iter().flatten().collect();
         let mut found: Vec<_> = owned.iter().map(BTreeSet::len).collect();

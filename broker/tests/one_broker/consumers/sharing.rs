@@ -2,8 +2,9 @@
 //! skipped.
 
 use thalweg_client::{AlterTopic, GroupEvent, GroupState};
+use thalweg_harness::{until, until_async};
 
-use super::members::{GROUP, Member, broker, shared, subscribed, tally, until};
+use super::members::{GROUP, Member, broker, shared, subscribed, tally};
 use crate::support::{create, numbered, publish};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -25,10 +26,10 @@ async fn partitions_of_a_leaving_member_move() {
     for partition in 0..6 {
         publish(&producer, "events", partition, &numbered(&format!("b{partition}-"), 20)).await;
     }
-    until("reading everything", async || tally(&[&one, &two, &three]).len() == 240).await;
+    until("reading everything", || tally(&[&one, &two, &three]).len() == 240).await;
 
     // Members learn their assignments before the coordinator learns that they have applied them.
-    until("being stable", async || {
+    until_async("being stable", async || {
         let described = client.admin().describe_group(GROUP).await.unwrap();
         described.state == GroupState::Stable
     })
@@ -48,7 +49,7 @@ async fn partitions_of_a_leaving_member_move() {
     for partition in 0..6 {
         publish(&producer, "events", partition, &numbered(&format!("c{partition}-"), 20)).await;
     }
-    until("reading the later records", async || {
+    until("reading the later records", || {
         tally(&[&one, &two]).keys().filter(|value| value.starts_with('c')).count() == 120
     })
     .await;
@@ -96,7 +97,7 @@ async fn added_partitions_are_read_from_the_start() {
     let producer = client.producer().build().await.unwrap();
     publish(&producer, "events", 2, &numbered("new-", 5)).await;
     shared(&[&one], &[3]).await;
-    until("reading the new partition", async || one.count() == 5).await;
+    until("reading the new partition", || one.count() == 5).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -126,6 +127,6 @@ async fn deleted_topic_causes_no_error() {
     shared(&[&one], &[1]).await;
     let producer = client.producer().build().await.unwrap();
     publish(&producer, "here", 0, &numbered("still-", 3)).await;
-    until("reading on", async || one.count() == 3).await;
+    until("reading on", || one.count() == 3).await;
     assert_eq!(one.seen.lock().unwrap().errors, Vec::<String>::new());
 }

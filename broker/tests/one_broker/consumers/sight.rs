@@ -2,24 +2,14 @@
 
 use thalweg_broker::base::Millis;
 use thalweg_client::{CommitOffset, Offset};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use thalweg_harness::until_async;
 
-use super::members::{GROUP, quick, until};
-use crate::support::{Fixture, create, numbered, publish, within};
+use super::members::{GROUP, quick};
+use crate::support::{Fixture, create, numbered, publish};
 
 /// The group's series in the response of `/metrics`.
 async fn series(broker: &Fixture) -> Vec<String> {
-    let address = broker.broker().http_address().unwrap();
-    let scrape = async {
-        let mut stream = TcpStream::connect(address).await.unwrap();
-        let request = "GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
-        stream.write_all(request.as_bytes()).await.unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await.unwrap();
-        answer
-    };
-    let (text, label) = (within(scrape).await, format!("group=\"{GROUP}\""));
+    let ((_, text), label) = (broker.get("/metrics").await, format!("group=\"{GROUP}\""));
     text.lines().filter(|line| line.contains(&label)).map(str::to_owned).collect()
 }
 
@@ -37,13 +27,14 @@ async fn series_end_with_the_topic_and_the_group() {
     let offset = CommitOffset::new("events", 0, Offset::new(2));
     admin.commit_group_offsets(GROUP, [offset]).await.unwrap();
     let lag = "thalweg_group_lag_records{group=\"g\",topic=\"events\",partition=\"0\"} 3";
-    until("the lag is shown", async || series(&broker).await.iter().any(|line| line == lag)).await;
+    until_async("the lag is shown", async || series(&broker).await.iter().any(|line| line == lag))
+        .await;
 
     admin.delete_topic("events").await.unwrap();
     let is_lag = |line: &String| line.contains("topic=");
-    until("the lag ends", async || !series(&broker).await.iter().any(is_lag)).await;
+    until_async("the lag ends", async || !series(&broker).await.iter().any(is_lag)).await;
     assert!(!series(&broker).await.is_empty(), "the group is still there");
 
     admin.delete_group(GROUP).await.unwrap();
-    until("the group ends", async || series(&broker).await.is_empty()).await;
+    until_async("the group ends", async || series(&broker).await.is_empty()).await;
 }

@@ -1,10 +1,9 @@
-//! Describes groups with the real command line, and waits for conditions.
-
-use std::time::{Duration, Instant};
+//! Describes groups with the real command line.
 
 use serde_json::Value;
 
-use super::{Broker, DEADLINE};
+use super::broker::Broker;
+pub use super::wait::until_blocking as until;
 
 /// The JSON output of `thalweg group describe`.
 pub fn describe(broker: &Broker, group: &str) -> Value {
@@ -15,17 +14,4 @@ pub fn describe(broker: &Broker, group: &str) -> Value {
 pub fn owners(described: &Value) -> Vec<Option<String>> {
     let partitions = described["partitions"].as_array().unwrap();
     partitions.iter().map(|it| it["owner"].as_str().map(str::to_owned)).collect()
-}
-
-/// Calls `ask` until it returns a value. Also returns how long that took. There is no pause between calls, because each one
-/// starts a process or reads the output of one.
-#[expect(clippy::disallowed_methods, reason = "a deadline for what is asked of other processes")]
-pub fn until<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> (T, Duration) {
-    let started = Instant::now();
-    loop {
-        if let Some(answer) = ask() {
-            return (answer, started.elapsed());
-        }
-        assert!(started.elapsed() < DEADLINE, "{what}: not met within {DEADLINE:?}");
-    }
 }

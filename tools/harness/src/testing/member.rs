@@ -1,12 +1,15 @@
 //! A running `thalweg consume --group`, and its output so far.
 
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
-use super::{Broker, DEADLINE, wait};
+use super::broker::Broker;
+use super::command::wait;
+use super::wait::DEADLINE;
+use crate::process::Process;
 
 /// The output of a process.
 #[derive(Debug, Default)]
@@ -24,7 +27,7 @@ struct Capture {
 /// A group member that runs as its own process, which is killed on drop.
 #[derive(Debug)]
 pub struct Member {
-    child: Child,
+    child: Process,
     capture: Arc<Capture>,
     readers: Vec<std::thread::JoinHandle<()>>,
 }
@@ -39,12 +42,8 @@ impl Member {
 
     /// Starts any program that prints lines.
     pub fn spawn(command: &mut Command) -> Self {
-        let mut child = command
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = Process::spawn(command).unwrap();
         let capture = Arc::new(Capture::default());
         let out = capture_lines(child.stdout.take().unwrap(), &capture, |output| &mut output.out);
         let err = capture_lines(child.stderr.take().unwrap(), &capture, |output| &mut output.err);
@@ -78,7 +77,7 @@ impl Member {
     }
 
     pub fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.child), signal).unwrap();
+        self.child.signal(signal).unwrap();
     }
 
     /// Sends SIGINT and waits for the end of the process.
@@ -100,14 +99,6 @@ impl Member {
             reader.join().unwrap();
         }
         status
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        // The process may have ended already.
-        drop(self.child.kill());
-        drop(self.child.wait());
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -17,7 +17,8 @@ impl Shim {
     /// Builds the library with the C compiler that the project needs anyway.
     pub fn build() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("harness/src/testing/shim.c");
+        let source = folder.path().join("shim.c");
+        std::fs::write(&source, include_str!("shim.c")).unwrap();
         let built = Command::new("cc")
             .args(["-shared", "-fPIC", "-O1", "-o"])
             .arg(folder.path().join("shim.so"))

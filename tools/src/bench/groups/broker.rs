@@ -4,13 +4,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use thalweg_client::{Client, NewTopic};
+use thalweg_harness::process::ANY_PORT;
 
 use super::super::counters::Counters;
 use crate::broker::Broker;
 use crate::failure::Failure;
-
-/// The system chooses a free port.
-const ANY_PORT: &str = "127.0.0.1:0";
 
 /// Settings that allow many members to connect from one address at the same time.
 const SETTINGS: [&str; 4] = [

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, DescribedTopic, DescribedVoter, PartitionIndex};
+use thalweg_harness::proxy::Peer;
 use tokio::time::{interval, sleep, timeout};
 
 use super::flow::Flow;
 use super::nodes::{BROKERS, Nodes};
-use super::proxy::Cut;
 use super::view::View;
 use crate::demo::publish::TOPIC;
 use crate::failure::Failure;
@@ -86,9 +86,9 @@ impl Faults<'_> {
             Fault::Killed => self.nodes.kill(victim)?,
             Fault::Paused => self.nodes.pause(victim)?,
             Fault::CutOff => {
-                self.nodes.cut_off(Cut::FromBrokers(victim));
+                self.nodes.network.isolate(victim, &[]);
                 sleep(ALONE_WITH_CLIENTS).await;
-                self.nodes.cut_off(Cut::FromAll(victim));
+                self.nodes.network.isolate(victim, &[Peer::Client]);
             }
         }
         let (sent, acknowledged) = self.flow.counts();
@@ -109,7 +109,7 @@ impl Faults<'_> {
         match done.fault {
             Fault::Killed => self.nodes.start_one(victim).await?,
             Fault::Paused => self.nodes.resume(victim)?,
-            Fault::CutOff => self.nodes.cut_off(Cut::Nobody),
+            Fault::CutOff => self.nodes.network.block(&[]),
         }
         Ok(in_sync(self.admin, self.view, self.flow).await && all_vote(self.admin).await)
     }

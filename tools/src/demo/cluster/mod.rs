@@ -6,8 +6,6 @@
 mod faults;
 mod flow;
 mod nodes;
-mod origin;
-mod proxy;
 mod story;
 mod view;
 

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
-use tokio::sync::watch;
+use thalweg_harness::process::ANY_PORT;
+use thalweg_harness::proxy::{Backend, Network};
 
-use super::proxy::{Cut, Network, Proxy};
 use crate::broker::Broker;
 use crate::failure::Failure;
 
@@ -19,23 +19,16 @@ const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1MiB";
 pub(super) struct Nodes {
     folder: PathBuf,
     brokers: Vec<Option<Broker>>,
-    proxies: Vec<Proxy>,
-    network: watch::Sender<Network>,
+    pub(super) network: Network,
 }
 
 impl Nodes {
     /// Starts a broker, and two more that join it.
     pub(super) async fn start(folder: &Path) -> Result<Self, Failure> {
         let failed = |error| Failure::failed(format!("cannot listen on 127.0.0.1: {error}"));
-        let network = watch::Sender::new(Network {
-            processes: vec![None; BROKERS],
-            addresses: vec![None; BROKERS],
-            cut: Cut::Nobody,
-        });
-        let proxies = (0..BROKERS).map(|place| Proxy::start(place, &network));
-        let proxies = proxies.collect::<Result<_, _>>().map_err(failed)?;
+        let network = Network::new(BROKERS).map_err(failed)?;
         let brokers = (0..BROKERS).map(|_| None).collect();
-        let mut nodes = Self { folder: folder.to_owned(), brokers, proxies, network };
+        let mut nodes = Self { folder: folder.to_owned(), brokers, network };
         for place in 0..BROKERS {
             nodes.start_one(place).await?;
         }
@@ -48,31 +41,28 @@ impl Nodes {
         std::fs::create_dir_all(&folder).map_err(|error| {
             Failure::failed(format!("cannot make {}: {error}", folder.display()))
         })?;
-        let listen = format!("127.0.0.1:0?advertised={}", self.address(place));
+        let listen = format!("{ANY_PORT}?advertised={}", self.address(place));
         let join = format!("join={}", self.address(0));
         // The demo strikes a broker several times, and would otherwise wait for the end of its quarantine.
         let mut settings = vec![FREE_BYTES_MIN, "quarantine_ms=0"];
         if place > 0 {
             settings.push(&join);
         }
-        let broker = Broker::start(&folder, &listen, "127.0.0.1:0", &settings).await?;
-        let address = broker.address.parse().ok();
-        self.network.send_modify(|network| {
-            network.processes[place] = Some(broker.pid);
-            network.addresses[place] = address;
-        });
+        let broker = Broker::start(&folder, &listen, ANY_PORT, &settings).await?;
+        let backend = broker.address.parse().map(|address| Backend { pid: broker.pid, address });
+        self.network.set(place, backend.ok());
         self.brokers[place] = Some(broker);
         Ok(())
     }
 
     /// The proxy address at which clients and other brokers reach this broker.
     pub(super) fn address(&self, place: usize) -> String {
-        format!("127.0.0.1:{}", self.proxies[place].port)
+        self.network.address(place)
     }
 
     /// All addresses, separated by commas.
     pub(super) fn addresses(&self) -> String {
-        (0..BROKERS).map(|place| self.address(place)).collect::<Vec<_>>().join(",")
+        self.network.addresses()
     }
 
     /// The process id of the broker.
@@ -83,10 +73,7 @@ impl Nodes {
     /// Sends SIGKILL, and waits for the end of the process.
     pub(super) fn kill(&mut self, place: usize) -> Result<(), Failure> {
         self.brokers[place].take().map_or(Ok(()), Broker::kill)?;
-        self.network.send_modify(|network| {
-            network.processes[place] = None;
-            network.addresses[place] = None;
-        });
+        self.network.set(place, None);
         Ok(())
     }
 
@@ -102,11 +89,6 @@ impl Nodes {
 
     fn signal(&self, place: usize, signal: Signal) -> Result<(), Failure> {
         self.brokers[place].as_ref().map_or(Ok(()), |broker| broker.signal(signal))
-    }
-
-    /// Isolates a broker, and reconnects one that was isolated before.
-    pub(super) fn cut_off(&self, cut: Cut) {
-        self.network.send_modify(|network| network.cut = cut);
     }
 
     /// Stops all brokers, the controller last. Returns whether all stops were clean.

@@ -1,12 +1,11 @@
 //! Checks that `thalweg bench` reports missing records and failed writes, and cleans up after an interrupt.
 
 use std::process::Stdio;
-use std::sync::mpsc;
-use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use thalweg_harness::until_blocking;
 
-use crate::support::{self, Broker, DEADLINE, wait};
+use crate::support::{self, Broker, wait};
 
 /// A broker with 3,000 records that a verified run wrote to the topic `written`. The run did not create the topic, so it did
 /// not delete it.
@@ -23,17 +22,6 @@ fn broker_with_records() -> (tempfile::TempDir, Broker) {
         (&3_000.into(), &true.into())
     );
     (folder, broker)
-}
-
-/// Polls until `find` returns a value.
-fn wait_for<T>(find: impl Fn() -> Option<T>) -> T {
-    const PAUSE: Duration = Duration::from_millis(5);
-    // Nothing is ever sent on this channel, so receiving only waits.
-    let (_sender, never) = mpsc::channel::<()>();
-    let polls = DEADLINE.as_millis() / PAUSE.as_millis();
-    let found =
-        (0..polls).find_map(|_| find().or_else(|| never.recv_timeout(PAUSE).err().and(None)));
-    found.unwrap_or_else(|| panic!("nothing found within {DEADLINE:?}"))
 }
 
 fn child_of(pid: u32) -> Option<Pid> {
@@ -96,12 +84,12 @@ fn interrupt_ends_broker_and_deletes_files() {
     bench.args(["bench", "produce", "--embedded", "--duration", "10min", "--rate", "100"]);
     bench.args(["--no-control", "--data-dir"]).arg(folder.path());
     let mut bench = bench.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-    let log = wait_for(|| {
+    let log = until_blocking("the broker logs", || {
         let run = std::fs::read_dir(folder.path()).unwrap().next()?.unwrap().path();
         let broker = run.join("brokers").join("1");
         std::fs::read_dir(broker.join("data")).ok()?.next().map(|_| broker.join("broker.log"))
     });
-    let broker = wait_for(|| child_of(bench.id()));
+    let broker = until_blocking("the broker runs", || child_of(bench.id()));
     kill_process(Pid::from_child(&bench), Signal::TERM).unwrap();
     assert_eq!(wait(&mut bench).code(), Some(1));
     assert!(!log.exists(), "files were left behind");

@@ -6,6 +6,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
+use thalweg_harness::until_blocking;
 
 use super::broker;
 use crate::support::{Broker, ClosedPort, DEADLINE, ignores_hangup, run, say, thalweg, wait};
@@ -231,14 +232,7 @@ fn signals_end_reading_and_lose_no_line() {
 
 /// Waits until the command has read everything that was written.
 fn until_read(stdin: &ChildStdin) {
-    let (_ends, tick) = mpsc::channel::<()>();
-    for _ in 0..DEADLINE.as_millis() / 10 {
-        if rustix::io::ioctl_fionread(stdin).unwrap() == 0 {
-            return;
-        }
-        _ = tick.recv_timeout(Duration::from_millis(10));
-    }
-    panic!("standard input is not read");
+    until_blocking("standard input is read", || rustix::io::ioctl_fionread(stdin).unwrap() == 0);
 }
 
 #[test]
@@ -279,15 +273,11 @@ fn closed_standard_error_is_no_failure() {
 /// The id of the child process of `parent`; `None` if `parent` has ended.
 fn child_of(parent: &mut Child) -> Option<Pid> {
     let children = format!("/proc/{0}/task/{0}/children", parent.id());
-    let (_ends, tick) = mpsc::channel::<()>();
-    while parent.try_wait().unwrap().is_none() {
+    until_blocking("the process has a child or ends", || {
         let listed = std::fs::read_to_string(&children).unwrap_or_default();
-        if let Some(first) = listed.split_whitespace().next() {
-            return Pid::from_raw(first.parse().unwrap());
-        }
-        _ = tick.recv_timeout(Duration::from_millis(10));
-    }
-    None
+        let child = listed.split_whitespace().find_map(|it| Pid::from_raw(it.parse().unwrap()));
+        (child.is_some() || parent.try_wait().unwrap().is_some()).then_some(child)
+    })
 }
 
 /// The kernel ignores signals for the first process of a container unless the process handles them.

@@ -139,11 +139,7 @@ fn soft_limit_of_open_files_is_raised() {
     let data = folder.path().join("data");
     let mut command = Command::new("sh");
     command.args(["-c", "ulimit -Sn 256 && exec \"$0\" \"$@\""]).arg(thalweg().get_program());
-    command
-        .args(["serve", "--output", "json", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"])
-        .args(["--set", "storage.free_bytes_min=1MiB", "--data-dir"])
-        .arg(&data);
-    let broker = Broker::spawn(&mut command, &data);
+    let broker = Broker::start_through(&mut command, &data, &data);
     let limits = std::fs::read_to_string(format!("/proc/{}/limits", broker.pid())).unwrap();
     let files = limits.lines().find_map(|line| line.strip_prefix("Max open files")).unwrap();
     let [soft, hard] = [0, 1].map(|column| files.split_whitespace().nth(column).unwrap());
@@ -156,12 +152,7 @@ fn soft_limit_of_open_files_is_raised() {
 fn serves_during_stop_delay() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let mut command = thalweg();
-    command
-        .args(["serve", "--output", "json", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"])
-        .args(["--set", "storage.free_bytes_min=1MiB", "--set", "stop_delay_ms=1h", "--data-dir"])
-        .arg(&data);
-    let mut broker = Broker::spawn(&mut command, &data);
+    let mut broker = Broker::start_set(&data, &["stop_delay_ms=1h"], &[]);
     assert_eq!(broker.get("/readyz").0, 200);
     broker.signal(Signal::TERM);
     broker.log_until("serving on");

@@ -1,8 +1,10 @@
 //! Groups that subscribe to a pattern, and the choice of an assignor.
 
+use thalweg_harness::until_blocking;
+
 use super::broker;
 use crate::support::Broker;
-use crate::support::ask::{describe, until};
+use crate::support::ask::describe;
 use crate::support::member::Member;
 
 fn topic(broker: &Broker, name: &str, lines: &str) {
@@ -65,7 +67,7 @@ fn range_assignor_keeps_neighbours_together() {
     for member in &members {
         member.id();
     }
-    until("halves", || {
+    until_blocking("halves", || {
         let described = describe(&broker, "g");
         let owners = crate::support::ask::owners(&described);
         let halves = owners.len() == 6

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use rustix::process::Signal;
 use serde_json::Value;
+use thalweg_harness::until_blocking;
+use tokio::time::Instant;
 
 use super::{EVENTS, broker_with_earthquakes, publish};
-use crate::support::ask::{describe, owners, until};
+use crate::support::ask::{describe, owners};
 use crate::support::member::Member;
 use crate::support::{Broker, ignores_hangup};
 
@@ -15,14 +17,13 @@ const LONG: [&str; 4] = ["--session-timeout", "10min", "--format", "%p %o %T"];
 
 /// Polls until each of these members owns the expected number of partitions.
 fn until_owned(broker: &Broker, group: &str, shares: &[(&str, usize)]) -> Value {
-    let asked = until(&format!("{shares:?}"), || {
+    until_blocking(&format!("{shares:?}"), || {
         let described = describe(broker, group);
         let owners = owners(&described);
         let has = |id: &str| owners.iter().flatten().filter(|owner| *owner == id).count();
         let is_so = shares.iter().all(|(id, count)| has(id) == *count);
         (described["state"] == "stable" && is_so).then_some(described)
-    });
-    asked.0
+    })
 }
 
 /// Partition, offset and timestamp of each line.
@@ -46,20 +47,20 @@ fn members_share_partitions_and_lag_is_correct() {
     let ids = [first.id(), second.id(), third.id()];
     until_owned(&broker, "g", &[(&ids[0], 1), (&ids[1], 1), (&ids[2], 1)]);
     publish(&broker);
-    until("all is read again", || {
+    until_blocking("all is read again", || {
         let read: usize = [&first, &second, &third].map(|it| it.output().out.len()).iter().sum();
-        // Each poll starts a process, which gives the members time.
-        describe(&broker, "g");
-        (read >= 2 * EVENTS).then_some(())
+        read >= 2 * EVENTS
     });
 
     // After SIGINT, the partition gets a new owner at once, although the session would last for minutes.
     assert_eq!(third.interrupt().code(), Some(0), "{:?}", third.output().err);
     let described = describe(&broker, "g");
     assert!(!described.to_string().contains(&ids[2]), "it has left: {described}");
-    let ((), waited) = until("its partition has a new owner", || {
+    let ended = Instant::now();
+    until_blocking("its partition has a new owner", || {
         (owners(&describe(&broker, "g")).iter().flatten().count() == 3).then_some(())
     });
+    let waited = ended.elapsed();
     eprintln!("the partition of a member that left had a new owner {waited:?} after its end");
 
     // No member was killed, so each record must be read exactly once.

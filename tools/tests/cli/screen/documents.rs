@@ -4,10 +4,11 @@
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use thalweg_harness::until_blocking;
+
 use super::members;
 use super::terminal::Terminal;
 use crate::support::Broker;
-use crate::support::ask::until;
 
 fn document() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs/operating.md")
@@ -125,7 +126,7 @@ fn documented_screens_are_current() {
             owned("north") && owned("south") && told && is_shown("group", screen)
         });
         let command = ["group", "describe", "readers"];
-        let (described, _) = until("a group at rest, as in the document", || {
+        let described = until_blocking("a group at rest, as in the document", || {
             let described = broker.run(&command).good().stdout;
             let is_at_rest = described.contains("stable") && !described.contains("->");
             let described = format!("$ thalweg {}\n{described}", command.join(" "));

@@ -3,12 +3,10 @@
 use std::path::Path;
 
 use thalweg_client::Client;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
+use thalweg_harness::get;
 
 use crate::support::shim::Shim;
-use crate::support::{Broker, DEADLINE, thalweg};
+use crate::support::{Broker, thalweg};
 
 /// A planted defect of the broker, and a shim that can block syncs. Records that are acknowledged too early are then lost in
 /// the next power cut, however fast the disk is.
@@ -29,11 +27,7 @@ impl Server {
         if let Some(Planted { defect, shim }) = planted {
             command.env("THALWEG_DEFECT", defect).envs(shim.variables());
         }
-        command
-            .args(["serve", "--output", "json", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"])
-            .args(["--set", "storage.free_bytes_min=1MiB", "--data-dir"])
-            .arg(data);
-        Self { broker: Broker::spawn(&mut command, log) }
+        Self { broker: Broker::start_through(&mut command, data, log) }
     }
 
     pub fn client(&self) -> Client {
@@ -53,11 +47,7 @@ impl Server {
 
     /// The sum of a counter over all its labels.
     pub async fn counter(&self, name: &str) -> u64 {
-        let mut stream = TcpStream::connect(&self.broker.http).await.unwrap();
-        let request = "GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
-        stream.write_all(request.as_bytes()).await.unwrap();
-        let mut text = String::new();
-        timeout(DEADLINE, stream.read_to_string(&mut text)).await.unwrap().unwrap();
+        let (_, text) = get(&self.broker.http, "/metrics").await;
         let ours = text.lines().filter(|line| {
             line.strip_prefix(name).is_some_and(|rest| rest.starts_with(['{', ' ']))
         });

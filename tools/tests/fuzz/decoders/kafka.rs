@@ -1,6 +1,7 @@
 //! Every message of Kafka's protocol, in both directions and all versions.
 
 #[path = "../../../../protocol/tests/kafka/messages.rs"]
+#[allow(dead_code, reason = "other tests use the rest")]
 mod messages;
 
 use std::sync::LazyLock;

@@ -3,13 +3,13 @@
 mod batch;
 mod decoder;
 mod folders;
-mod golden;
 mod kafka;
 mod metadata;
 mod storage;
 mod wire;
 
 pub use decoder::Decoder;
+use thalweg_harness::golden;
 
 /// All decoders.
 pub fn all() -> Vec<Decoder> {

@@ -4,6 +4,8 @@
 //! again; mounting replays the journal, as after a real power cut. Needs root. Use it only on a loop image.
 #![expect(unsafe_code, reason = "the system call takes a pointer")]
 
+pub mod image;
+
 use std::fs::File;
 use std::io;
 use std::path::Path;

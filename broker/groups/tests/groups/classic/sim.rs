@@ -8,13 +8,13 @@ use fastrand::Rng;
 use thalweg_groups::{
     Answer, GroupError, GroupOptions, GroupState, Groups, PendingId, Record, Request, Round,
 };
+use thalweg_harness::histories::Verdict;
 
 use super::checks::Told;
 use super::client::{Ask, Client, GROUP, REBALANCE_MS, Reply, SESSION_MS, Step, decode};
 use crate::groups::checks::{Log, Written, demand};
 use crate::groups::sim::with_context;
 use crate::groups::world::World;
-use crate::histories::{self, Verdict};
 
 const STEP_MS: u64 = 200;
 
@@ -25,66 +25,22 @@ const WILD_MS: u64 = 8_000;
 /// rebalance of the others, and the same once more for members that have joined meanwhile.
 const CALM_MS: u64 = 2 * (SESSION_MS as u64 + REBALANCE_MS as u64) + 2_000;
 
-/// The numbers of events in all histories. Faults that never happened were not tested.
-#[derive(Clone, Debug, Default)]
-pub struct Totals {
-    histories: u64,
-    generations: u64,
-    assignments: u64,
-    commits: u64,
-    refused_commits: u64,
-    fenced_instances: u64,
-    expired: u64,
-    skipped_assignments: u64,
-    abandoned: u64,
-    reloads: u64,
-    records_cut: u64,
-    kills: u64,
-    leaves: u64,
-    pauses: u64,
-    lost_connections: u64,
-}
-
-impl histories::Totals for Totals {
-    fn add(&mut self, other: &Self) {
-        self.histories += other.histories;
-        self.generations += other.generations;
-        self.assignments += other.assignments;
-        self.commits += other.commits;
-        self.refused_commits += other.refused_commits;
-        self.fenced_instances += other.fenced_instances;
-        self.expired += other.expired;
-        self.skipped_assignments += other.skipped_assignments;
-        self.abandoned += other.abandoned;
-        self.reloads += other.reloads;
-        self.records_cut += other.records_cut;
-        self.kills += other.kills;
-        self.leaves += other.leaves;
-        self.pauses += other.pauses;
-        self.lost_connections += other.lost_connections;
-    }
-
-    fn assert_not_vacuous(&self) {
-        for (what, count) in [
-            ("histories", self.histories),
-            ("generations", self.generations),
-            ("assignments", self.assignments),
-            ("commits", self.commits),
-            ("refused commits", self.refused_commits),
-            ("fenced instances", self.fenced_instances),
-            ("expired members", self.expired),
-            ("leaders that kept the assignment", self.skipped_assignments),
-            ("abandoned requests", self.abandoned),
-            ("reloads", self.reloads),
-            ("truncated records", self.records_cut),
-            ("kills", self.kills),
-            ("leaves", self.leaves),
-            ("pauses", self.pauses),
-            ("lost connections", self.lost_connections),
-        ] {
-            assert!(count > 0, "vacuous: no {what}");
-        }
-    }
+thalweg_harness::totals! {
+    histories,
+    generations,
+    assignments,
+    commits,
+    refused_commits,
+    fenced_instances,
+    expired,
+    skipped_assignments,
+    abandoned,
+    reloads,
+    records_cut,
+    kills,
+    leaves,
+    pauses,
+    lost_connections,
 }
 
 /// A round that is written but not committed yet.

@@ -9,13 +9,13 @@ use thalweg_base::Monotonic;
 use thalweg_groups::{
     Answer, GroupContext, GroupOptions, GroupState, Groups, Record, Request, Subscription,
 };
+use thalweg_harness::histories::Verdict;
 use thalweg_protocol::{MemberEpoch, TimestampMs};
 
 use super::checks::{Log, Written, demand, one_reader};
 use super::client::{Client, DRAIN_MS, GROUP, PendingRequest, Reply, SESSION_MS};
 use super::network::Network;
 use super::world::World;
-use crate::histories::{self, Verdict};
 
 const STEP_MS: u64 = 100;
 
@@ -30,70 +30,24 @@ const FENCED_MS: u64 = 9_000 + SESSION_MS as u64;
 /// heartbeats.
 const CALM_MS: u64 = SESSION_MS as u64 + DRAIN_MS as u64 + 12_000;
 
-/// The numbers of events in all histories. Faults that never happened were not tested.
-#[derive(Clone, Debug, Default)]
-pub struct Totals {
-    histories: u64,
-    steps: u64,
-    joins: u64,
-    leaves: u64,
-    kills: u64,
-    pauses: u64,
-    returns: u64,
-    fenced: u64,
-    refused_commits: u64,
-    commits: u64,
-    reloads: u64,
-    records_cut: u64,
-    grown: u64,
-    vanished: u64,
-    lost: u64,
-    doubled: u64,
-    moved: u64,
-}
-
-impl histories::Totals for Totals {
-    fn add(&mut self, other: &Self) {
-        self.histories += other.histories;
-        self.steps += other.steps;
-        self.joins += other.joins;
-        self.leaves += other.leaves;
-        self.kills += other.kills;
-        self.pauses += other.pauses;
-        self.returns += other.returns;
-        self.fenced += other.fenced;
-        self.refused_commits += other.refused_commits;
-        self.commits += other.commits;
-        self.reloads += other.reloads;
-        self.records_cut += other.records_cut;
-        self.grown += other.grown;
-        self.vanished += other.vanished;
-        self.lost += other.lost;
-        self.doubled += other.doubled;
-        self.moved += other.moved;
-    }
-
-    fn assert_not_vacuous(&self) {
-        for (what, count) in [
-            ("joins", self.joins),
-            ("leaves", self.leaves),
-            ("kills", self.kills),
-            ("pauses", self.pauses),
-            ("returns of static members", self.returns),
-            ("fenced members", self.fenced),
-            ("commits refused", self.refused_commits),
-            ("commits", self.commits),
-            ("reloads", self.reloads),
-            ("truncated records", self.records_cut),
-            ("topics grown", self.grown),
-            ("topics deleted", self.vanished),
-            ("messages lost", self.lost),
-            ("messages doubled", self.doubled),
-            ("partitions moved", self.moved),
-        ] {
-            assert!(count > 0, "vacuous: no {what}");
-        }
-    }
+thalweg_harness::totals! {
+    histories,
+    steps,
+    joins,
+    leaves,
+    kills,
+    pauses,
+    returns,
+    fenced,
+    refused_commits,
+    commits,
+    reloads,
+    records_cut,
+    grown,
+    vanished,
+    lost,
+    doubled,
+    moved,
 }
 
 /// A round that is written but not committed yet.

@@ -1,12 +1,10 @@
 //! Blocks syncs, writes or reads while the test requires it.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
-use std::time::Duration;
 
 use thalweg_storage::fs::sim::SimDisk;
 
-/// The timeout for all waits at the gate. Longer than those of the tests, so that a test reports its own timeout first.
-const PATIENCE: Duration = Duration::from_mins(1);
+use super::wait::deadline;
 
 /// Blocks a thread in the middle of a sync, or before a write or read, while it is closed. Opens when it is dropped, so that a
 /// failing test leaves no blocked thread.
@@ -26,7 +24,6 @@ struct State {
     released: usize,
 }
 
-#[allow(dead_code, reason = "each test binary uses its own part")]
 impl Gate {
     /// Blocks only syncs on the thread with this name. Others, for example of checkpoints, continue.
     pub fn before(thread: &'static str, disk: &SimDisk) -> Self {
@@ -87,7 +84,7 @@ impl Gate {
     pub fn wait_for_sync(&self) {
         let is_free = |state: &State| state.blocked == state.released;
         let blocked = !is_free(&self.0.wait_while(self.0.state(), is_free));
-        assert!(blocked, "no sync has begun within {PATIENCE:?}");
+        assert!(blocked, "no sync has begun in time");
     }
 
     /// Lets the blocked sync continue. The next one is blocked again.
@@ -119,7 +116,8 @@ impl Shared {
         state: MutexGuard<'a, State>,
         waits: impl Fn(&State) -> bool,
     ) -> MutexGuard<'a, State> {
-        self.changed.wait_timeout_while(state, PATIENCE, |state| waits(state)).unwrap().0
+        // Longer than the waits of the tests, so that a test reports its own timeout first.
+        self.changed.wait_timeout_while(state, 2 * deadline(), |state| waits(state)).unwrap().0
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

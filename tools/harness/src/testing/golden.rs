@@ -5,15 +5,17 @@ use std::path::{Path, PathBuf};
 
 fn workspace() -> &'static Path {
     let own = Path::new(env!("CARGO_MANIFEST_DIR"));
-    own.parent().expect("the package lies in the workspace")
+    // `fuzz/` compiles this file, too.
+    let mut folders = own.ancestors();
+    folders.find(|it| it.join("protocol").is_dir()).expect("the package lies in the workspace")
 }
 
-pub(super) fn folder(path: &str) -> PathBuf {
+pub fn folder(path: &str) -> PathBuf {
     workspace().join(path)
 }
 
 /// The contents of all files below `path` whose paths end in `end`.
-pub(super) fn files(path: &str, end: &str) -> Vec<Vec<u8>> {
+pub fn files(path: &str, end: &str) -> Vec<Vec<u8>> {
     let mut found = Vec::new();
     gather(&folder(path), end, &mut found);
     assert!(!found.is_empty(), "no golden file below {path} ends in {end}");
@@ -35,7 +37,7 @@ fn gather(folder: &Path, end: &str, found: &mut Vec<Vec<u8>>) {
 }
 
 /// The test vectors of the native protocol whose names end in `end`, including the length prefix.
-pub(super) fn vectors(end: &str) -> Vec<Vec<u8>> {
+pub fn vectors(end: &str) -> Vec<Vec<u8>> {
     let texts = files("protocol/tests/golden/native", end);
     texts.iter().map(|text| bytes_of(&String::from_utf8_lossy(text))).collect()
 }

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
-use thalweg_shutdown::cut_power;
+
+use crate::cut_power;
 
 /// The default size: enough for one cycle, and fast to create.
 const BYTES: u64 = 192 * 1024 * 1024;

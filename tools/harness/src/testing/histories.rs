@@ -1,10 +1,12 @@
-//! Runs random histories of groups, and searches for those that show a planted defect.
+//! Runs random histories from seeds, and searches for those that show a planted defect.
 
 use std::fmt::Debug;
 use std::ops::Range;
 use std::panic::{self, AssertUnwindSafe};
 
 use thalweg_storage::defects::{Defect, plant};
+
+use super::environment::number;
 
 /// Describes the broken guarantee.
 pub type Verdict = Result<(), String>;
@@ -15,14 +17,29 @@ pub trait Totals: Debug + Default + Send {
     fn assert_not_vacuous(&self);
 }
 
+/// Declares [`Totals`] with these counts, none of which may stay at zero.
+#[macro_export]
+macro_rules! totals {
+    ($($count:ident),* $(,)?) => {
+        #[derive(Debug, Default)]
+        pub struct Totals {
+            $($count: u64),*
+        }
+
+        impl $crate::histories::Totals for Totals {
+            fn add(&mut self, other: &Self) {
+                $(self.$count += other.$count;)*
+            }
+
+            fn assert_not_vacuous(&self) {
+                $(assert!(self.$count > 0, "vacuous: no {}", stringify!($count));)*
+            }
+        }
+    };
+}
+
 /// Runs the history of a seed.
 pub type Run<T> = fn(seed: u64, totals: &mut T) -> Verdict;
-
-/// A number from the environment: `N`, `SEED`.
-fn number(name: &str) -> Option<u64> {
-    let text = std::env::var(name).ok().filter(|text| !text.is_empty())?;
-    Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
-}
 
 /// Runs `count` histories, or those that `SEED` and `N` choose.
 pub fn run_all<T: Totals>(count: u64, run: Run<T>) {

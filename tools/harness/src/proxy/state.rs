@@ -1,0 +1,32 @@
+//! The running brokers and the faults of the network, which all connections watch.
+
+use std::net::SocketAddr;
+
+/// A running broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Backend {
+    pub pid: u32,
+    pub address: SocketAddr,
+}
+
+/// An end of a connection: a broker by its index, or a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Peer {
+    Broker(usize),
+    Client,
+}
+
+/// The sender and the receiver of data.
+pub type Direction = (Peer, Peer);
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    /// By broker index.
+    pub(super) brokers: Vec<Option<Backend>>,
+    /// The directions in which no data arrives.
+    pub(super) blocked: Vec<Direction>,
+    /// The callers whose connections to a broker carry no data, each with that broker.
+    pub(super) shut_out: Vec<Direction>,
+    /// The brokers whose acknowledgements are held back.
+    pub(super) held: Vec<usize>,
+}

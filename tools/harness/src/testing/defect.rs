@@ -1,0 +1,24 @@
+//! Runs a test again with a planted defect, in a process of its own, so that the defect reaches all threads of a broker.
+
+use std::fmt::Display;
+
+use crate::process::command;
+
+/// The variable in which the product looks for planted defects.
+pub(super) const VARIABLE: &str = "THALWEG_DEFECT";
+
+/// Whether a defect is planted in this whole process.
+pub fn has_defect() -> bool {
+    std::env::var_os(VARIABLE).is_some()
+}
+
+/// Checks that the test of this program with this full name fails with the defect.
+pub fn assert_fails_with(defect: impl Display, test: &str) {
+    let mut command = command(&std::env::current_exe().unwrap());
+    command.args(["--include-ignored", "--exact", test]).env(VARIABLE, defect.to_string());
+    let output = command.output().unwrap();
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(printed.contains("0 passed; 1 failed"), "{test} does not catch {defect}:\n{printed}");
+    let reason = printed.lines().skip_while(|line| !line.contains("panicked at")).nth(1);
+    eprintln!("{defect}: caught: {}", reason.unwrap_or_default());
+}

@@ -1,0 +1,43 @@
+//! The surroundings of a test program: its variables, its output, and its other tests.
+
+use std::io::Write;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::runtime::{Builder, Runtime};
+
+/// A number from an environment variable that scales or repeats a test, such as `N` or `SEED`.
+pub fn number(name: &str) -> Option<u64> {
+    let text = std::env::var(name).ok().filter(|text| !text.is_empty())?;
+    Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
+}
+
+/// Bypasses the capture of test output, so that the line also appears when the test passes.
+pub fn say(line: &str) {
+    let line = format!("{}\n", line.trim_end());
+    std::io::stderr().write_all(line.as_bytes()).unwrap();
+}
+
+/// Whether this process and its children ignore the end of their terminal, as with `nohup`.
+pub fn ignores_hangup() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
+    u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 == 1
+}
+
+/// A runtime whose tasks go on while the test blocks.
+pub fn runtime() -> Runtime {
+    Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
+}
+
+/// A lock that lets only one test of the program run at a time.
+pub struct Turn {
+    _guard: MutexGuard<'static, ()>,
+}
+
+impl Turn {
+    /// Waits for the lock, which is released on drop.
+    pub fn take() -> Self {
+        static TURN: Mutex<()> = Mutex::new(());
+        Self { _guard: TURN.lock().unwrap_or_else(PoisonError::into_inner) }
+    }
+}
