@@ -1,4 +1,4 @@
-# The alerts of a broker. docs/operating.md says what to do about each; alerts.test.yml tests each one.
+# The alerts of a broker. docs/operating/alerts.md says what to do about each; alerts.test.yml tests each one.
 # severity: page needs somebody now, ticket can wait until morning.
 groups:
   - name: thalweg

@@ -39,7 +39,7 @@ pub(crate) struct Contact {
 /// Something that an operator should know.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// The kind, for programs. `docs/checking.md` lists the codes.
+    /// The kind, for programs. `docs/operating/checking.md` lists the codes.
     pub code: &'static str,
     pub message: String,
 }

@@ -1,4 +1,4 @@
-//! The tables of metrics in `docs/metrics.md` and of alerts in `docs/operating.md` are complete.
+//! The tables of metrics in `docs/metrics.md` and of alerts in `docs/operating/alerts.md` are complete.
 
 use std::fmt::Write;
 use std::fs;
@@ -42,7 +42,7 @@ fn every_metric_is_in_the_table() {
 
 #[test]
 fn every_alert_is_in_the_table() {
-    let text = fs::read_to_string(project().join("docs/operating.md")).unwrap();
+    let text = fs::read_to_string(project().join("docs/operating/alerts.md")).unwrap();
     let row = |line: &str| Some(line.strip_prefix("| `Thalweg")?.split_once('`')?.0.to_owned());
     let mut rows: Vec<_> = text.lines().filter_map(row).collect();
     let mut alerts: Vec<_> = of_alerts()

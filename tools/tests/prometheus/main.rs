@@ -2,7 +2,7 @@
 //!
 //! Results of PromQL queries must match the counts of the load. `promtool` checks the format of the metrics and tests every
 //! alert. Queries of the dashboard and of the alerts may only use existing metrics and labels. The table in `docs/metrics.md`
-//! and that of the alerts in `docs/operating.md` must be complete; `BLESS=1` rewrites the table of metrics.
+//! and that of the alerts in `docs/operating/alerts.md` must be complete; `BLESS=1` rewrites the table of metrics.
 //!
 //! `scripts/debian-package.sh` provides Prometheus. Without it, the tests that need it print that they did not run; with
 //! `PROMETHEUS=required` they fail.

@@ -1,4 +1,4 @@
-//! The screens in `docs/operating.md` must match real ones, which are captured here while records are published and two
+//! The screens in `docs/operating/` must match real ones, which are captured here while records are published and two
 //! members read them. Only numbers may differ. `BLESS=1` updates the document.
 
 use std::path::PathBuf;
@@ -10,8 +10,9 @@ use super::members;
 use super::terminal::Terminal;
 use crate::support::Broker;
 
-fn document() -> PathBuf {
-    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs/operating.md")
+fn document(screen: &str) -> PathBuf {
+    let page = if screen == "describe" { "groups.md" } else { "monitoring.md" };
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs/operating").join(page)
 }
 
 /// The lines in the document before and after a screen.
@@ -57,18 +58,18 @@ fn sign(word: &str) -> &str {
 /// Whether this screen matches the document. It does not while it is still being drawn or the group is rebalancing. With
 /// `BLESS=1`, any screen matches.
 fn is_shown(name: &str, screen: &str) -> bool {
-    let text = std::fs::read_to_string(document()).unwrap();
+    let text = std::fs::read_to_string(document(name)).unwrap();
     std::env::var_os("BLESS").is_some() || shape(&shown(&text, name)) == shape(&compact(screen))
 }
 
 fn check(name: &str, screen: &str) {
     let screen = compact(screen);
-    let text = std::fs::read_to_string(document()).unwrap();
+    let text = std::fs::read_to_string(document(name)).unwrap();
     let before = shown(&text, name);
     if std::env::var_os("BLESS").is_some() {
         let (begin, end) = marks(name);
         let (old, new) = (format!("{begin}{before}{end}"), format!("{begin}{screen}{end}"));
-        std::fs::write(document(), text.replace(&old, &new)).unwrap();
+        std::fs::write(document(name), text.replace(&old, &new)).unwrap();
         return;
     }
     assert_eq!(shape(&before), shape(&screen), "BLESS=1 takes over the new screen:\n{screen}");

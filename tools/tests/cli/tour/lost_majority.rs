@@ -1,9 +1,9 @@
-//! The commands of "A lost majority" in `docs/operating.md`, on a cluster that has lost two of its three brokers.
+//! The commands in `docs/operating/lost-majority.md`, on a cluster that has lost two of its three brokers.
 
 use super::script::{Shell, commands};
 use crate::support::ClosedPort;
 
-const PAGE: &str = include_str!("../../../../docs/operating.md");
+const PAGE: &str = include_str!("../../../../docs/operating/lost-majority.md");
 
 /// The port of broker 1 on the page; the other brokers have the next ones.
 const FIRST_PORT: u16 = 9092;
