@@ -14,11 +14,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::fs::{Advice, fadvise};
 use thalweg_client::{Client, StartAt};
-use thalweg_harness::runtime;
+use thalweg_harness::{Broker, runtime, say};
 
 use crate::good::{self, TARGET};
 use crate::measure::{Fixture, PART, ROUNDS, Side, fill, fixture};
-use crate::support::{Broker, say};
 
 /// More than the consumer reads in one round.
 const BACKFILL_BYTES: usize = 6 << 30;

@@ -3,12 +3,13 @@
 
 use std::time::Instant;
 
+use thalweg_harness::number;
+
 use crate::attacker::{SETTINGS, Schedule, attack};
 use crate::generator::Generator;
 use crate::good::TARGET;
 use crate::kinds::Kind;
 use crate::measure::{fixture, in_turn};
-use crate::support::number;
 
 const HOSTILE_FRAMES_PER_SECOND: u32 = 2_000;
 

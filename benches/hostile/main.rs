@@ -34,8 +34,6 @@ mod stalled;
 
 use std::process::ExitCode;
 
-use thalweg_harness as support;
-
 const BENCHMARKS: [(&str, fn()); 3] =
     [("frames", frames::run), ("readers", readers::run), ("backfill", backfill::run)];
 

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use thalweg_client::{Acks, Client, Record};
-use thalweg_harness::runtime;
+use thalweg_harness::{Broker, runtime, say};
 use tokio::runtime::Runtime;
 
 use crate::good::{self, Figures, TARGET, TOPIC, at_full_speed, at_rate};
-use crate::support::{Broker, say};
 
 pub const ROUNDS: usize = 5;
 

@@ -44,6 +44,7 @@ mod voting;
 mod world;
 
 use history::History;
+use thalweg_harness::number;
 use themes::Theme;
 use totals::Totals;
 use world::Setup;
@@ -53,12 +54,6 @@ const HISTORIES: u64 = 20;
 
 /// Number of histories in which every fault is expected to happen.
 const COMPLETE_HISTORIES: u64 = 500;
-
-/// Reads a number from the environment variable `name`, such as `N` or `SEED`.
-fn number(name: &str) -> Option<u64> {
-    let text = std::env::var(name).ok().filter(|text| !text.is_empty())?;
-    Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is not a number")))
-}
 
 /// Runs one seed. A failed history is run again with recording on, to show the events that led to the failure.
 fn run(seed: u64) -> Totals {

@@ -7,11 +7,9 @@ use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
-use thalweg_harness::{built, until_blocking};
-
-use crate::support::ask::{describe, owners};
-use crate::support::member::Member;
-use crate::support::{Broker, Ran, run};
+use thalweg_harness::ask::{describe, owners};
+use thalweg_harness::member::Member;
+use thalweg_harness::{Broker, Ran, built, run, until_blocking};
 
 fn example(name: &str, broker: &Broker, arguments: &[&str]) -> Command {
     let mut command = Command::new(built(&format!("examples/client-{name}")));

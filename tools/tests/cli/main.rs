@@ -16,5 +16,3 @@ mod examples;
 mod groups;
 mod screen;
 mod tour;
-
-use thalweg_harness as support;

@@ -7,11 +7,10 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use thalweg_client::{Admin, BrokerId, Client, DescribedTopic, DescribedVoter, LeaderChoice};
 use thalweg_harness::proxy::{Backend, Direction, Network, Peer};
-pub use thalweg_harness::until;
-use thalweg_harness::until_async;
-
-use crate::support::shim::Shim;
-use crate::support::{Broker, ClosedPort, Ran, Turn, program, run, say, thalweg};
+use thalweg_harness::shim::Shim;
+use thalweg_harness::{
+    Broker, ClosedPort, Ran, Turn, program, run, say, thalweg, until, until_async,
+};
 
 pub const BROKERS: usize = 3;
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use serde_json::Value;
+use thalweg_harness::proxy::Peer;
+use thalweg_harness::{Ran, run, thalweg, until};
 use tokio::time::Instant;
 
-use crate::brokers::{BROKERS, Cluster, id, in_sync, place, until};
-use crate::network::Peer;
-use crate::support::{Ran, run, thalweg};
+use crate::brokers::{BROKERS, Cluster, id, in_sync, place};
 
 /// Below the timeouts of connections and requests, which a command that waits for a broker would run into.
 const PROMPT: Duration = Duration::from_secs(4);
@@ -57,7 +57,7 @@ async fn second_broker_cannot_stop_until_the_first_is_back() {
     let mut cluster = healthy_cluster().await;
     let allowed = cluster.run(&["cluster", "check", "--stop", "3", "--wait"]).good().stdout;
     assert_eq!(allowed, "broker 3 can be stopped\n");
-    until("/can-stop agrees", || (cluster.broker(2).get("/can-stop").0 == 200).then_some(())).await;
+    until("/can-stop agrees", || cluster.broker(2).get("/can-stop").0 == 200).await;
     cluster.run(&["cluster", "check", "--stop", "9"]).failed(2, &["no broker 9"]);
 
     cluster.stop_one(2);

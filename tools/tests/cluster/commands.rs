@@ -8,11 +8,11 @@ use std::process::{Child, Stdio};
 use fastrand::Rng;
 use rustix::process::{Pid, Signal, kill_process};
 use thalweg_client::Admin;
+use thalweg_harness::{number, say, thalweg, until, wait};
 
-use crate::brokers::{Cluster, in_sync, place, until, voters};
+use crate::brokers::{Cluster, in_sync, place, voters};
 use crate::faults::{Fault, leader};
 use crate::feed::{Feed, Lines, RATE};
-use crate::support::{number, say, thalweg, wait};
 
 const KILLS: u64 = 3;
 
@@ -76,7 +76,7 @@ async fn commands_survive_killed_leaders() {
     let mut random = Rng::with_seed(number("SEED").unwrap_or(1));
     for kill in 1..=KILLS {
         let due = end * kill / (KILLS + 1);
-        until("lines are fed", || (feed.count() >= due).then_some(())).await;
+        until("lines are fed", || feed.count() >= due).await;
         let leader = match kill {
             1 => leading_controller(&admin).await,
             _ => leader(&admin, &["events"], &mut random).await,
@@ -87,7 +87,7 @@ async fn commands_survive_killed_leaders() {
         say(&format!("killed broker {} with a batch in flight", leader + 1));
         cluster.mend(Fault::Killed, leader);
     }
-    until("lines are fed", || (feed.count() >= end).then_some(())).await;
+    until("lines are fed", || feed.count() >= end).await;
     let count = feed.stop();
     produce.end();
     until("all lines arrive", || lines.reach(count)).await;

@@ -1,25 +1,18 @@
 //! The controller is killed or stopped, and the voters elect the next one.
 
 use thalweg_client::Admin;
-use tokio::time::timeout;
+use thalweg_harness::until_async;
 
 use crate::brokers::{Cluster, in_sync, place, voters};
 use crate::load::{Load, TOPICS, create_topics};
 use crate::stored::check;
-use crate::support::DEADLINE;
 
 /// Waits until another broker is the controller.
 async fn replaced(admin: &Admin, former: usize) {
-    let wait = async {
-        loop {
-            let described = admin.describe_cluster().await;
-            if described.is_ok_and(|cluster| place(cluster.controller) != former) {
-                return;
-            }
-            tokio::task::yield_now().await;
-        }
-    };
-    timeout(DEADLINE, wait).await.expect("no other broker became the controller");
+    until_async("another broker is the controller", async || {
+        admin.describe_cluster().await.is_ok_and(|cluster| place(cluster.controller) != former)
+    })
+    .await;
 }
 
 /// Ends one controller after the other. Each time the others go on, and the broker returns.

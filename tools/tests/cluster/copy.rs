@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
-use crate::brokers::{BROKERS, Cluster, in_sync, place, until, voters};
-use crate::support::{Broker, Ran, run, thalweg};
+use thalweg_harness::{Broker, Ran, run, thalweg, until};
+
+use crate::brokers::{BROKERS, Cluster, in_sync, place, voters};
 
 const READ: &[&str] = &["consume", "events", "--from", "beginning"];
 const READ_IN_GROUP: &[&str] = &["consume", "events", "--group", "readers", "--from", "beginning"];
@@ -73,7 +74,7 @@ async fn grows(copy: &Broker, folder: &Path) {
     let join = format!("join={}", copy.address);
     let _joined = ["a", "b"].map(|name| Broker::start_set(&folder.join(name), &[&join], &[]));
     until("the new cluster has three voters", || {
-        (copy.run(STATUS).good().json()["voters_answering"] == BROKERS).then_some(())
+        copy.run(STATUS).good().json()["voters_answering"] == BROKERS
     })
     .await;
 }

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Command;
 
 use thalweg_client::Admin;
+use thalweg_harness::{Ran, until};
 
-use crate::brokers::{BROKERS, Cluster, folder_of, in_sync, lead, until, voters};
-use crate::support::Ran;
+use crate::brokers::{BROKERS, Cluster, folder_of, in_sync, lead, voters};
 
 const TOPIC: &str = "events";
 
@@ -203,7 +203,7 @@ async fn others_follow_an_elected_replica_with_other_bytes() {
     let command = printed_command(&cluster, DIFFERENT, "different bytes").await;
     let command: Vec<&str> = command.iter().map(String::as_str).collect();
     // The replica may halt before its broker is unfenced.
-    until("the command succeeds", || (cluster.run(&command).code == 0).then_some(())).await;
+    until("the command succeeds", || cluster.run(&command).code == 0).await;
     lead(&admin, &[TOPIC], VICTIM).await;
     assert_eq!(consume(&cluster, TOPIC), "new\n");
 }

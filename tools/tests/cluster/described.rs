@@ -1,6 +1,8 @@
 //! Commands return the same description of the cluster through each of three brokers, and name problems.
 
-use crate::brokers::{BROKERS, CONTROLLER, Cluster, folder_of, in_sync, until};
+use thalweg_harness::until;
+
+use crate::brokers::{BROKERS, CONTROLLER, Cluster, folder_of, in_sync};
 
 const LINES: usize = 100;
 

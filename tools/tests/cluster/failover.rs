@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use thalweg_client::{NewTopic, Producer, Record};
+use thalweg_harness::{number, say};
 use tokio::time::Instant;
 
 use crate::brokers::{Cluster, in_sync, place, voters};
 use crate::faults::Fault;
-use crate::support::{number, say};
 
 const TOPIC: &str = "writes";
 const PARTITIONS: i32 = 6;

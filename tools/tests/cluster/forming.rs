@@ -8,9 +8,9 @@ use std::process::Stdio;
 use tempfile::TempDir;
 use thalweg_client::Client;
 use thalweg_harness::process::Process;
+use thalweg_harness::{ClosedPort, run, thalweg, until, wait};
 
-use crate::brokers::{in_sync, until, voters};
-use crate::support::{ClosedPort, run, thalweg, wait};
+use crate::brokers::{in_sync, voters};
 
 /// Three addresses for new brokers.
 struct Group {
@@ -50,7 +50,7 @@ impl Group {
 impl Starting {
     /// Waits until the log contains this text `count` times.
     async fn says(&self, text: &str, count: usize) {
-        until(text, || (self.log().matches(text).count() >= count).then_some(())).await;
+        until(text, || self.log().matches(text).count() >= count).await;
     }
 
     fn log(&self) -> String {
@@ -79,7 +79,7 @@ async fn new_brokers_wait_for_the_last_of_their_list() {
         at(place, &["cluster", "status", "--output", "json", "--timeout", "1m"]).good().json()
     };
     until("three brokers are in the cluster", || {
-        (status(2)["brokers"].as_array().unwrap().len() == 3).then_some(())
+        status(2)["brokers"].as_array().unwrap().len() == 3
     })
     .await;
     let cluster = status(0)["cluster"].clone();

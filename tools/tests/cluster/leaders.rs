@@ -1,13 +1,13 @@
 //! Leaders fail one after the other, under load on topics of each kind.
 
 use fastrand::Rng;
+use thalweg_harness::{number, run, say, thalweg};
 
 use crate::brokers::{BROKERS, Cluster, lead};
 use crate::faults::{Fault, leader};
 use crate::load::{Load, TOPICS, create_topics};
 use crate::readers::Readers;
 use crate::stored::check;
-use crate::support::{number, run, say, thalweg};
 
 /// The number of faults without `N`.
 const FAULTS: u64 = 10;

@@ -6,13 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{Client, Compression, ConsumedRecord, NewTopic, Producer, Receipt, Record};
+use thalweg_harness::{DEADLINE, until};
 use thalweg_test::history::{Journal, RecordId, Sending};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{interval, timeout};
-
-use crate::brokers::until;
-use crate::support::DEADLINE;
 
 /// A topic that is acknowledged when it is synced on disk, one that is acknowledged when it is in memory, and a compacted
 /// one.

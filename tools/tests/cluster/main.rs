@@ -51,8 +51,6 @@ mod failover;
 mod faults;
 mod feed;
 mod forming;
-#[path = "../crash/both_protocols/connection.rs"]
-mod kafka_connection;
 mod leaders;
 mod load;
 mod majority;
@@ -62,10 +60,3 @@ mod removal;
 mod sick;
 mod stored;
 mod upgrade;
-
-use thalweg_harness::proxy as network;
-
-mod support {
-    pub use thalweg_harness::*;
-    pub use thalweg_shutdown::image;
-}

@@ -1,9 +1,9 @@
 //! Two of three voters are killed: committed records stay readable, and `/readyz` and the commands name the problem.
 
 use thalweg_client::Admin;
+use thalweg_harness::{Broker, run, thalweg, until};
 
-use crate::brokers::{BROKERS, Cluster, id, lead, place, until, voters};
-use crate::support::{Broker, run, thalweg};
+use crate::brokers::{BROKERS, Cluster, id, lead, place, voters};
 
 const RECORDS: &str = "one\ntwo\n";
 
@@ -54,10 +54,7 @@ async fn lose_majority(
     lead(admin, &["events"], survivor).await;
     // The survivor has applied its election once it serves the records.
     assert_eq!(cluster.broker(survivor).run(READ).good().stdout, RECORDS);
-    until("the survivor is ready", || {
-        (cluster.broker(survivor).get("/readyz").0 == 200).then_some(())
-    })
-    .await;
+    until("the survivor is ready", || cluster.broker(survivor).get("/readyz").0 == 200).await;
     let lost = [1, 2].map(|step| (survivor + step) % BROKERS);
     for place in lost {
         cluster.kill(place);

@@ -1,11 +1,12 @@
 //! First one broker loses power, then all three at the same time. `tests/crash/power_cut` describes how a power failure is
 //! simulated.
 
+use thalweg_harness::say;
+use thalweg_shutdown::Image;
+
 use crate::brokers::{BROKERS, Cluster, in_sync, voters};
 use crate::load::{COMPACTED, Load, TOPICS, create_topics};
 use crate::stored::check;
-use crate::support::image::Image;
-use crate::support::say;
 
 /// Creates a file system image for each broker. If this machine does not allow that, prints the reason and returns `None`;
 /// with `POWER_CUT=required` it fails.

@@ -1,11 +1,10 @@
 //! Two members of a consumer group that read while leaders and coordinators fail.
 
 use thalweg_client::{Client, Event, GroupEvent};
+use thalweg_harness::until;
 use thalweg_test::history::{Action, Journal, Operation, coverage};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-
-use crate::brokers::until;
 
 const GROUP: &str = "readers";
 const MEMBERS: usize = 2;
@@ -33,7 +32,7 @@ impl Readers {
         };
         let sent = self.journal.judge(|history| history.iter().filter(is_sent).count());
         let read = || self.journal.judge(|history| coverage(history, GROUP));
-        until("the group has read everything", || (read().records >= sent).then_some(())).await;
+        until("the group has read everything", || read().records >= sent).await;
         self.stop.send_replace(true);
         while let Some(ended) = self.tasks.join_next().await {
             ended.unwrap();

@@ -1,6 +1,8 @@
 //! A broker that is removed while the network isolates it stops when it reaches the others again.
 
-use crate::brokers::{Cluster, in_sync, until};
+use thalweg_harness::until;
+
+use crate::brokers::{Cluster, in_sync};
 
 const REMOVED: usize = 2;
 

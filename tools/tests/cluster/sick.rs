@@ -2,6 +2,9 @@
 
 use bytes::Bytes;
 use thalweg_client::{Admin, BrokerId};
+use thalweg_harness::kafka::Connection;
+use thalweg_harness::proxy::Peer;
+use thalweg_harness::{Broker, DEADLINE, until};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic, FetchedPartition};
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
@@ -13,12 +16,9 @@ use thalweg_protocol::kafka::{ErrorCode, Request};
 use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 use tokio::time::timeout;
 
-use crate::brokers::{BROKERS, Cluster, id, in_sync, lead, place, topic_until, until, voters};
-use crate::kafka_connection::Connection;
+use crate::brokers::{BROKERS, Cluster, id, in_sync, lead, place, topic_until, voters};
 use crate::load::{Load, create_topics};
-use crate::network::Peer;
 use crate::stored::check;
-use crate::support::{Broker, DEADLINE};
 
 const TOPIC: &str = "synced";
 
@@ -49,7 +49,7 @@ async fn is_sick(broker: &Broker, cause: &str, text: &str) {
 }
 
 async fn is_ready(broker: &Broker) {
-    until("the broker is ready", || (broker.get("/readyz").0 == 200).then_some(())).await;
+    until("the broker is ready", || broker.get("/readyz").0 == 200).await;
 }
 
 /// Waits until the broker neither leads nor is in sync.

@@ -4,13 +4,13 @@
 use std::collections::{HashMap, HashSet};
 
 use thalweg_client::Client;
+use thalweg_harness::say;
 use thalweg_test::history::ViolationKind::{Anomaly, Gap, Overtaken};
 use thalweg_test::history::{
     Action, Evidence, Journal, Operation, RecordId, assert_none, check_strictly,
 };
 
 use crate::load::{COMPACTED, key, value};
-use crate::support::say;
 
 /// Reads the leaders' copies of the topics, and compares them with the history of the load.
 pub async fn check(client: &Client, sent: &Journal) {

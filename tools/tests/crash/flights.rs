@@ -11,8 +11,7 @@ use std::process::Stdio;
 use std::sync::mpsc;
 
 use serde_json::Value;
-
-use crate::support::{Broker, DEADLINE, Turn, wait};
+use thalweg_harness::{Broker, DEADLINE, Turn, wait};
 
 fn lines() -> Vec<String> {
     let own = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/flights.jsonl.gz");

@@ -16,8 +16,3 @@ mod broker_kill;
 mod flights;
 mod group_kill;
 mod power_cut;
-
-mod support {
-    pub use thalweg_harness::*;
-    pub use thalweg_shutdown::image;
-}

@@ -1,10 +1,9 @@
 //! Shifts the wall clock of a running broker an hour forward and back. Records must stay in order, nothing may be deleted
 //! early or wait for the hour to pass, and a timestamp in the future must be rejected with a specific error.
 
-use thalweg_harness::runtime;
+use thalweg_harness::shim::Shim;
+use thalweg_harness::{Broker, runtime, say};
 
-use crate::support::shim::Shim;
-use crate::support::{Broker, say};
 use crate::traffic::{Ledger, client, create, holds, patient, publish, publish_many, read};
 
 const TOPIC: &str = "timed";

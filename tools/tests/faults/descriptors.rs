@@ -4,9 +4,8 @@
 use std::net::TcpStream;
 use std::process::Command;
 
-use thalweg_harness::runtime;
+use thalweg_harness::{Broker, runtime, say, thalweg};
 
-use crate::support::{Broker, say, thalweg};
 use crate::traffic::{Ledger, client, create, holds, publish_many, read};
 
 const TOPIC: &str = "rolling";

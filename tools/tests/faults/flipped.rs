@@ -9,10 +9,9 @@ use std::path::{Path, PathBuf};
 
 use fastrand::Rng;
 use thalweg_client::{Client, ConsumeError, OnCorrupt, StartAt};
-use thalweg_harness::runtime;
+use thalweg_harness::{Broker, DEADLINE, number, run, runtime, say, thalweg};
 use tokio::time::timeout;
 
-use crate::support::{Broker, DEADLINE, number, run, say, thalweg};
 use crate::traffic::{Ledger, client, create, holds, patient, publish, publish_many};
 
 const TOPIC: &str = "flipped";

@@ -8,11 +8,10 @@ use std::time::{Duration, Instant};
 
 use thalweg_client::Client;
 use thalweg_harness::process::{self, ANY_PORT};
-use thalweg_harness::runtime;
-use thalweg_shutdown::image::Image;
+use thalweg_harness::{Broker, runtime, say, thalweg};
+use thalweg_shutdown::Image;
 
 use crate::did_not_run;
-use crate::support::{Broker, say, thalweg};
 use crate::traffic::{Ledger, client, create, holds, impatient, publish, publish_many, read};
 
 /// A topic that must lose nothing and is read all the time.

@@ -24,11 +24,9 @@ mod memory;
 mod paused;
 mod traffic;
 
-use thalweg_harness as support;
-
 /// Reports that this machine does not support a fault.
 fn did_not_run(what: &str, reason: &str) {
-    support::say(&format!("FAULTS DID NOT RUN: {what}: {reason}"));
+    thalweg_harness::say(&format!("FAULTS DID NOT RUN: {what}: {reason}"));
     let required = std::env::var("FAULTS").is_ok_and(|value| value == "required");
     assert!(!required, "FAULTS=required, but {what}: {reason}");
 }

@@ -5,10 +5,9 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use thalweg_harness::runtime;
+use thalweg_harness::{Broker, runtime, say};
 
 use crate::did_not_run;
-use crate::support::{Broker, say};
 use crate::traffic::{Ledger, client, create, holds, publish_many, read};
 
 const TOPIC: &str = "tight";

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use rustix::process::Signal;
-use thalweg_harness::runtime;
+use thalweg_harness::{Broker, number, runtime, say};
 
-use crate::support::{Broker, number, say};
 use crate::traffic::{Ledger, client, create, holds, publish, read};
 
 const TOPIC: &str = "paused";

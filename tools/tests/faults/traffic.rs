@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use thalweg_client::{Client, NewTopic, OnCorrupt, Producer, Record, SendError, StartAt};
+use thalweg_harness::{Broker, DEADLINE};
 use tokio::time::timeout;
-
-use crate::support::{Broker, DEADLINE};
 
 pub fn client(broker: &Broker) -> Client {
     Client::builder().bootstrap(broker.address.as_str()).client_name("faults").build().unwrap()

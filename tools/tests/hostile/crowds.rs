@@ -5,14 +5,13 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use rustix::process::{Resource, getrlimit, setrlimit};
-use thalweg_harness::runtime;
+use thalweg_harness::observe::Watch;
+use thalweg_harness::{Broker, Metrics, number, runtime, say};
 use thalweg_protocol::frame::HANDSHAKE_BYTES_MAX;
 use thalweg_protocol::native::AuthenticateRequest;
 
 use crate::good;
 use crate::raw::{Raw, greeting, request};
-use crate::support::observe::Watch;
-use crate::support::{Broker, Metrics, number, say};
 
 /// The default number of connections in `make test`. `CONNECTIONS` sets another.
 const CONNECTIONS: u64 = 2_000;

@@ -1,11 +1,11 @@
 //! Clients that speak a protocol which their listener does not serve. The broker's log tells their user what is wrong.
 
+use thalweg_harness::{Broker, thalweg};
 use thalweg_protocol::kafka::metadata::MetadataRequest;
 use thalweg_protocol::kafka::request_frame;
 use thalweg_protocol::native::PREFACE;
 
 use crate::raw::Raw;
-use crate::support::{Broker, thalweg};
 
 /// Sends these first bytes, and waits until the broker has closed the connection and logged this reason.
 fn refused(broker: &Broker, address: &str, bytes: &[u8], reason: &str) {

@@ -8,12 +8,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use hdrhistogram::Histogram;
 use thalweg_client::{Acks, Client, NewTopic, Record, StartAt};
+use thalweg_harness::{Broker, DEADLINE};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use tokio::runtime::Runtime;
 use tokio::task::JoinHandle;
-
-use crate::support::{Broker, DEADLINE};
 
 /// The topic of the well-behaved client.
 pub const TOPIC: &str = "good";

@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
+use thalweg_harness::observe::Watch;
+use thalweg_harness::{Broker, DEADLINE, number, say};
 
 use crate::GROWTH_KIB_MAX;
-use crate::support::observe::Watch;
-use crate::support::{Broker, DEADLINE, number, say};
 
 /// The default in `make test`, which `N` multiplies.
 const CONNECTIONS: u64 = 3_000;

@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use fastrand::Rng;
-use thalweg_harness::{mutate, runtime};
+use thalweg_harness::observe::Watch;
+use thalweg_harness::{Broker, mutate, number, runtime, say};
 use thalweg_protocol::PartitionIndex;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -17,8 +18,6 @@ use crate::GROWTH_KIB_MAX;
 use crate::attacker::SETTINGS;
 use crate::good::{self, Publisher, TARGET, TOPIC};
 use crate::raw::Raw;
-use crate::support::observe::Watch;
-use crate::support::{Broker, number, say};
 
 /// One message of each API, direction and version, as Kafka's own classes encode it.
 const MESSAGES: &str = include_str!("../../../protocol/tests/golden/kafka/messages.txt");

@@ -31,7 +31,5 @@ mod readers;
 mod stalled;
 mod storm;
 
-use thalweg_harness as support;
-
 /// The broker's own memory may grow by at most this much.
 const GROWTH_KIB_MAX: u64 = 64 * 1024;

@@ -5,12 +5,11 @@ use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 use bytes::Bytes;
+use thalweg_harness::DEADLINE;
 use thalweg_protocol::frame::{FrameReader, decode_response_header, request_frame};
 use thalweg_protocol::native::{
     HandshakeRequest, PREFACE, Purpose, Request, RequestHeader, ResponseHeader, Tags,
 };
-
-use crate::support::DEADLINE;
 
 /// Larger than any response.
 const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;

@@ -3,15 +3,14 @@
 use std::time::Duration;
 
 use thalweg_client::Record;
-use thalweg_harness::runtime;
+use thalweg_harness::observe::Watch;
+use thalweg_harness::{Broker, runtime, say};
 use thalweg_protocol::native::{DescribeTopicsRequest, MetadataRequest};
 
 use crate::GROWTH_KIB_MAX;
 use crate::good::{self, Publisher, TARGET, TOPIC};
 use crate::raw::{Raw, request};
 use crate::stalled::{fetch, stuff};
-use crate::support::observe::Watch;
-use crate::support::{Broker, say};
 
 const READERS: usize = 60;
 

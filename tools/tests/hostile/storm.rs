@@ -2,15 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use thalweg_harness::runtime;
+use thalweg_harness::observe::Watch;
+use thalweg_harness::{Broker, number, runtime, say};
 
 use crate::GROWTH_KIB_MAX;
 use crate::attacker::{SETTINGS, Schedule, Tally, attack};
 use crate::generator::Generator;
 use crate::good::{self, Publisher, TARGET, TOPIC};
 use crate::kinds::Kind;
-use crate::support::observe::Watch;
-use crate::support::{Broker, number, say};
 
 /// The default in `make test`, which `N` multiplies.
 const FRAMES: u64 = 100_000;

@@ -6,11 +6,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use thalweg_client::{
     Client, CommitOffset, ConsumedRecord, Consumer, NewTopic, Offset, Producer, Record, TimestampMs,
 };
-use thalweg_harness::until;
+use thalweg_harness::{DEADLINE, until};
 
 use crate::say;
 use crate::server::Prometheus;
-use crate::support::DEADLINE;
 
 const TOPIC: &str = "behind";
 /// The number of records in each of the two partitions.

@@ -5,9 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{Client, NewTopic, Record, StartAt};
+use thalweg_harness::DEADLINE;
 use tokio::task::JoinHandle;
-
-use crate::support::DEADLINE;
 
 const VALUE_BYTES: usize = 200;
 /// Records that are sent before the producer waits for their receipts.

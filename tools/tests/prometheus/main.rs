@@ -27,7 +27,7 @@ mod server;
 
 use std::path::{Path, PathBuf};
 
-use thalweg_harness::{self as support, say};
+use thalweg_harness::say;
 
 fn project() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()

@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use thalweg_harness::run;
+
 use crate::queries::of_alerts;
-use crate::support::run;
 use crate::{program, project};
 
 /// Runs `promtool` in a folder; returns its exit code and output.

@@ -4,13 +4,12 @@
 use std::process::Command;
 
 use thalweg_client::Client;
-use thalweg_harness::until;
+use thalweg_harness::{Broker, run, until};
 
 use crate::group::Group;
 use crate::load::{Done, Load, create};
 use crate::queries::{of_alerts, of_dashboard};
 use crate::server::Prometheus;
-use crate::support::{Broker, run};
 use crate::{program, say};
 
 /// The number of scrapes under load, enough for rates over most of them.

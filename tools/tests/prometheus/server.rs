@@ -7,9 +7,8 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use tempfile::TempDir;
 use thalweg_harness::process::Process;
-use thalweg_harness::{get_blocking, http, until, until_async};
+use thalweg_harness::{ClosedPort, get_blocking, http, until, until_async};
 
-use crate::support::ClosedPort;
 use crate::{program, project};
 
 /// The process ends when this is dropped.

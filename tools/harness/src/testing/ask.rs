@@ -3,7 +3,6 @@
 use serde_json::Value;
 
 use super::broker::Broker;
-pub use super::wait::until_blocking as until;
 
 /// The JSON output of `thalweg group describe`.
 pub fn describe(broker: &Broker, group: &str) -> Value {

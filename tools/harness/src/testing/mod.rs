@@ -17,6 +17,7 @@ mod gate;
 pub mod golden;
 #[cfg(feature = "defects")]
 pub mod histories;
+pub mod kafka;
 pub mod member;
 mod mutate;
 pub mod observe;

@@ -3,9 +3,7 @@
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
-use thalweg_harness::until_blocking;
-
-use crate::support::{self, Broker, wait};
+use thalweg_harness::{Broker, until_blocking, wait};
 
 /// A broker with 3,000 records that a verified run wrote to the topic `written`. The run did not create the topic, so it did
 /// not delete it.
@@ -29,7 +27,7 @@ fn child_of(pid: u32) -> Option<Pid> {
     Pid::from_raw(children.split_whitespace().next()?.parse().ok()?)
 }
 
-fn verify(broker: &Broker) -> support::Ran {
+fn verify(broker: &Broker) -> thalweg_harness::Ran {
     let base = ["bench", "consume", "--topic", "written", "--verify", "--no-control"];
     broker.run(&[&base[..], &["--warm-up", "0", "--records", "3000", "--output", "json"]].concat())
 }
@@ -80,7 +78,7 @@ fn errors_are_counted_by_code() {
 #[test]
 fn interrupt_ends_broker_and_deletes_files() {
     let folder = tempfile::tempdir().unwrap();
-    let mut bench = support::thalweg();
+    let mut bench = thalweg_harness::thalweg();
     bench.args(["bench", "produce", "--embedded", "--duration", "10min", "--rate", "100"]);
     bench.args(["--no-control", "--data-dir"]).arg(folder.path());
     let mut bench = bench.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();

@@ -7,8 +7,7 @@ mod reports;
 mod usage;
 
 use tempfile::TempDir;
-
-use crate::support::{Ran, run, thalweg};
+use thalweg_harness::{Ran, run, thalweg};
 
 /// Runs a workload with an embedded broker. Also returns the folder in which its temporary files were created.
 pub fn embedded(workload: &str, options: &[&str]) -> (TempDir, Ran) {

@@ -1,9 +1,9 @@
 //! The report of each workload.
 
 use serde_json::Value;
+use thalweg_harness::{run, thalweg};
 
 use super::embedded;
-use crate::support::{self, run, thalweg};
 
 /// Runs a workload and checks the fields that all reports have.
 fn report(workload: &str, options: &[&str]) -> Value {
@@ -173,7 +173,7 @@ fn mixed() {
 #[test]
 fn running_broker_keeps_no_topic() {
     let folder = tempfile::tempdir().unwrap();
-    let broker = support::Broker::start(&folder.path().join("data"));
+    let broker = thalweg_harness::Broker::start(&folder.path().join("data"));
     let base = ["bench", "produce", "--records", "1000", "--output", "json", "--no-control"];
     let without = broker.run(&base).good().json();
     assert!(without["broker_cpu_seconds_per_gb"].is_null() && without["flushes"].is_null());

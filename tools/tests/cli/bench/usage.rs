@@ -1,6 +1,6 @@
 //! Invalid options are rejected before a broker starts.
 
-use crate::support::{ClosedPort, run, thalweg};
+use thalweg_harness::{ClosedPort, run, thalweg};
 
 fn rejected(args: &[&str], texts: &[&str]) {
     run(thalweg().arg("bench").args(args), b"").failed(2, texts);

@@ -1,7 +1,8 @@
 //! `thalweg cluster`: status, elections, rebuilds, voters, removal, recovery and stray folders.
 
+use thalweg_harness::{run, thalweg};
+
 use super::broker;
-use crate::support::{run, thalweg};
 
 #[test]
 fn status_shows_brokers_and_disks() {

@@ -3,8 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
+use thalweg_harness::{Broker, ClosedPort, Ran, run, thalweg};
+
 use super::broker;
-use crate::support::{Broker, ClosedPort, Ran, run, thalweg};
 
 fn command(folder: &Path, args: &[&str]) -> Command {
     let mut command = thalweg();

@@ -6,8 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
-
-use crate::support::{run, thalweg, wait};
+use thalweg_harness::{run, thalweg, wait};
 
 #[test]
 fn demo_survives_the_kill_and_cleans_up() {

@@ -6,10 +6,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use thalweg_harness::until_blocking;
+use thalweg_harness::{
+    Broker, ClosedPort, DEADLINE, ignores_hangup, run, say, thalweg, until_blocking, wait,
+};
 
 use super::broker;
-use crate::support::{Broker, ClosedPort, DEADLINE, ignores_hangup, run, say, thalweg, wait};
 
 fn consumed(broker: &Broker, topic: &str, format: &str) -> String {
     broker.run(&["consume", topic, "--format", format]).good().stdout

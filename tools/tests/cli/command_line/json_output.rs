@@ -5,9 +5,9 @@ use std::path::Path;
 use std::process::Stdio;
 
 use serde_json::Value;
+use thalweg_harness::{Broker, run, thalweg};
 
 use super::broker;
-use crate::support::{Broker, run, thalweg};
 
 const PAGE: &str = include_str!("../../../../docs/json-output.md");
 

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use tempfile::TempDir;
+use thalweg_harness::{Ran, run, thalweg};
 
 use super::{EARTHQUAKES, broker};
-use crate::support::{Ran, run, thalweg};
 
 /// The data folder of a stopped broker, with the earthquakes in several segments of one partition.
 fn stopped() -> (TempDir, PathBuf) {

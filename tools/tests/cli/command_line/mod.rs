@@ -14,8 +14,7 @@ mod topics;
 mod usage;
 
 use tempfile::TempDir;
-
-use crate::support::Broker;
+use thalweg_harness::Broker;
 
 /// A broker with an empty data folder.
 pub fn broker() -> (TempDir, Broker) {

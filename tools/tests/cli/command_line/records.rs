@@ -7,9 +7,9 @@ use std::sync::mpsc;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::{Value, json};
+use thalweg_harness::{Broker, DEADLINE, Ran, wait};
 
 use super::{EARTHQUAKES, broker};
-use crate::support::{Broker, DEADLINE, Ran, wait};
 
 fn create(broker: &Broker, partitions: &str) {
     broker.run(&["topic", "create", "events", "--partitions", partitions]).good();

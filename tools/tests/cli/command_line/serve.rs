@@ -4,9 +4,9 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
+use thalweg_harness::{Broker, ClosedPort, ignores_hangup, run, thalweg, wait};
 
 use super::broker;
-use crate::support::{Broker, ClosedPort, ignores_hangup, run, thalweg, wait};
 
 #[test]
 fn all_invalid_settings_are_named() {

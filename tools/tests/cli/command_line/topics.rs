@@ -1,7 +1,8 @@
 //! `thalweg topic`: creates, lists, describes, alters and deletes topics, and explains refusals.
 
+use thalweg_harness::Broker;
+
 use super::broker;
-use crate::support::Broker;
 
 #[test]
 fn topics_are_created_changed_and_deleted() {

@@ -1,6 +1,6 @@
 //! Wrong usage exits with code 2 and names the valid forms; failures exit with code 1 and advice.
 
-use crate::support::{ClosedPort, run, thalweg};
+use thalweg_harness::{ClosedPort, run, thalweg};
 
 fn usage(args: &[&str], texts: &[&str]) {
     run(thalweg().args(args), b"").failed(2, texts);

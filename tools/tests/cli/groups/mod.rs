@@ -7,9 +7,8 @@ mod reset;
 mod terminals;
 
 use tempfile::TempDir;
-
-use crate::support::Broker;
-use crate::support::ask::describe;
+use thalweg_harness::Broker;
+use thalweg_harness::ask::describe;
 
 /// The earthquakes that are part of the project.
 pub const EARTHQUAKES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/earthquakes.jsonl");

@@ -2,9 +2,9 @@
 //! records.
 
 use rustix::process::Signal;
+use thalweg_harness::member::Member;
 
 use super::broker;
-use crate::support::member::Member;
 
 #[test]
 fn consumers_report_stopped_broker() {

@@ -1,11 +1,10 @@
 //! Groups that subscribe to a pattern, and the choice of an assignor.
 
-use thalweg_harness::until_blocking;
+use thalweg_harness::ask::describe;
+use thalweg_harness::member::Member;
+use thalweg_harness::{Broker, until_blocking};
 
 use super::broker;
-use crate::support::Broker;
-use crate::support::ask::describe;
-use crate::support::member::Member;
 
 fn topic(broker: &Broker, name: &str, lines: &str) {
     broker.run(&["topic", "create", name, "--partitions", "2"]).good();
@@ -69,7 +68,7 @@ fn range_assignor_keeps_neighbours_together() {
     }
     until_blocking("halves", || {
         let described = describe(&broker, "g");
-        let owners = crate::support::ask::owners(&described);
+        let owners = thalweg_harness::ask::owners(&described);
         let halves = owners.len() == 6
             && owners[..3].iter().all(|owner| owner.is_some() && *owner == owners[0])
             && owners[3..].iter().all(|owner| owner.is_some() && *owner == owners[3])

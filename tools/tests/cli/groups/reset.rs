@@ -1,10 +1,11 @@
 //! `thalweg group reset` sets offsets, also by the timestamps of records. Without `--execute` it changes nothing. If a reset
 //! is refused, the message names the members that prevent it.
 
+use thalweg_harness::Broker;
+use thalweg_harness::ask::describe;
+use thalweg_harness::member::Member;
+
 use super::{EVENTS, broker, broker_with_earthquakes, committed};
-use crate::support::Broker;
-use crate::support::ask::describe;
-use crate::support::member::Member;
 
 /// Noon of a day in the middle of the earthquakes.
 const MOMENT: &str = "2018-02-04T12:00:00Z";

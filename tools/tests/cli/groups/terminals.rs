@@ -4,13 +4,12 @@ use std::collections::BTreeSet;
 
 use rustix::process::Signal;
 use serde_json::Value;
-use thalweg_harness::until_blocking;
+use thalweg_harness::ask::{describe, owners};
+use thalweg_harness::member::Member;
+use thalweg_harness::{Broker, ignores_hangup, until_blocking};
 use tokio::time::Instant;
 
 use super::{EVENTS, broker_with_earthquakes, publish};
-use crate::support::ask::{describe, owners};
-use crate::support::member::Member;
-use crate::support::{Broker, ignores_hangup};
 
 /// Options with a session timeout longer than any test, so that partitions can move only because a member releases them.
 const LONG: [&str; 4] = ["--session-timeout", "10min", "--format", "%p %o %T"];
@@ -58,7 +57,7 @@ fn members_share_partitions_and_lag_is_correct() {
     assert!(!described.to_string().contains(&ids[2]), "it has left: {described}");
     let ended = Instant::now();
     until_blocking("its partition has a new owner", || {
-        (owners(&describe(&broker, "g")).iter().flatten().count() == 3).then_some(())
+        owners(&describe(&broker, "g")).iter().flatten().count() == 3
     });
     let waited = ended.elapsed();
     eprintln!("the partition of a member that left had a new owner {waited:?} after its end");

@@ -4,11 +4,10 @@
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use thalweg_harness::until_blocking;
+use thalweg_harness::{Broker, until_blocking};
 
 use super::members;
 use super::terminal::Terminal;
-use crate::support::Broker;
 
 fn document(screen: &str) -> PathBuf {
     let page = if screen == "describe" { "groups.md" } else { "monitoring.md" };

@@ -8,9 +8,9 @@ mod terminal;
 mod typing;
 
 use rustix::process::Signal;
+use thalweg_harness::member::Member;
+use thalweg_harness::{Broker, ignores_hangup};
 
-use crate::support::member::Member;
-use crate::support::{Broker, ignores_hangup};
 use terminal::Terminal;
 
 fn traffic(broker: &Broker) {

@@ -1,7 +1,8 @@
 //! `thalweg cluster recover` asks on a terminal before it changes a folder.
 
+use thalweg_harness::{Broker, run, thalweg};
+
 use super::terminal::Terminal;
-use crate::support::{Broker, run, thalweg};
 
 #[test]
 fn recovery_asks_on_a_terminal() {

@@ -1,8 +1,9 @@
 //! Tables fit the width of the terminal, even with long names. Output to a pipe is never shortened.
 
+use thalweg_harness::Broker;
+
 use super::members;
 use super::terminal::Terminal;
-use crate::support::Broker;
 
 /// A name that nearly fills the line.
 const LONG: &str = "payments.settlement.eu-west-1.reconciled-transactions.by-merchant.v2";

@@ -1,7 +1,8 @@
 //! Records typed on a terminal: it shows only the typed lines and the confirmations.
 
+use thalweg_harness::Broker;
+
 use super::terminal::Terminal;
-use crate::support::Broker;
 
 #[test]
 fn typed_records_are_counted_line_by_line() {

@@ -1,7 +1,8 @@
 //! The README's tour of a cluster: three brokers, of which one is killed and restarted.
 
+use thalweg_harness::ClosedPort;
+
 use super::script::{Shell, tour};
-use crate::support::ClosedPort;
 
 /// A shell function that waits until all three brokers are online and every replica is in sync.
 const SETTLED: &str = r#"

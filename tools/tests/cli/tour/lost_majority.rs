@@ -1,7 +1,8 @@
 //! The commands in `docs/operating/lost-majority.md`, on a cluster that has lost two of its three brokers.
 
+use thalweg_harness::ClosedPort;
+
 use super::script::{Shell, commands};
-use crate::support::ClosedPort;
 
 const PAGE: &str = include_str!("../../../../docs/operating/lost-majority.md");
 

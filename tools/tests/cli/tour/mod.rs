@@ -7,8 +7,8 @@ mod cluster;
 mod lost_majority;
 mod script;
 
-use crate::support::closed_ports;
 use script::{Shell, commands, tour};
+use thalweg_harness::closed_ports;
 
 const MARK: &str = "<!-- tour -->";
 

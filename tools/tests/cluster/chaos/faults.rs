@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_client::{Admin, Client, LeaderChoice};
+use thalweg_harness::proxy::{Direction, Peer};
+use thalweg_harness::{DEADLINE, say, until, until_async};
 use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::{interval, sleep, timeout};
 
@@ -12,9 +14,7 @@ use super::disks::{Disks, Frozen};
 use super::readers::read_at;
 use super::writers::Writers;
 use super::{PARTITIONS, TOPICS};
-use crate::brokers::{BROKERS, Cluster, id, in_sync, place, until};
-use crate::network::{Direction, Peer};
-use crate::support::{DEADLINE, say};
+use crate::brokers::{BROKERS, Cluster, id, in_sync, place};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault {
@@ -380,18 +380,11 @@ impl<'a> Chaos<'a> {
 
 /// The active controller, as the brokers name it.
 async fn controller(admin: &Admin) -> usize {
-    let mut ticks = interval(Duration::from_millis(50));
-    let asking = async {
-        loop {
-            ticks.tick().await;
-            if let Ok(cluster) = admin.describe_cluster().await
-                && cluster.controller.get() > 0
-            {
-                return place(cluster.controller);
-            }
-        }
-    };
-    timeout(DEADLINE, asking).await.expect("no broker names a controller")
+    until_async("a broker names a controller", async || {
+        let controller = admin.describe_cluster().await.ok()?.controller;
+        (controller.get() > 0).then(|| place(controller))
+    })
+    .await
 }
 
 /// The directions that a partition of the network blocks.

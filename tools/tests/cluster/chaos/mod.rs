@@ -22,11 +22,11 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_client::{Client, NewTopic};
+use thalweg_harness::{number, say};
 use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::Instant;
 
 use crate::brokers::{BROKERS, Cluster, lead};
-use crate::support::{number, say};
 use disks::Disks;
 use faults::{Chaos, Plan, Target};
 use readers::Readers;

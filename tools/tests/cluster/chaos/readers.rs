@@ -6,6 +6,7 @@ use fastrand::Rng;
 use thalweg_client::{
     Client, ConsumeError, ConsumedBatch, Consumer, ConsumerBuilder, Offset, OffsetQuery, StartAt,
 };
+use thalweg_harness::DEADLINE;
 use thalweg_test::history::{Action, Journal, Reader, RecordId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -13,7 +14,6 @@ use tokio::time::{interval, sleep, timeout};
 
 use super::member::Member;
 use super::{TOPICS, partitions};
-use crate::support::DEADLINE;
 
 pub const GROUP: &str = "readers";
 

@@ -5,9 +5,8 @@ use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
+use thalweg_harness::say;
 use thalweg_test::history::{Anomaly, Evidence, Journal, Operation, check};
-
-use crate::support::say;
 
 /// Maximum number of anomalies of each kind that are printed.
 const SHOWN_MAX: usize = 5;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Client, Delivered, Offset, Producer, Record, SendError};
+use thalweg_harness::{DEADLINE, number, until};
 use thalweg_test::history::{Action, Journal, Outcome, RecordId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -15,9 +16,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::partitions;
 use super::progress::Progress;
-use crate::brokers::until;
 use crate::load::CODECS;
-use crate::support::{DEADLINE, number};
 
 const PRODUCERS: u32 = 4;
 

@@ -10,7 +10,7 @@ mod starts;
 
 use std::path::PathBuf;
 
-use crate::support::Ran;
+use thalweg_harness::Ran;
 
 /// The metadata versions of the earlier release and of this build.
 const OLD_VERSION: u16 = 3;

@@ -1,8 +1,9 @@
 //! The metadata version rises on request, or after `upgrade_delay_ms`. These tests need no earlier release.
 
+use thalweg_harness::{Broker, until};
+
 use super::{NEW_VERSION, OLD_VERSION, STATUS, UPGRADE, version};
-use crate::brokers::{BROKERS, Cluster, until, voters};
-use crate::support::Broker;
+use crate::brokers::{BROKERS, Cluster, voters};
 
 const OLD_CLUSTER: &str = "initial_metadata_version=3";
 
@@ -22,8 +23,7 @@ async fn version_rises_after_the_delay() {
         assert_eq!(broker.stop(), 0);
     }
     let broker = Broker::start_set(&data, &["upgrade_delay_ms=500ms"], &[]);
-    until("the version is raised", || (version(broker.run(STATUS)) == NEW_VERSION).then_some(()))
-        .await;
+    until("the version is raised", || version(broker.run(STATUS)) == NEW_VERSION).await;
     broker.log_until("raised the metadata version");
 }
 
@@ -36,14 +36,13 @@ async fn version_rises_on_request_while_all_brokers_run() {
     cluster.run(UPGRADE).failed(1, &["broker 3 is fenced or stopping"]);
     cluster.start_one(2);
     let dry_run = [UPGRADE, &["--dry-run"]].concat();
-    until("the version can be raised", || (cluster.run(&dry_run).code == 0).then_some(())).await;
+    until("the version can be raised", || cluster.run(&dry_run).code == 0).await;
     assert_eq!(version(cluster.run(STATUS)), OLD_VERSION);
 
     assert!(cluster.run(UPGRADE).good().stdout.starts_with("raised the metadata version from 3"));
     for place in 0..BROKERS {
         let broker = cluster.broker(place);
-        until("each broker knows", || (version(broker.run(STATUS)) == NEW_VERSION).then_some(()))
-            .await;
+        until("each broker knows", || version(broker.run(STATUS)) == NEW_VERSION).await;
     }
     assert!(cluster.run(UPGRADE).good().stdout.contains("already"));
 }

@@ -7,15 +7,15 @@ use std::process::Command;
 
 use fastrand::Rng;
 use thalweg_client::Admin;
+use thalweg_harness::{number, program, run, say, thalweg, until};
 use thalweg_test::history::Journal;
 
 use super::{NEW_VERSION, OLD_VERSION, STATUS, TOO_OLD, UPGRADE, old_program, version};
-use crate::brokers::{BROKERS, Cluster, in_sync, lead, place, until, voters};
+use crate::brokers::{BROKERS, Cluster, in_sync, lead, place, voters};
 use crate::chaos::readers::{Readers, read_everything};
 use crate::chaos::verdict::Verdict;
 use crate::chaos::writers::Writers;
 use crate::chaos::{TOPICS, create_topics};
-use crate::support::{number, program, run, say, thalweg};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Release {
@@ -117,10 +117,7 @@ impl Rollout<'_> {
         self.cluster.run(UPGRADE).good();
         for place in 0..BROKERS {
             let broker = self.cluster.broker(place);
-            until("the version is raised", || {
-                (version(broker.run(STATUS)) == NEW_VERSION).then_some(())
-            })
-            .await;
+            until("the version is raised", || version(broker.run(STATUS)) == NEW_VERSION).await;
             self.cluster.stop_one(place);
             self.cluster.install(place, Some(&self.old));
             run(&mut self.cluster.serve(place, "127.0.0.1:0"), b"").failed(1, &[TOO_OLD]);

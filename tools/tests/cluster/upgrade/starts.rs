@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::process::Command;
 
+use thalweg_harness::{Broker, ClosedPort, program, run, thalweg, until};
+
 use super::{NEW_VERSION, OLD_VERSION, STATUS, TOO_OLD, UPGRADE, old_program, version};
-use crate::brokers::until;
-use crate::support::{Broker, ClosedPort, program, run, thalweg};
 
 /// The number of new clusters after which a broker of this build must have formed one.
 const ATTEMPTS_MAX: usize = 20;

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
+use thalweg_harness::DEADLINE;
+use thalweg_harness::kafka::Connection;
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -21,10 +23,8 @@ use thalweg_test::history::{Action, Journal, Outcome, Reader, RecordId, TopicPar
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::connection::Connection;
 use super::pause;
 use crate::broker_kill::load::TOPIC;
-use crate::support::DEADLINE;
 
 pub const GROUP: &str = "kafka";
 const PARTITIONS: [u8; 3] = [0, 1, 2];

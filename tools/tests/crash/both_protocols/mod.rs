@@ -3,19 +3,17 @@
 //! No acknowledged record may be lost, duplicated or reordered. Both groups read every record, and no committed offset moves
 //! back. `N` is the number of kills (default 4).
 
-mod connection;
 mod member;
 mod producer;
 
 use std::time::Duration;
 
 use thalweg_client::{Client, StartAt};
+use thalweg_harness::{Broker, Turn, number, until};
 use thalweg_test::history::{Journal, assert_none, check_strictly, coverage};
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
 
 use crate::broker_kill::load::{LASTING, Load, TOPIC, client};
-use crate::support::{Broker, DEADLINE, Turn, number};
 use member::KafkaMember;
 use producer::KafkaProducer;
 
@@ -71,13 +69,10 @@ async fn kills_harm_no_client_of_either_protocol() {
     assert!(counts.iter().all(|count| *count > 50), "vacuous: {counts:?} acknowledged");
     let stored = journal.read_to_end(&client(&address)).await;
     assert_none(&journal.judge(check_strictly));
-    let deadline = Instant::now() + DEADLINE;
     for group in [NATIVE_GROUP, member::GROUP] {
         let read = || journal.judge(|history| coverage(history, group).records);
-        while read() < stored && !kafka_members.iter().any(KafkaMember::has_failed) {
-            assert!(Instant::now() < deadline, "{group} has read {} of {stored} records", read());
-            pause().await;
-        }
+        let has_ended = || read() >= stored || kafka_members.iter().any(KafkaMember::has_failed);
+        until(&format!("{group} reads {stored} records"), has_ended).await;
     }
     for member in kafka_members {
         member.finish().await;

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use thalweg_client::Delivered;
+use thalweg_harness::DEADLINE;
+use thalweg_harness::kafka::Connection;
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
@@ -17,10 +19,8 @@ use thalweg_test::history::{Journal, RecordId, Sending};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::connection::Connection;
 use super::pause;
 use crate::broker_kill::load::{LASTING, PADDING_BYTES, TOPIC};
-use crate::support::DEADLINE;
 
 /// The number of this producer in the history.
 const PRODUCER: u32 = LASTING + 1;

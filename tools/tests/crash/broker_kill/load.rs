@@ -8,12 +8,11 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Client, Producer, Receipt, Record};
+use thalweg_harness::DEADLINE;
 use thalweg_test::history::{Journal, RecordId, Sending};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
-
-use crate::support::DEADLINE;
 
 pub const TOPIC: &str = "load";
 

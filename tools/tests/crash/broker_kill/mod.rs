@@ -13,9 +13,9 @@ mod resent;
 
 use std::time::Duration;
 
+use thalweg_harness::{Broker, Turn, number, run, thalweg};
 use thalweg_test::history::{Journal, assert_none, check_strictly};
 
-use crate::support::{Broker, Turn, number, run, thalweg};
 use load::{LASTING, Load, TOPIC};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use thalweg_client::Receipt;
+use thalweg_harness::shim::Shim;
+use thalweg_harness::{Broker, DEADLINE};
 use thalweg_test::history::{Journal, RecordId, Sending, Violation, check_strictly};
 use tokio::time::timeout;
 
 use super::load::{LASTING, TOPIC, client, send};
-use crate::support::shim::Shim;
-use crate::support::{Broker, DEADLINE};
 
 /// Kills a broker that has stored a record but not acknowledged it, and restarts it, optionally with a planted defect. The
 /// producer then resends the record. Returns all violations.

@@ -15,14 +15,14 @@ use std::collections::BTreeMap;
 use fastrand::Rng;
 use rustix::process::Signal;
 use tempfile::TempDir;
+use thalweg_harness::ask::{describe, owners};
+use thalweg_harness::member::{CapturedOutput, Member};
+use thalweg_harness::{Broker, Turn, number, until_blocking};
 use thalweg_test::history::{
     Action, Coverage, Journal, Overlap, Reader, RecordId, TopicPartition, assert_none,
     check_strictly, coverage,
 };
 
-use crate::support::ask::{describe, owners, until};
-use crate::support::member::{CapturedOutput, Member};
-use crate::support::{Broker, Turn, number};
 use publishing::Publishing;
 
 pub const TOPIC: &str = "numbered";
@@ -156,8 +156,8 @@ impl<'a> Group<'a> {
                 let id = member.id();
                 member.signal(Signal::STOP);
                 let broker = self.broker;
-                until("a paused member is put out of the group", || {
-                    (!describe(broker, GROUP).to_string().contains(&id)).then_some(())
+                until_blocking("a paused member is put out of the group", || {
+                    !describe(broker, GROUP).to_string().contains(&id)
                 });
                 member.signal(Signal::CONT);
                 // The member still believes that it owns its partitions. Its next commit is rejected, and it reports that.
@@ -198,7 +198,7 @@ impl<'a> Group<'a> {
 
     /// Waits until all records are read and committed, then stops the members.
     fn end(&mut self, records: u64) {
-        until("all is read and committed", || {
+        until_blocking("all is read and committed", || {
             let described = describe(self.broker, GROUP);
             let partitions = described["partitions"].as_array().unwrap().iter();
             let committed: u64 = partitions.filter_map(|it| it["committed"].as_u64()).sum();
@@ -218,7 +218,7 @@ impl<'a> Group<'a> {
     /// Waits until every partition has an owner and this many more records were read.
     fn settle(&mut self, more: usize) {
         let wanted = self.lines() + more;
-        until("every partition has an owner again", || {
+        until_blocking("every partition has an owner again", || {
             let described = describe(self.broker, GROUP);
             let owned = owners(&described).iter().flatten().count();
             let is_over = self.lines() >= wanted || described["lag_records"] == 0;
@@ -283,8 +283,7 @@ async fn assignment_before_release_is_detected() {
         for _ in 0..MEMBERS {
             group.start();
             let wanted = group.lines() + 2_000;
-            until("some more is read", || {
-                describe(&broker, GROUP);
+            until_blocking("some more is read", || {
                 (group.lines() >= wanted || publishing.is_finished()).then_some(())
             });
         }

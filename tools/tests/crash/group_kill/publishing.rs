@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use thalweg_client::{Client, Producer, Record};
+use thalweg_harness::DEADLINE;
 use thalweg_test::history::{Action, Journal, Outcome, RecordId, TopicPartition};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
 use super::TOPIC;
-use crate::support::DEADLINE;
 
 const PARTITIONS: u32 = 24;
 

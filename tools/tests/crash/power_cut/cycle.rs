@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use fastrand::Rng;
 use thalweg_client::{Client, Record};
+use thalweg_harness::DEADLINE;
+use thalweg_shutdown::Image;
 use thalweg_test::history::ViolationKind::{Anomaly, Vanished};
 use thalweg_test::history::{Evidence, Journal, assert_none, check_strictly};
 use tokio::time::timeout;
@@ -13,8 +15,6 @@ use tokio::time::timeout;
 use super::load::{Load, REPLICATED, SYNCED, create_topics, identify};
 use super::progress::{Counts, Progress};
 use super::server::{Planted, Server};
-use crate::support::DEADLINE;
-use crate::support::image::Image;
 
 /// Acknowledged records before syncs are blocked. Few enough not to fill a segment, because a new segment waits for a sync.
 const BEFORE_HOLD: usize = 200;

@@ -15,11 +15,9 @@ mod load;
 mod progress;
 mod server;
 
-use std::io::Write;
-
-use crate::support::image::Image;
-use crate::support::{Turn, number};
 use cycle::Tally;
+use thalweg_harness::{Turn, number, say};
+use thalweg_shutdown::Image;
 
 fn cycles() -> u64 {
     number("N").unwrap_or(10)
@@ -35,12 +33,6 @@ fn image() -> Option<Image> {
             None
         }
     }
-}
-
-/// Bypasses the capture of test output, so that the line also appears when the test passes.
-fn say(line: &str) {
-    let line = format!("{line}\n");
-    std::io::stderr().write_all(line.as_bytes()).unwrap();
 }
 
 fn did_not_run(reason: &str) {
@@ -79,7 +71,7 @@ async fn acknowledging_before_the_sync_loses_records() {
     let _turn = Turn::take();
     let Some(image) = image() else { return };
     let planted =
-        server::Planted { defect: "ack-before-sync", shim: crate::support::shim::Shim::build() };
+        server::Planted { defect: "ack-before-sync", shim: thalweg_harness::shim::Shim::build() };
     let tally = cycle::run(image, 1, Some(&planted)).await;
     assert!(tally.lost > 0, "vacuous: acknowledging before the sync lost nothing: {tally}");
     say(&format!("POWER CUT: ack-before-sync is caught: {tally}"));

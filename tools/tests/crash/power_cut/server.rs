@@ -3,10 +3,8 @@
 use std::path::Path;
 
 use thalweg_client::Client;
-use thalweg_harness::get;
-
-use crate::support::shim::Shim;
-use crate::support::{Broker, thalweg};
+use thalweg_harness::shim::Shim;
+use thalweg_harness::{Broker, get, thalweg};
 
 /// A planted defect of the broker, and a shim that can block syncs. Records that are acknowledged too early are then lost in
 /// the next power cut, however fast the disk is.

@@ -4,12 +4,13 @@
 //! again; mounting replays the journal, as after a real power cut. Needs root. Use it only on a loop image.
 #![expect(unsafe_code, reason = "the system call takes a pointer")]
 
-pub mod image;
+mod image;
 
 use std::fs::File;
 use std::io;
 use std::path::Path;
 
+pub use image::Image;
 use rustix::ioctl::{Opcode, Setter, ioctl, opcode};
 
 /// `EXT4_IOC_SHUTDOWN`, which XFS and f2fs share: `_IOR('X', 125, u32)`.
@@ -22,7 +23,7 @@ const NO_LOG_FLUSH: u32 = 2;
 ///
 /// # Errors
 /// The error of the system call, for example if the caller is not root or the file system does not support it.
-pub fn cut_power(mount_point: &Path) -> io::Result<()> {
+fn cut_power(mount_point: &Path) -> io::Result<()> {
     let root = File::open(mount_point)?;
     // SAFETY: this call reads one u32 through the pointer and writes nothing; the value outlives the call.
     unsafe { ioctl(&root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) }?;

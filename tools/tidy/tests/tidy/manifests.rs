@@ -14,6 +14,7 @@ const ORDER: &[(&str, &[&str])] = &[
     ("broker/cluster", &["protocol", "storage", "base"]),
     ("broker/partition", &["protocol", "storage", "base"]),
     ("broker", &["protocol", "storage", "base", "groups", "cluster", "partition"]),
+    ("tools/harness", &["protocol", "storage"]),
     ("tools/testing", &["broker", "client"]),
     ("tools", &["protocol", "storage", "broker", "client", "test", "harness"]),
 ];

@@ -23,7 +23,7 @@ impl Connection {
     }
 
     pub async fn send<R: Request>(&mut self, version: i16, request: &R) -> io::Result<()> {
-        let frame = request_frame(version, 0, Some("both"), request);
+        let frame = request_frame(version, 0, Some("test"), request);
         self.stream.write_all(&frame.concat()).await
     }
 
