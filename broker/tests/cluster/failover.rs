@@ -1,8 +1,9 @@
 //! Leaders that stop while records are produced.
 
 use thalweg_broker::config::{Address, BrokerConfig};
-use thalweg_client::{Client, NewTopic, OffsetQuery, Producer, Record, StartAt};
-use thalweg_harness::{until, until_async};
+use thalweg_client::{Acks, Client, NewTopic, OffsetQuery, Producer, Record, StartAt};
+use thalweg_harness::{assert_passes_with, has_defect, until, until_async};
+use thalweg_storage::defects::Defect;
 
 use crate::support::{Cluster, number, partition_until, topic_on, within};
 
@@ -130,4 +131,37 @@ async fn producers_start_without_the_controller() {
     cluster.abandon_broker(1);
     let producer = within(client.producer().build()).await.unwrap();
     publish(&producer, &topic, 0..3).await;
+}
+
+#[tokio::test]
+async fn leader_that_violates_an_invariant_is_replaced() {
+    if !has_defect() {
+        let test = "failover::leader_that_violates_an_invariant_is_replaced";
+        return assert_passes_with(Defect::CommitBelowMinimum, test);
+    }
+    let mut cluster = Cluster::start_with_sole_controller(0);
+    for broker in 1..=3 {
+        let http_address = Some(Address::new("127.0.0.1", 0));
+        cluster.start_with(broker, BrokerConfig { http_address, ..cluster.config(broker) });
+    }
+    let client = cluster.client();
+    let topic = topic_on(&client, &[1, 2, 3], &[("min.insync.replicas", "3")]).await;
+    let before = partition_until(&client, &topic, "in sync", |it| it.isr.len() == 3).await;
+    // The sole controller does not lead while another broker can.
+    let former = number(before.leader);
+    assert!(cluster.stop_broker(if former == 2 { 3 } else { 2 }));
+    partition_until(&client, &topic, "below the minimum", |it| it.isr.len() == 2).await;
+    let producer = client.producer().acks(Acks::Leader).build().await.unwrap();
+    let _sent = producer.send(Record::to(&topic).value("uncommitted")).await.unwrap();
+
+    partition_until(&client, &topic, "another leader", |it| it.leader.get() == 1).await;
+    let (_, metrics) = cluster.get(former, "/metrics").await;
+    for series in ["thalweg_invariant_violations_total", "thalweg_partitions{state=\"offline\"}"] {
+        assert!(metrics.contains(&format!("\n{series} 1\n")), "{series}: {metrics}");
+    }
+    let other = NewTopic::new("other").partitions(1).replication_factor(2);
+    within(client.admin().create_topic(other)).await.unwrap();
+    publish(&client.producer().build().await.unwrap(), "other", 0..1).await;
+    let both = partition_until(&client, "other", "described", |_| true).await;
+    assert!(both.isr.contains(&before.leader), "the broker goes on: {both:?}");
 }

@@ -3,9 +3,11 @@
 use std::time::Duration;
 
 use thalweg_broker::base::{Clock, SystemClock};
-use thalweg_harness::until_blocking;
+use thalweg_broker::coordinator::{Heartbeat, Request};
+use thalweg_harness::{assert_passes_with, has_defect, until_blocking};
 use thalweg_protocol::{ErrorCode, MemberEpoch};
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariants::violations;
 
 use super::one_shard::{OneShard, PATIENCE};
 
@@ -108,6 +110,31 @@ fn panicked_worker_reloads_the_log() {
     assert!(shard.readiness.is_ready());
     shard.commit(60).unwrap();
     assert_eq!((shard.committed().unwrap(), shard.logged()), (60, 60));
+}
+
+#[test]
+fn round_that_violates_an_invariant_has_no_effect() {
+    if !has_defect() {
+        let test = "coordinator::shards::round_that_violates_an_invariant_has_no_effect";
+        return assert_passes_with(Defect::AssignBeforeRelease, test);
+    }
+    let shard = OneShard::start();
+    shard.commit(1).unwrap();
+    let Request::Heartbeat(join) = OneShard::heartbeat(MemberEpoch::JOIN) else { panic!() };
+    // The range assignor gives the only partition to the member with the first name.
+    let assignor = Some("range".to_owned());
+    let join = Heartbeat { assignor, session_timeout_ms: 30_000, ..join };
+    let join =
+        |member: &str| Request::Heartbeat(Heartbeat { member: member.to_owned(), ..join.clone() });
+    shard.ask(join("b")).unwrap();
+    let log_end = shard.partition.reader().log_end();
+    let error = shard.ask(join("a")).unwrap_err();
+    assert_eq!(error.code(), ErrorCode::CoordinatorLoading, "{error}");
+    assert_eq!(shard.committed_at_last(), 1);
+    assert_eq!((violations(), shard.tasks.panics()), (1, 0));
+    assert!(shard.metric(RELOADS) >= 1.0);
+    assert_eq!(shard.describe().unwrap().members.len(), 1);
+    assert_eq!(shard.partition.reader().log_end(), log_end);
 }
 
 #[test]

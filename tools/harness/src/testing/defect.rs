@@ -12,12 +12,22 @@ pub fn has_defect() -> bool {
     std::env::var_os(VARIABLE).is_some()
 }
 
-/// Checks that the test of this program with this full name fails with the defect.
-pub fn assert_fails_with(defect: impl Display, test: &str) {
+/// Runs the test of this program with this full name and with the defect, and returns what it has printed.
+fn run_with(defect: &impl Display, test: &str) -> String {
     let mut command = command(&std::env::current_exe().unwrap());
     command.args(["--include-ignored", "--exact", test]).env(VARIABLE, defect.to_string());
-    let output = command.output().unwrap();
-    let printed = String::from_utf8_lossy(&output.stdout);
+    String::from_utf8_lossy(&command.output().unwrap().stdout).into_owned()
+}
+
+/// Checks that the test of this program with this full name passes with the defect.
+pub fn assert_passes_with(defect: impl Display, test: &str) {
+    let printed = run_with(&defect, test);
+    assert!(printed.contains("1 passed; 0 failed"), "{test} fails with {defect}:\n{printed}");
+}
+
+/// Checks that the test of this program with this full name fails with the defect.
+pub fn assert_fails_with(defect: impl Display, test: &str) {
+    let printed = run_with(&defect, test);
     assert!(printed.contains("0 passed; 1 failed"), "{test} does not catch {defect}:\n{printed}");
     let reason = printed.lines().skip_while(|line| !line.contains("panicked at")).nth(1);
     eprintln!("{defect}: caught: {}", reason.unwrap_or_default());

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::panic::{self, AssertUnwindSafe};
 
 use thalweg_storage::defects::{Defect, plant};
+use thalweg_storage::invariants::panic_on_this_thread;
 
 use super::environment::number;
 
@@ -82,6 +83,7 @@ pub fn assert_caught_by_rule(defect: Defect, rule: fn()) {
 
 /// Checks that at least one history fails with the defect.
 pub fn assert_caught<T: Totals>(defect: Defect, seeds: Range<u64>, run: Run<T>) {
+    panic_on_this_thread();
     let _planted = plant(defect);
     let wrong = seeds.clone().find_map(|seed| {
         let run = || run(seed, &mut T::default());

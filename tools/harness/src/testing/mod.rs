@@ -26,7 +26,7 @@ mod wait;
 
 pub use broker::{Broker, closed_ports};
 pub use command::{Ran, built, program, run, thalweg, wait};
-pub use defect::{assert_fails_with, has_defect};
+pub use defect::{assert_fails_with, assert_passes_with, has_defect};
 pub use environment::{Turn, ignores_hangup, number, runtime, say};
 pub use files::copy_folder;
 #[cfg(feature = "defects")]
