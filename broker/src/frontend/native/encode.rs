@@ -1,23 +1,16 @@
 //! Encodes responses of `api` as frames of the native protocol.
 
-mod cluster;
-mod fields;
-mod frames;
-mod groups;
-mod records;
-mod topics;
-
 use thalweg_protocol::native::{self, RequestHeader};
 use thalweg_storage::Read;
 
-use self::cluster::{
+use super::cluster::{
     checked, cluster, elected, rebuilding, removal, replicas, strays, upgrade, voters,
 };
-use self::frames::frame;
-pub(crate) use self::frames::{encode_failure, encode_handshake};
-use self::records::{compacted, deleted, epoch_ends, fetched, listed, produced};
-use self::topics::{created, described, from_metadata, outcomes, removed};
+use super::frames::{encode_failure, frame};
+use super::groups;
+use super::records::{compacted, deleted, epoch_ends, fetched, listed, produced};
 use super::replicas::from_fetched;
+use super::topics::{created, described, from_metadata, outcomes, removed};
 use crate::api::{Failure, Response, init_producer, peers};
 use crate::frontend::{EncodedResponse, error_codes};
 
