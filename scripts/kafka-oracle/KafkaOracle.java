@@ -70,7 +70,7 @@ public final class KafkaOracle {
 
     static final JsonMapper JSON = JsonMapper.builder().enable(JsonReadFeature.ALLOW_JAVA_COMMENTS).build();
     static final JsonNodeFactory NODES = JsonNodeFactory.instance;
-    static final Pattern API = Pattern.compile("    (\\w+) = (\\d+), \\S+ (\\d+)\\.\\.=(\\d+), (\\w+);");
+    static final Pattern API = Pattern.compile("    (\\w+)\\(\\S+\\) = (\\d+), \\S+ (\\d+)\\.\\.=(\\d+), (\\w+);");
 
     public static void main(String[] args) throws Exception {
         List<Message> messages = messages(Path.of(args[0]));

@@ -184,23 +184,7 @@ impl Server {
             | Api::ListGroups
             | Api::DeleteGroups
             | Api::DeleteOffsets => return self.group(api, &header, body, answers),
-            Api::CompactTopics => panic!("compaction is not supported"),
-            Api::DescribeReplicas
-            | Api::ElectLeaders
-            | Api::StrayReplicas
-            | Api::RebuildReplicas
-            | Api::CheckCluster
-            | Api::RemoveBroker
-            | Api::UpgradeCluster
-            | Api::Voters
-            | Api::ReplicaFetch
-            | Api::ReplicaRead
-            | Api::ReplicaSynced
-            | Api::ClusterCall
-            | Api::Probe => {
-                panic!("{} came from a client", api.name())
-            }
-            Api::Authenticate => panic!("authentication is not supported"),
+            other => panic!("the scripted broker does not serve {}", other.name()),
         }
         Some(())
     }

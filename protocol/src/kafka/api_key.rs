@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 macro_rules! apis {
     (@flexible never) => { None };
     (@flexible $first:literal) => { Some($first) };
-    ($($name:ident = $number:literal, $advertised:expr, $decoded:expr, $flexible:tt;)*) => {
+    ($($name:ident($module:ident::$request:ident) = $number:literal, $advertised:expr, $decoded:expr, $flexible:tt;)*) => {
         /// A kind of request, under Kafka's name.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[expect(missing_docs, reason = "Kafka's documentation explains requests by these names")]
@@ -49,46 +49,60 @@ macro_rules! apis {
                 match self { $(Self::$name => apis!(@flexible $flexible),)* }
             }
         }
+
+        /// Evaluates an expression for the request message of an [`ApiKey`](crate::kafka::ApiKey):
+        /// `with_kafka_request!(api, R => work::<R>())`.
+        #[macro_export]
+        macro_rules! with_kafka_request {
+            ($api:expr, $alias:ident => $work:expr) => {
+                match $api {
+                    $($crate::kafka::ApiKey::$name => {
+                        type $alias = $crate::kafka::$module::$request;
+                        $work
+                    })*
+                }
+            };
+        }
     };
 }
 
-// Number, advertised versions, decoded versions, first flexible version. Produce is advertised from
-// version 0, because older releases of librdkafka do not compress otherwise.
+// Message, number, advertised versions, decoded versions, first flexible version. Produce is
+// advertised from version 0, because older releases of librdkafka do not compress otherwise.
 apis! {
-    Produce = 0, 0..=13, 3..=13, 9;
-    Fetch = 1, 4..=18, 4..=18, 12;
-    ListOffsets = 2, 1..=11, 1..=11, 6;
-    Metadata = 3, 0..=13, 0..=13, 9;
-    OffsetCommit = 8, 2..=10, 2..=10, 8;
-    OffsetFetch = 9, 1..=10, 1..=10, 6;
-    FindCoordinator = 10, 0..=5, 0..=5, 3;
-    JoinGroup = 11, 0..=9, 0..=9, 6;
-    Heartbeat = 12, 0..=4, 0..=4, 4;
-    LeaveGroup = 13, 0..=5, 0..=5, 4;
-    SyncGroup = 14, 0..=5, 0..=5, 4;
-    DescribeGroups = 15, 0..=6, 0..=6, 5;
-    ListGroups = 16, 0..=5, 0..=5, 3;
-    SaslHandshake = 17, 0..=1, 0..=1, never;
-    ApiVersions = 18, 0..=4, 0..=4, 3;
-    CreateTopics = 19, 2..=7, 2..=7, 5;
-    DeleteTopics = 20, 1..=6, 1..=6, 4;
-    DeleteRecords = 21, 0..=2, 0..=2, 2;
-    InitProducerId = 22, 0..=5, 0..=5, 2;
-    OffsetForLeaderEpoch = 23, 2..=4, 2..=4, 4;
-    DescribeAcls = 29, 1..=3, 1..=3, 2;
-    DescribeConfigs = 32, 1..=4, 1..=4, 4;
-    AlterConfigs = 33, 0..=2, 0..=2, 2;
-    DescribeLogDirs = 35, 1..=5, 1..=5, 2;
-    SaslAuthenticate = 36, 0..=2, 0..=2, 2;
-    CreatePartitions = 37, 0..=3, 0..=3, 2;
-    DeleteGroups = 42, 0..=2, 0..=2, 2;
-    IncrementalAlterConfigs = 44, 0..=1, 0..=1, 1;
-    ListPartitionReassignments = 46, 0..=0, 0..=0, 0;
-    OffsetDelete = 47, 0..=0, 0..=0, never;
-    DescribeCluster = 60, 0..=2, 0..=2, 0;
-    DescribeProducers = 61, 0..=0, 0..=0, 0;
-    ConsumerGroupHeartbeat = 68, 0..=1, 0..=1, 0;
-    ConsumerGroupDescribe = 69, 0..=1, 0..=1, 0;
+    Produce(produce::ProduceRequest) = 0, 0..=13, 3..=13, 9;
+    Fetch(fetch::FetchRequest) = 1, 4..=18, 4..=18, 12;
+    ListOffsets(list_offsets::ListOffsetsRequest) = 2, 1..=11, 1..=11, 6;
+    Metadata(metadata::MetadataRequest) = 3, 0..=13, 0..=13, 9;
+    OffsetCommit(offset_commit::OffsetCommitRequest) = 8, 2..=10, 2..=10, 8;
+    OffsetFetch(offset_fetch::OffsetFetchRequest) = 9, 1..=10, 1..=10, 6;
+    FindCoordinator(find_coordinator::FindCoordinatorRequest) = 10, 0..=5, 0..=5, 3;
+    JoinGroup(join_group::JoinGroupRequest) = 11, 0..=9, 0..=9, 6;
+    Heartbeat(heartbeat::HeartbeatRequest) = 12, 0..=4, 0..=4, 4;
+    LeaveGroup(leave_group::LeaveGroupRequest) = 13, 0..=5, 0..=5, 4;
+    SyncGroup(sync_group::SyncGroupRequest) = 14, 0..=5, 0..=5, 4;
+    DescribeGroups(describe_groups::DescribeGroupsRequest) = 15, 0..=6, 0..=6, 5;
+    ListGroups(list_groups::ListGroupsRequest) = 16, 0..=5, 0..=5, 3;
+    SaslHandshake(sasl_handshake::SaslHandshakeRequest) = 17, 0..=1, 0..=1, never;
+    ApiVersions(api_versions::ApiVersionsRequest) = 18, 0..=4, 0..=4, 3;
+    CreateTopics(create_topics::CreateTopicsRequest) = 19, 2..=7, 2..=7, 5;
+    DeleteTopics(delete_topics::DeleteTopicsRequest) = 20, 1..=6, 1..=6, 4;
+    DeleteRecords(delete_records::DeleteRecordsRequest) = 21, 0..=2, 0..=2, 2;
+    InitProducerId(init_producer_id::InitProducerIdRequest) = 22, 0..=5, 0..=5, 2;
+    OffsetForLeaderEpoch(offset_for_leader_epoch::OffsetForLeaderEpochRequest) = 23, 2..=4, 2..=4, 4;
+    DescribeAcls(describe_acls::DescribeAclsRequest) = 29, 1..=3, 1..=3, 2;
+    DescribeConfigs(describe_configs::DescribeConfigsRequest) = 32, 1..=4, 1..=4, 4;
+    AlterConfigs(alter_configs::AlterConfigsRequest) = 33, 0..=2, 0..=2, 2;
+    DescribeLogDirs(describe_log_dirs::DescribeLogDirsRequest) = 35, 1..=5, 1..=5, 2;
+    SaslAuthenticate(sasl_authenticate::SaslAuthenticateRequest) = 36, 0..=2, 0..=2, 2;
+    CreatePartitions(create_partitions::CreatePartitionsRequest) = 37, 0..=3, 0..=3, 2;
+    DeleteGroups(delete_groups::DeleteGroupsRequest) = 42, 0..=2, 0..=2, 2;
+    IncrementalAlterConfigs(incremental_alter_configs::IncrementalAlterConfigsRequest) = 44, 0..=1, 0..=1, 1;
+    ListPartitionReassignments(list_partition_reassignments::ListPartitionReassignmentsRequest) = 46, 0..=0, 0..=0, 0;
+    OffsetDelete(offset_delete::OffsetDeleteRequest) = 47, 0..=0, 0..=0, never;
+    DescribeCluster(describe_cluster::DescribeClusterRequest) = 60, 0..=2, 0..=2, 0;
+    DescribeProducers(describe_producers::DescribeProducersRequest) = 61, 0..=0, 0..=0, 0;
+    ConsumerGroupHeartbeat(consumer_group_heartbeat::ConsumerGroupHeartbeatRequest) = 68, 0..=1, 0..=1, 0;
+    ConsumerGroupDescribe(consumer_group_describe::ConsumerGroupDescribeRequest) = 69, 0..=1, 0..=1, 0;
 }
 
 impl ApiKey {

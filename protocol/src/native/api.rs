@@ -3,9 +3,9 @@
 use super::Wire;
 use super::wire::message;
 
-/// Declares the requests: number, name in logs, lowest and highest version.
+/// Declares the requests: message, number, name in logs, lowest and highest version.
 macro_rules! apis {
-    ($($(#[$meta:meta])* $name:ident = $number:literal, $text:literal, $min:literal..=$max:literal;)*) => {
+    ($($(#[$meta:meta])* $name:ident($request:ident) = $number:literal, $text:literal, $min:literal..=$max:literal;)*) => {
         /// A kind of request, by its number on the wire.
         ///
         /// Numbers 38 and 39 are kept for groups, 45 to 49 for replication, 51 to 59 for Raft.
@@ -40,82 +40,96 @@ macro_rules! apis {
                 match self { $(Self::$name => $text,)* }
             }
         }
+
+        /// Evaluates an expression for the request message of an [`Api`](crate::native::Api):
+        /// `with_native_request!(api, R => work::<R>())`.
+        #[macro_export]
+        macro_rules! with_native_request {
+            ($api:expr, $alias:ident => $work:expr) => {
+                match $api {
+                    $($crate::native::Api::$name => {
+                        type $alias = $crate::native::$request;
+                        $work
+                    })*
+                }
+            };
+        }
     };
 }
 
 apis! {
     /// Opens a connection and negotiates versions.
-    Handshake = 1, "handshake", 0..=0;
+    Handshake(HandshakeRequest) = 1, "handshake", 0..=0;
     /// One round of authentication.
-    Authenticate = 2, "authenticate", 0..=0;
+    Authenticate(AuthenticateRequest) = 2, "authenticate", 0..=0;
     /// Brokers, topics and partition leaders.
-    Metadata = 3, "metadata", 0..=1;
+    Metadata(MetadataRequest) = 3, "metadata", 0..=1;
     /// Brokers, log directories and their problems.
-    DescribeCluster = 4, "describe_cluster", 0..=2;
+    DescribeCluster(DescribeClusterRequest) = 4, "describe_cluster", 0..=2;
     /// The lag of followers.
-    DescribeReplicas = 5, "describe_replicas", 0..=0;
+    DescribeReplicas(DescribeReplicasRequest) = 5, "describe_replicas", 0..=0;
     /// Moves the leadership of partitions.
-    ElectLeaders = 6, "elect_leaders", 0..=0;
+    ElectLeaders(ElectLeadersRequest) = 6, "elect_leaders", 0..=0;
     /// Lists or removes folders of unknown partitions.
-    StrayReplicas = 7, "stray_replicas", 0..=0;
+    StrayReplicas(StrayReplicasRequest) = 7, "stray_replicas", 0..=0;
     /// Makes a broker copy the replicas of a lost disk again.
-    RebuildReplicas = 8, "rebuild_replicas", 0..=0;
+    RebuildReplicas(RebuildReplicasRequest) = 8, "rebuild_replicas", 0..=0;
     /// Removes a broker that never comes back.
-    RemoveBroker = 9, "remove_broker", 0..=0;
+    RemoveBroker(RemoveBrokerRequest) = 9, "remove_broker", 0..=0;
     /// Creates topics.
-    CreateTopics = 10, "create_topics", 0..=0;
+    CreateTopics(CreateTopicsRequest) = 10, "create_topics", 0..=0;
     /// Deletes topics.
-    DeleteTopics = 11, "delete_topics", 0..=0;
+    DeleteTopics(DeleteTopicsRequest) = 11, "delete_topics", 0..=0;
     /// Adds partitions, changes settings.
-    AlterTopics = 12, "alter_topics", 0..=1;
+    AlterTopics(AlterTopicsRequest) = 12, "alter_topics", 0..=1;
     /// Settings, offsets and sizes of topics.
-    DescribeTopics = 13, "describe_topics", 0..=1;
+    DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 0..=1;
     /// Requests compaction runs, and reports the state of compacted logs.
-    CompactTopics = 14, "compact_topics", 0..=0;
+    CompactTopics(CompactTopicsRequest) = 14, "compact_topics", 0..=0;
     /// Checks that the cluster is healthy, or that a broker may be stopped.
-    CheckCluster = 15, "check_cluster", 0..=0;
+    CheckCluster(CheckClusterRequest) = 15, "check_cluster", 0..=0;
     /// Raises the version of the metadata.
-    UpgradeCluster = 16, "upgrade_cluster", 0..=0;
+    UpgradeCluster(UpgradeClusterRequest) = 16, "upgrade_cluster", 0..=0;
     /// Appends record batches.
-    Produce = 20, "produce", 0..=0;
+    Produce(ProduceRequest) = 20, "produce", 0..=0;
     /// Reads record batches, waiting for new ones.
-    Fetch = 21, "fetch", 0..=0;
+    Fetch(FetchRequest) = 21, "fetch", 0..=0;
     /// Looks up offsets by time.
-    ListOffsets = 22, "list_offsets", 0..=0;
+    ListOffsets(ListOffsetsRequest) = 22, "list_offsets", 0..=0;
     /// Assigns a producer id.
-    InitProducer = 23, "init_producer", 0..=0;
+    InitProducer(InitProducerRequest) = 23, "init_producer", 0..=0;
     /// The end offset of a leader epoch.
-    LeaderEpoch = 24, "leader_epoch", 0..=0;
+    LeaderEpoch(LeaderEpochRequest) = 24, "leader_epoch", 0..=0;
     /// Deletes records below an offset.
-    DeleteRecords = 25, "delete_records", 0..=0;
+    DeleteRecords(DeleteRecordsRequest) = 25, "delete_records", 0..=0;
     /// The coordinator of a group.
-    FindCoordinator = 30, "find_coordinator", 0..=0;
+    FindCoordinator(FindCoordinatorRequest) = 30, "find_coordinator", 0..=0;
     /// Joins, renews or leaves a group membership.
-    GroupHeartbeat = 31, "group_heartbeat", 0..=0;
+    GroupHeartbeat(GroupHeartbeatRequest) = 31, "group_heartbeat", 0..=0;
     /// Commits a group's offsets.
-    CommitOffsets = 32, "commit_offsets", 0..=0;
+    CommitOffsets(CommitOffsetsRequest) = 32, "commit_offsets", 0..=0;
     /// A group's committed offsets.
-    FetchOffsets = 33, "fetch_offsets", 0..=0;
+    FetchOffsets(FetchOffsetsRequest) = 33, "fetch_offsets", 0..=0;
     /// Members, assignment and lag of groups.
-    DescribeGroups = 34, "describe_groups", 0..=0;
+    DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 0..=0;
     /// Lists groups.
-    ListGroups = 35, "list_groups", 0..=0;
+    ListGroups(ListGroupsRequest) = 35, "list_groups", 0..=0;
     /// Deletes groups.
-    DeleteGroups = 36, "delete_groups", 0..=0;
+    DeleteGroups(DeleteGroupsRequest) = 36, "delete_groups", 0..=0;
     /// Deletes committed offsets.
-    DeleteOffsets = 37, "delete_offsets", 0..=0;
+    DeleteOffsets(DeleteOffsetsRequest) = 37, "delete_offsets", 0..=0;
     /// Copies logs to a follower.
-    ReplicaFetch = 40, "replica_fetch", 0..=0;
+    ReplicaFetch(ReplicaFetchRequest) = 40, "replica_fetch", 0..=0;
     /// Reports the synced offsets of a follower.
-    ReplicaSynced = 41, "replica_synced", 0..=0;
+    ReplicaSynced(ReplicaSyncedRequest) = 41, "replica_synced", 0..=0;
     /// Heartbeats, forwarded requests and metadata between brokers.
-    ClusterCall = 42, "cluster_call", 0..=0;
+    ClusterCall(ClusterCallRequest) = 42, "cluster_call", 0..=0;
     /// The incarnation of the broker at an address.
-    Probe = 43, "probe", 0..=0;
+    Probe(ProbeRequest) = 43, "probe", 0..=0;
     /// Copies committed records from one follower to another.
-    ReplicaRead = 44, "replica_read", 0..=0;
+    ReplicaRead(ReplicaReadRequest) = 44, "replica_read", 0..=0;
     /// Lists or chooses the brokers that keep the metadata.
-    Voters = 50, "voters", 0..=0;
+    Voters(VotersRequest) = 50, "voters", 0..=0;
 }
 
 message! {

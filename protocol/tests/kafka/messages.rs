@@ -3,9 +3,10 @@
 use bytes::Bytes;
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::kafka::{
-    self, ApiKey, Request, RequestHeader, Shape, Wire, decode_request, decode_request_header,
+    ApiKey, Request, RequestHeader, Shape, Wire, decode_request, decode_request_header,
     decode_response, request_frame, response_frame,
 };
+use thalweg_protocol::with_kafka_request;
 
 /// One direction of one API.
 pub(crate) struct Message {
@@ -70,51 +71,8 @@ fn whole_request<R: Request>(
     Ok((header, decode_request(body)?))
 }
 
-macro_rules! pairs {
-    ($($module:ident::$request:ident,)*) => {
-        vec![$(
-            Message::request::<kafka::$module::$request>(),
-            Message::response::<kafka::$module::$request>(),
-        )*]
-    };
-}
-
 /// All messages, in the order of [`ApiKey::ALL`]: request, then response.
 pub(crate) fn all() -> Vec<Message> {
-    pairs![
-        produce::ProduceRequest,
-        fetch::FetchRequest,
-        list_offsets::ListOffsetsRequest,
-        metadata::MetadataRequest,
-        offset_commit::OffsetCommitRequest,
-        offset_fetch::OffsetFetchRequest,
-        find_coordinator::FindCoordinatorRequest,
-        join_group::JoinGroupRequest,
-        heartbeat::HeartbeatRequest,
-        leave_group::LeaveGroupRequest,
-        sync_group::SyncGroupRequest,
-        describe_groups::DescribeGroupsRequest,
-        list_groups::ListGroupsRequest,
-        sasl_handshake::SaslHandshakeRequest,
-        api_versions::ApiVersionsRequest,
-        create_topics::CreateTopicsRequest,
-        delete_topics::DeleteTopicsRequest,
-        delete_records::DeleteRecordsRequest,
-        init_producer_id::InitProducerIdRequest,
-        offset_for_leader_epoch::OffsetForLeaderEpochRequest,
-        describe_acls::DescribeAclsRequest,
-        describe_configs::DescribeConfigsRequest,
-        alter_configs::AlterConfigsRequest,
-        describe_log_dirs::DescribeLogDirsRequest,
-        sasl_authenticate::SaslAuthenticateRequest,
-        create_partitions::CreatePartitionsRequest,
-        delete_groups::DeleteGroupsRequest,
-        incremental_alter_configs::IncrementalAlterConfigsRequest,
-        list_partition_reassignments::ListPartitionReassignmentsRequest,
-        offset_delete::OffsetDeleteRequest,
-        describe_cluster::DescribeClusterRequest,
-        describe_producers::DescribeProducersRequest,
-        consumer_group_heartbeat::ConsumerGroupHeartbeatRequest,
-        consumer_group_describe::ConsumerGroupDescribeRequest,
-    ]
+    let pair = |api: &ApiKey| with_kafka_request!(api, R => [Message::request::<R>(), Message::response::<R>()]);
+    ApiKey::ALL.iter().flat_map(pair).collect()
 }

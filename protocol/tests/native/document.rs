@@ -9,10 +9,10 @@ use thalweg_protocol::codec::{ELEMENTS_MAX, varint};
 use thalweg_protocol::frame::HANDSHAKE_BYTES_MAX;
 use thalweg_protocol::murmur2::murmur2;
 use thalweg_protocol::native::{Api, Request};
+use thalweg_protocol::with_native_request;
 use thalweg_protocol::{ErrorCode, Retry, TopicName};
 
 use super::vectors;
-use super::whole::by_api;
 
 fn document() -> String {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs/native-protocol.md");
@@ -137,7 +137,7 @@ fn message_names<R: Request>() -> [&'static str; 2] {
 fn documented_fields_match_sources() {
     let (document, structs) = (document(), declared());
     for api in Api::ALL {
-        for name in by_api!(api, message_names()) {
+        for name in with_native_request!(api, R => message_names::<R>()) {
             let expected = expected_rows(&structs, name, 0);
             assert_eq!(drawn_rows(&document, name), expected, "{name}");
         }

@@ -9,12 +9,11 @@ use thalweg_protocol::frame::{
     request_frame, response_frame,
 };
 use thalweg_protocol::native::*;
+use thalweg_protocol::with_native_request;
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
     Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId,
 };
-
-use super::whole::by_api;
 
 /// The number of messages of each kind.
 const ROUNDS: u64 = 300;
@@ -415,7 +414,7 @@ where
 fn random_messages_round_trip() {
     for api in Api::ALL {
         for seed in 0..ROUNDS {
-            by_api!(api, round_trip(seed));
+            with_native_request!(api, R => round_trip::<R>(seed));
         }
     }
 }

@@ -5,42 +5,10 @@ use thalweg_protocol::frame::{
     FrameReader, HANDSHAKE_BYTES_MAX, WireProtocol, decode_body, decode_request_header,
     decode_response_header,
 };
-use thalweg_protocol::native::{self, Api, Request};
+use thalweg_protocol::native::{Api, Request};
+use thalweg_protocol::with_native_request;
 
 use super::{Decoder, golden};
-
-/// Calls `$work::<R>($body)` with the request type `R` of `$api`.
-macro_rules! by_api {
-    ($api:expr, $work:ident($body:expr), $($name:ident: $request:ident),* $(,)?) => {
-        match $api {
-            $(Api::$name => $work::<native::$request>($body),)*
-        }
-    };
-    ($api:expr, $work:ident($body:expr)) => {
-        by_api!(
-            $api, $work($body),
-            Handshake: HandshakeRequest, Authenticate: AuthenticateRequest,
-            Metadata: MetadataRequest, DescribeCluster: DescribeClusterRequest,
-            DescribeReplicas: DescribeReplicasRequest, ElectLeaders: ElectLeadersRequest,
-            StrayReplicas: StrayReplicasRequest, RebuildReplicas: RebuildReplicasRequest,
-            UpgradeCluster: UpgradeClusterRequest,
-            RemoveBroker: RemoveBrokerRequest, Voters: VotersRequest,
-            CheckCluster: CheckClusterRequest,
-            CreateTopics: CreateTopicsRequest, DeleteTopics: DeleteTopicsRequest,
-            AlterTopics: AlterTopicsRequest, DescribeTopics: DescribeTopicsRequest,
-            Produce: ProduceRequest, Fetch: FetchRequest, ListOffsets: ListOffsetsRequest,
-            InitProducer: InitProducerRequest, LeaderEpoch: LeaderEpochRequest,
-            DeleteRecords: DeleteRecordsRequest, CompactTopics: CompactTopicsRequest,
-            FindCoordinator: FindCoordinatorRequest, GroupHeartbeat: GroupHeartbeatRequest,
-            CommitOffsets: CommitOffsetsRequest, FetchOffsets: FetchOffsetsRequest,
-            DescribeGroups: DescribeGroupsRequest, ListGroups: ListGroupsRequest,
-            DeleteGroups: DeleteGroupsRequest, DeleteOffsets: DeleteOffsetsRequest,
-            ReplicaFetch: ReplicaFetchRequest, ReplicaRead: ReplicaReadRequest,
-            ReplicaSynced: ReplicaSyncedRequest,
-            ClusterCall: ClusterCallRequest, Probe: ProbeRequest,
-        )
-    };
-}
 
 pub(super) fn all() -> Vec<Decoder> {
     let bodies = |end| golden::vectors(end).into_iter().map(|frame| frame[4..].to_vec()).collect();
@@ -85,7 +53,7 @@ fn request(bytes: &[u8]) -> bool {
         return false;
     };
     let Some(api) = Api::from_number(header.api) else { return false };
-    by_api!(api, decodes_request(body))
+    with_native_request!(api, R => decodes_request::<R>(body))
 }
 
 fn decodes_request<R: Request>(body: thalweg_protocol::codec::Reader) -> bool {
@@ -102,7 +70,7 @@ fn response(bytes: &[u8]) -> bool {
         return true;
     }
     let api = Api::ALL[usize::from(*place) % Api::ALL.len()];
-    by_api!(api, decodes_response(body))
+    with_native_request!(api, R => decodes_response::<R>(body))
 }
 
 fn decodes_response<R: Request>(body: thalweg_protocol::codec::Reader) -> bool {
