@@ -1,8 +1,11 @@
 //! Requests compaction runs and describes the state of compacted logs.
 
+use std::sync::Arc;
+
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
-use super::{Failure, Services};
+use super::in_pool::answer_all;
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::partition::Standing;
 
 #[derive(Debug)]
@@ -29,23 +32,31 @@ pub(crate) struct Log {
     pub(crate) dirty_bytes: u64,
 }
 
-/// Requests the runs and returns without waiting for them. Clients repeat the request to see the progress.
-pub(super) fn answer(services: &Services, request: &Request) -> Response {
-    let log = |at: TopicPartition| {
-        let partition = services.table.get(at)?;
-        let Some(plan) = partition.plan_compaction(services.clock.wall()) else {
-            let message = format!("{partition} is not compacted: its cleanup.policy is delete");
-            return Err(Failure::new(ErrorCode::InvalidConfig, message));
-        };
-        if request.run {
-            services.compactor.ask(at);
-        }
-        Ok(Log {
-            standing: services.compactor.standing(at),
-            cleaned_end: partition.reader().cleaned_end(),
-            clean_bytes: plan.clean_bytes,
-            dirty_bytes: plan.dirty_bytes,
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Requests the runs and returns without waiting for them. Clients repeat the request to see the progress.
+    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+        answer_all(services, self.items.len(), move |services| {
+            let log = |at: TopicPartition| {
+                let partition = services.table.get(at)?;
+                let Some(plan) = partition.plan_compaction(services.clock.wall()) else {
+                    let message =
+                        format!("{partition} is not compacted: its cleanup.policy is delete");
+                    return Err(Failure::new(ErrorCode::InvalidConfig, message));
+                };
+                if self.run {
+                    services.compactor.ask(at);
+                }
+                Ok(Log {
+                    standing: services.compactor.standing(at),
+                    cleaned_end: partition.reader().cleaned_end(),
+                    clean_bytes: plan.clean_bytes,
+                    dirty_bytes: plan.dirty_bytes,
+                })
+            };
+            Ok(Response { items: self.items.iter().map(|at| (*at, log(*at))).collect() })
         })
-    };
-    Response { items: request.items.iter().map(|at| (*at, log(*at))).collect() }
+    }
 }

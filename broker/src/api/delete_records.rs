@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
 use super::in_pool::answer_each;
-use super::{Failure, Services};
+use super::{Call, Context, Failure, Services, Started, Wait};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -26,26 +26,30 @@ pub(crate) struct Response {
     pub(crate) items: Vec<(TopicPartition, Result<Offset, Failure>)>,
 }
 
-/// Runs in the read pool, because the log start is synced before the response. By then every in-sync replica has it, too:
-/// none may bring the records back when it is elected.
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    timeout: Duration,
-) -> Result<Response, Failure> {
-    let items = answer_each(Arc::clone(&services), request.items, |services, item| {
-        (item.partition, delete(services, item))
-    });
-    let mut items = items.await;
-    let deadline = tokio::time::Instant::now() + timeout;
-    for (at, outcome) in &mut items {
-        if let Ok(log_start) = *outcome {
-            let replicated = replicated(&services, *at, log_start);
-            let replicated = tokio::time::timeout_at(deadline, replicated).await;
-            *outcome = replicated.unwrap_or_else(|_elapsed| Err(not_replicated(*at, timeout)));
-        }
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Runs in the read pool, because the log start is synced before the response. By then every in-sync replica has it, too:
+    /// none may bring the records back when it is elected.
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+        Started::pending(async move {
+            let items = answer_each(Arc::clone(&services), self.items, |services, item| {
+                (item.partition, delete(services, item))
+            });
+            let mut items = items.await;
+            let deadline = tokio::time::Instant::now() + context.timeout;
+            for (at, outcome) in &mut items {
+                if let Ok(log_start) = *outcome {
+                    let replicated = replicated(&services, *at, log_start);
+                    let replicated = tokio::time::timeout_at(deadline, replicated).await;
+                    *outcome = replicated
+                        .unwrap_or_else(|_elapsed| Err(not_replicated(*at, context.timeout)));
+                }
+            }
+            Ok(Response { items })
+        })
     }
-    Ok(Response { items })
 }
 
 async fn replicated(

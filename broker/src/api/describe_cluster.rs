@@ -5,10 +5,13 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs};
 
-use super::{Context, Services};
+use super::{Call, Context, Services, Started, Wait};
 use crate::cluster::{Broker, Finding, Image, Topic, cause_of_sickness};
 use crate::metrics::OpenConnections;
 use crate::partition::Directory;
+
+#[derive(Debug)]
+pub(crate) struct Request;
 
 /// The cluster as this broker sees it.
 #[derive(Debug)]
@@ -55,7 +58,16 @@ pub(crate) struct DescribedDirectory {
     pub(crate) hangs: bool,
 }
 
-pub(super) fn answer(services: &Services, context: &Context) -> Response {
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+        Started::Ready(Ok(answer(&services, &context)))
+    }
+}
+
+fn answer(services: &Services, context: &Context) -> Response {
     let is_current = services.lease.is_current();
     let image = services.metadata.image();
     let (me, now) = (services.table.me(), services.clock.now());

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, ErrorCode};
 
+use super::in_pool::answer_all;
 use super::named_topics::check_size;
-use super::{Failure, Services};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::{Configs, Rules, stored_defaults};
 use crate::config::{BrokerConfig, DescribedSetting, SettingSource, TopicConfig};
 
@@ -44,10 +45,17 @@ const SETTING_BYTES: usize = 320;
 /// More settings than a resource has.
 const SETTINGS_MAX: usize = 100;
 
-pub(super) fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
-    check_size(services, request.resources.iter().map(|_| SETTINGS_MAX * SETTING_BYTES))?;
-    let settings = request.resources.iter().map(|resource| describe(services, resource));
-    Ok(Response { settings: settings.collect() })
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+        answer_all(services, self.resources.len(), move |services| {
+            check_size(services, self.resources.iter().map(|_| SETTINGS_MAX * SETTING_BYTES))?;
+            let settings = self.resources.iter().map(|resource| describe(services, resource));
+            Ok(Response { settings: settings.collect() })
+        })
+    }
 }
 
 fn describe(services: &Services, resource: &Resource) -> Result<Settings, Failure> {

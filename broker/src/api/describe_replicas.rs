@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use thalweg_protocol::{Offset, TopicPartition};
 
-use super::named_topics::{by_name, check_size, size};
-use super::{Failure, Services};
+use super::in_pool::answer_all;
+use super::named_topics::{by_name, check_size, count, size};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::{Partition as PartitionEntry, Topic};
 use crate::partition::FollowerStatus;
 
@@ -30,11 +31,17 @@ pub(crate) struct LedPartition {
     pub(crate) followers: Vec<FollowerStatus>,
 }
 
-pub(super) fn topic_count(services: &Services, request: &Request) -> usize {
-    request.names.as_ref().map_or_else(|| services.metadata.image().topic_count(), Vec::len)
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+        let topics = count(&services, self.names.as_deref());
+        answer_all(services, topics, move |services| answer(services, &self))
+    }
 }
 
-pub(super) fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
+fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
     let topics = by_name(&services.metadata.image(), request.names.as_deref());
     check_size(services, topics.iter().map(|topic| size(topic, 0)))?;
     let now = services.clock.now();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
 
-use super::{Context, Failure, Services};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::{ControllerRequest, ControllerResponse, Image, Partition};
 
 /// Elections; each succeeds or fails on its own.
@@ -31,40 +31,44 @@ pub(crate) struct Elected {
 
 pub(crate) type Leadership = (BrokerId, LeaderEpoch);
 
-/// Has the controller hold the elections one after the other.
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    context: Context,
-) -> Result<Elected, Failure> {
-    let deadline = Instant::now() + context.timeout;
-    let mut items = Vec::with_capacity(request.elections.len());
-    for election in request.elections {
-        let (at, image) = (election.partition, services.metadata.image());
-        if skips_comparison(&image, &election) {
-            items.push((at, Err(no_leader(&image, at))));
-            continue;
-        }
-        let wanted = ControllerRequest::Elect {
-            partitions: vec![at],
-            leader: election.leader,
-            unclean: election.unclean,
-        };
-        let left = deadline.saturating_duration_since(Instant::now());
-        let elected = match services.metadata.submit(wanted, left).await? {
-            ControllerResponse::Elected { mut leaders } => leaders.pop(),
-            _ => None,
-        };
-        let image = services.metadata.image();
-        let epoch = image.partition(at).map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch);
-        let elected = match elected.unwrap_or(Ok(BrokerId::NONE)) {
-            Ok(BrokerId::NONE) => Err(no_leader(&image, at)),
-            Ok(leader) => Ok((leader, epoch)),
-            Err(refusal) => Err(refusal.into()),
-        };
-        items.push((at, elected));
+impl Call for Request {
+    type Response = Elected;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Has the controller hold the elections one after the other.
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Elected> {
+        Started::pending(async move {
+            let deadline = Instant::now() + context.timeout;
+            let mut items = Vec::with_capacity(self.elections.len());
+            for election in self.elections {
+                let (at, image) = (election.partition, services.metadata.image());
+                if skips_comparison(&image, &election) {
+                    items.push((at, Err(no_leader(&image, at))));
+                    continue;
+                }
+                let wanted = ControllerRequest::Elect {
+                    partitions: vec![at],
+                    leader: election.leader,
+                    unclean: election.unclean,
+                };
+                let left = deadline.saturating_duration_since(Instant::now());
+                let elected = match services.metadata.submit(wanted, left).await? {
+                    ControllerResponse::Elected { mut leaders } => leaders.pop(),
+                    _ => None,
+                };
+                let image = services.metadata.image();
+                let epoch =
+                    image.partition(at).map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch);
+                let elected = match elected.unwrap_or(Ok(BrokerId::NONE)) {
+                    Ok(BrokerId::NONE) => Err(no_leader(&image, at)),
+                    Ok(leader) => Ok((leader, epoch)),
+                    Err(refusal) => Err(refusal.into()),
+                };
+                items.push((at, elected));
+            }
+            Ok(Elected { items })
+        })
     }
-    Ok(Elected { items })
 }
 
 /// Whether a replica would lead whose disk may have lost records, without the operator's consent to a loss. The controller

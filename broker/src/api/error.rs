@@ -38,11 +38,6 @@ impl Failure {
         Self { code, message: message.into(), hint: Hint::Nothing, records: Vec::new() }
     }
 
-    /// A handler has returned the response to another kind of request.
-    pub(crate) fn other_kind() -> Self {
-        Self::new(ErrorCode::Internal, "the handler answered another request")
-    }
-
     #[must_use]
     pub(crate) fn with(mut self, hint: Hint) -> Self {
         self.hint = hint;

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::in_pool::ITEMS_AT_ONCE;
 use super::superseded::refuse_doubted;
-use super::{Context, Failure, Services, Started};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::partition::{Fetched, Partition, PartitionError, ReadRequest, Reader, Table};
 
 #[derive(Debug)]
@@ -44,29 +44,33 @@ struct Attempt {
 /// Reads one partition. Returns `None` if the read would have to wait for the disk and must not.
 type Reading = fn(&Partition, &ReadRequest) -> Result<Option<Fetched>, PartitionError>;
 
-/// Reads the available records, and waits if they are fewer than the client wants.
-pub(super) fn begin(services: Arc<Services>, mut request: Request, context: &Context) -> Started {
-    let bytes_max = services.config.limits.fetch_bytes_max.bytes();
-    request.bytes_max = request.bytes_max.min(usize::try_from(bytes_max).unwrap_or(usize::MAX));
-    request.wait_max = request.wait_max.min(context.timeout);
-    let attempt = request.is_short().then(|| now(&services.table, &request)).flatten();
-    let early_end = context.early_end.clone();
-    if let Some(attempt) = attempt {
-        if attempt.is_enough(&request) || request.wait_max.is_zero() {
-            return Started::Ready(Ok(super::Response::Fetch(attempt.into_response())));
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Reads the available records, and waits if they are fewer than the client wants.
+    fn begin(mut self, services: Arc<Services>, context: Context) -> Started<Response> {
+        let bytes_max = services.config.limits.fetch_bytes_max.bytes();
+        self.bytes_max = self.bytes_max.min(usize::try_from(bytes_max).unwrap_or(usize::MAX));
+        self.wait_max = self.wait_max.min(context.timeout);
+        let attempt = self.is_short().then(|| now(&services.table, &self)).flatten();
+        let early_end = context.early_end;
+        if let Some(attempt) = attempt {
+            if attempt.is_enough(&self) || self.wait_max.is_zero() {
+                return Started::Ready(Ok(attempt.into_response()));
+            }
+            return Started::pending(async move {
+                Ok(wait(&services, &Arc::new(self), early_end).await.into_response())
+            });
         }
-        return Started::Pending(Box::pin(async move {
-            let attempt = wait(&services, &Arc::new(request), early_end).await;
-            Ok(super::Response::Fetch(attempt.into_response()))
-        }));
+        Started::pending(async move {
+            let request = Arc::new(self);
+            let attempt = read(&services, &request).await;
+            let enough = attempt.is_enough(&request) || request.wait_max.is_zero();
+            let attempt = if enough { attempt } else { wait(&services, &request, early_end).await };
+            Ok(attempt.into_response())
+        })
     }
-    Started::Pending(Box::pin(async move {
-        let request = Arc::new(request);
-        let attempt = read(&services, &request).await;
-        let enough = attempt.is_enough(&request) || request.wait_max.is_zero();
-        let attempt = if enough { attempt } else { wait(&services, &request, early_end).await };
-        Ok(super::Response::Fetch(attempt.into_response()))
-    }))
 }
 
 impl Request {

@@ -3,13 +3,26 @@
 
 use std::sync::Arc;
 
-use super::Services;
+use super::{Failure, Services, Started};
 
 /// Items that a worker thread may handle while other connections wait.
 pub(super) const ITEMS_AT_ONCE: usize = 1_000;
 
 /// Items that a thread of the pool handles before it takes work of other requests.
 const ITEMS_IN_TURN: usize = 256;
+
+/// Handles a request with few items at once, and one with many in the read pool.
+pub(super) fn answer_all<T: Send + 'static>(
+    services: Arc<Services>,
+    item_count: usize,
+    answer: impl FnOnce(&Services) -> Result<T, Failure> + Send + 'static,
+) -> Started<T> {
+    if item_count <= ITEMS_AT_ONCE {
+        return Started::Ready(answer(&services));
+    }
+    let pool = services.reads.clone();
+    Started::pending(async move { pool.run(move || answer(&services)).await })
+}
 
 /// Handles each item in the read pool, in order. Requests with many items take turns, because the pool has few threads and
 /// all cold reads need them.

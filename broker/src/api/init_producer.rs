@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
-use super::{Context, Failure, Services};
+use super::{Call, Context, Failure, Services, Started, Wait};
 
 /// Requests a new id, perhaps to replace an old one.
 #[derive(Debug)]
@@ -20,35 +20,40 @@ pub(crate) struct Response {
     pub(crate) epoch: ProducerEpoch,
 }
 
-/// Assigns each id once, even across restarts, because its block is on stable storage before the first of its ids is used.
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    context: Context,
-) -> Result<Response, Failure> {
-    if let Some(name) = request.transactional_id {
-        return Err(Failure::new(
-            ErrorCode::InvalidRequest,
-            format!("transactional id {name:?}: transactions are not served by this release"),
-        ));
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Assigns each id once, even across restarts, because its block is on stable storage before the first of its ids is used.
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+        Started::pending(async move {
+            if let Some(name) = self.transactional_id {
+                return Err(Failure::new(
+                    ErrorCode::InvalidRequest,
+                    format!(
+                        "transactional id {name:?}: transactions are not served by this release"
+                    ),
+                ));
+            }
+            let (producer, epoch) = (self.producer, self.epoch);
+            if producer != ProducerId::NONE || epoch != ProducerEpoch::NONE {
+                if producer.get() < 0 || epoch.get() < 0 {
+                    let message = format!(
+                        "producer {producer} epoch {epoch}: give both, to get another id in its place, or -1 for both"
+                    );
+                    return Err(Failure::new(ErrorCode::InvalidRequest, message));
+                }
+                if !services.metadata.has_assigned(producer, context.timeout).await? {
+                    let message = format!(
+                        "producer {producer}: this id was never assigned in this cluster; request a new one with -1"
+                    );
+                    return Err(Failure::new(ErrorCode::UnknownProducer, message));
+                }
+                // Never assign the next epoch of the old id: two processes that continue from the same state would both get it, and
+                // the broker would take the batches of one for duplicates of the other.
+            }
+            let producer = services.metadata.producer_id(context.timeout).await?;
+            Ok(Response { producer, epoch: ProducerEpoch::new(0) })
+        })
     }
-    let (producer, epoch) = (request.producer, request.epoch);
-    if producer != ProducerId::NONE || epoch != ProducerEpoch::NONE {
-        if producer.get() < 0 || epoch.get() < 0 {
-            let message = format!(
-                "producer {producer} epoch {epoch}: give both, to get another id in its place, or -1 for both"
-            );
-            return Err(Failure::new(ErrorCode::InvalidRequest, message));
-        }
-        if !services.metadata.has_assigned(producer, context.timeout).await? {
-            let message = format!(
-                "producer {producer}: this id was never assigned in this cluster; request a new one with -1"
-            );
-            return Err(Failure::new(ErrorCode::UnknownProducer, message));
-        }
-        // Never assign the next epoch of the old id: two processes that continue from the same state would both get it, and
-        // the broker would take the batches of one for duplicates of the other.
-    }
-    let producer = services.metadata.producer_id(context.timeout).await?;
-    Ok(Response { producer, epoch: ProducerEpoch::new(0) })
 }

@@ -1,8 +1,11 @@
 //! Finds the end of a leader epoch.
 
+use std::sync::Arc;
+
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 
-use super::{Failure, Services};
+use super::in_pool::answer_all;
+use super::{Call, Context, Failure, Services, Started, Wait};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -24,12 +27,21 @@ pub(crate) struct Response {
     pub(crate) items: Vec<(TopicPartition, Result<Found, Failure>)>,
 }
 
-/// Reads only the epochs that each log keeps in memory.
-pub(super) fn answer(services: &Services, request: &Request) -> Response {
-    let find = |item: &Item| {
-        Ok(services
-            .table
-            .ask(item.partition, |partition| partition.epoch_end(item.wanted, item.leader_epoch))?)
-    };
-    Response { items: request.items.iter().map(|item| (item.partition, find(item))).collect() }
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Reads only the epochs that each log keeps in memory.
+    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+        answer_all(services, self.items.len(), move |services| {
+            let find = |item: &Item| {
+                Ok(services.table.ask(item.partition, |partition| {
+                    partition.epoch_end(item.wanted, item.leader_epoch)
+                })?)
+            };
+            Ok(Response {
+                items: self.items.iter().map(|item| (item.partition, find(item))).collect(),
+            })
+        })
+    }
 }

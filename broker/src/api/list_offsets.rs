@@ -1,12 +1,14 @@
 //! Finds offsets by time, or the ends of the log.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
 
+use super::call::NO_CLIENTS;
 use super::in_pool::answer_each;
-use super::{Failure, Services};
+use super::peers::Session;
+use super::{Call, Context, Failure, Services, Started, Wait};
+use crate::base::run_blocking;
 use crate::partition::{Found, OffsetQuery, Table};
 
 #[derive(Debug)]
@@ -26,29 +28,53 @@ pub(crate) struct Response {
     pub(crate) items: Vec<(TopicPartition, Result<Found, Failure>)>,
 }
 
-/// Runs in the read pool, because searches by time read the disk. A new leader first waits until it knows the high
-/// watermark.
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    timeout: Duration,
-) -> Result<Response, Failure> {
-    let known = async {
-        for item in request.items.iter().filter(|item| item.query != OffsetQuery::Earliest) {
-            if let Ok(partition) = services.table.get(item.partition) {
-                partition.high_watermark_known().await;
-            }
-        }
-    };
-    // Partitions without a high watermark are refused below, one by one.
-    drop(tokio::time::timeout(timeout, known).await);
-    let items = answer_each(services, request.items, |services, item| {
-        (item.partition, find(&services.table, item))
-    });
-    Ok(Response { items: items.await })
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::ForLeadership(Self::latest);
+
+    /// Runs in the read pool, because searches by time read the disk. A new leader first waits until it knows the high
+    /// watermark.
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+        Started::pending(async move {
+            let known = async {
+                for item in self.items.iter().filter(|item| item.query != OffsetQuery::Earliest) {
+                    if let Ok(partition) = services.table.get(item.partition) {
+                        partition.high_watermark_known().await;
+                    }
+                }
+            };
+            // Partitions without a high watermark are refused below, one by one.
+            drop(tokio::time::timeout(context.timeout, known).await);
+            let items = answer_each(services, self.items, |services, item| {
+                (item.partition, find(&services.table, item))
+            });
+            Ok(Response { items: items.await })
+        })
+    }
+
+    /// Finds offsets for the coordinator of a group that reads partitions led here.
+    fn begin_for_broker(self, session: &Session, _: &Context) -> Started<Response> {
+        let Session::Replicas(session) = session else {
+            return Started::not_authorized(NO_CLIENTS.to_owned());
+        };
+        let table = session.table();
+        let find_all = move || {
+            let found = |item: &Item| (item.partition, find(&table, item));
+            Ok(Response { items: self.items.iter().map(found).collect() })
+        };
+        Started::pending(run_blocking(find_all))
+    }
 }
 
-pub(super) fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
+impl Request {
+    /// The partitions whose latest offset is wanted.
+    fn latest(&self, _: &Services) -> Vec<TopicPartition> {
+        let latest = self.items.iter().filter(|item| item.query == OffsetQuery::Latest);
+        latest.map(|item| item.partition).collect()
+    }
+}
+
+fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
     let found =
         table.ask(item.partition, |partition| partition.find_offset(item.query, item.leader_epoch));
     Ok(found?)

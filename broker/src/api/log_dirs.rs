@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, PartitionIndex, TopicName};
 
-use super::{Failure, Services};
+use super::in_pool::answer_all;
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::Image;
 use crate::partition::{Directory, Partition};
 
@@ -38,7 +39,16 @@ pub(crate) struct Replica {
     pub(crate) lag: i64,
 }
 
-pub(super) fn answer(services: &Services, request: &Request) -> Response {
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+        answer_all(services, usize::MAX, move |services| Ok(answer(services, &self)))
+    }
+}
+
+fn answer(services: &Services, request: &Request) -> Response {
     let image = services.metadata.image();
     let named = request.topics.as_ref().map(|topics| {
         let partitions = topics.iter().flat_map(|(name, partitions)| {

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, TopicId};
 
+use super::in_pool::answer_all;
 pub(crate) use super::named_topics::Missing;
 use super::named_topics::{by_name, check_size, size};
-use super::response::answer_all;
-use super::{Context, Failure, Services, Started, topics};
+use super::{Call, Context, Failure, Services, Started, Wait, topics};
 use crate::cluster::{Image, OFFSETS_TOPIC, Topic};
 use crate::partition::Doubted;
 
@@ -27,7 +27,7 @@ pub(crate) struct Request {
 
 impl Request {
     /// How many topics the request names. A request for all topics counts as none, because it needs no search.
-    pub(super) fn topic_count(&self) -> usize {
+    fn topic_count(&self) -> usize {
         self.names.as_ref().map_or(0, Vec::len) + self.ids.len()
     }
 
@@ -57,25 +57,30 @@ pub(crate) struct Response {
     pub(crate) doubted: Arc<Doubted>,
 }
 
-pub(super) fn begin(services: Arc<Services>, request: Request, context: Context) -> Started {
-    let missing = request.missing(&services);
-    if missing.is_empty() {
-        return answer_all(services, request.topic_count(), move |services| {
-            answer(services, &request, &context).map(super::Response::Metadata)
-        });
-    }
-    Started::Pending(Box::pin(async move {
-        // In the order of the names.
-        let refused = topics::create_missing(&services, missing, &context, CREATE_MAX).await;
-        let mut response = answer(&services, &request, &context)?;
-        for missing in response.topics.iter_mut().filter_map(|topic| topic.as_mut().err()) {
-            let found = refused.binary_search_by(|(name, _)| name.cmp(&missing.name));
-            if let Some((_, failure)) = found.ok().and_then(|at| refused.get(at)) {
-                missing.failure = failure.clone();
-            }
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+        let missing = self.missing(&services);
+        if missing.is_empty() {
+            return answer_all(services, self.topic_count(), move |services| {
+                answer(services, &self, &context)
+            });
         }
-        Ok(super::Response::Metadata(response))
-    }))
+        Started::pending(async move {
+            // In the order of the names.
+            let refused = topics::create_missing(&services, missing, &context, CREATE_MAX).await;
+            let mut response = answer(&services, &self, &context)?;
+            for missing in response.topics.iter_mut().filter_map(|topic| topic.as_mut().err()) {
+                let found = refused.binary_search_by(|(name, _)| name.cmp(&missing.name));
+                if let Some((_, failure)) = found.ok().and_then(|at| refused.get(at)) {
+                    missing.failure = failure.clone();
+                }
+            }
+            Ok(response)
+        })
+    }
 }
 
 fn answer(services: &Services, request: &Request, context: &Context) -> Result<Response, Failure> {

@@ -1,8 +1,10 @@
-//! The requests that the broker handles, independent of the protocol. One file for each request has its types, limits and
-//! handler.
+//! The requests that the broker handles, independent of the protocol. One file for each request has its types and limits,
+//! and implements [`Call`] with its handler.
 //!
 //! Never uses a socket, a frame or a wire version: the protocols in `frontend` convert from and to the types here.
 
+mod call;
+pub(crate) mod check_cluster;
 pub(crate) mod compact_topics;
 mod context;
 mod current;
@@ -12,7 +14,6 @@ pub(crate) mod describe_configs;
 pub(crate) mod describe_producers;
 pub(crate) mod describe_replicas;
 pub(crate) mod describe_topics;
-mod dispatch;
 pub(crate) mod elect_leaders;
 mod error;
 pub(crate) mod fetch;
@@ -30,20 +31,20 @@ pub(crate) mod produce;
 mod read_pool;
 pub(crate) mod rebuild_replicas;
 pub(crate) mod remove_broker;
-mod response;
 mod service;
 mod services;
+mod started;
 pub(crate) mod stray_replicas;
 mod superseded;
 pub(crate) mod topics;
 pub(crate) mod upgrade_cluster;
 pub(crate) mod voters;
 
+pub(crate) use call::{Call, Wait};
 pub(crate) use context::Context;
-pub(crate) use dispatch::Request;
 pub(crate) use error::{Failure, Hint};
 use internal::refuse_internal;
 pub(crate) use read_pool::ReadPool;
-pub(crate) use response::{Response, Started};
 pub(crate) use service::Service;
 pub(crate) use services::Services;
+pub(crate) use started::Started;

@@ -30,6 +30,11 @@ pub(super) fn by_name(image: &Image, names: Option<&[String]>) -> Vec<Result<Arc
     names.iter().map(find).collect()
 }
 
+/// The number of topics that [`by_name`] returns.
+pub(super) fn count(services: &Services, names: Option<&[String]>) -> usize {
+    names.map_or_else(|| services.metadata.image().topic_count(), <[String]>::len)
+}
+
 /// The size of a topic in a response, without its partitions and their replicas. An upper estimate.
 const TOPIC_BYTES: usize = 64;
 const PARTITION_BYTES: usize = 64;

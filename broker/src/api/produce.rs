@@ -10,7 +10,7 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, 
 use thalweg_storage::{AppendError, CheckedBatch, Repetition};
 
 use super::superseded::{may_have_other_leader, refuse_doubted};
-use super::{Context, Failure, Services, Started};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::partition::{Accepted, Commit, Outcome, Partition, PartitionError};
 
 /// More producer ids than other brokers reserve within a second.
@@ -76,12 +76,17 @@ thread_local! {
     static SCRATCH: RefCell<Scratch> = RefCell::new(Scratch::default());
 }
 
-/// Appends all batches, then waits for their commit if the producer demands that.
-pub(super) fn begin(services: Arc<Services>, request: Request, context: &Context) -> Started {
-    let mut appending = Appending::new(request, context.timeout);
-    match appending.go_on(&services) {
-        None => appending.finish(),
-        Some(slow) => Started::Blocking(Box::pin(appending.append_slow(services, slow))),
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Appends all batches, then waits for their commit if the producer demands that.
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+        let mut appending = Appending::new(self, context.timeout);
+        match appending.go_on(&services) {
+            None => appending.finish(),
+            Some(slow) => Started::Blocking(Box::pin(appending.append_slow(services, slow))),
+        }
     }
 }
 
@@ -179,7 +184,7 @@ impl Appending {
     }
 
     /// Has a slow batch checked on another thread, appends it, and continues with the rest.
-    async fn append_slow(mut self, services: Arc<Services>, first: Slow) -> Started {
+    async fn append_slow(mut self, services: Arc<Services>, first: Slow) -> Started<Response> {
         let mut next = Some(first);
         while let Some(Slow { partition, leader_epoch, check }) = next {
             let checked = check_slowly(&services, &partition, check);
@@ -275,12 +280,12 @@ impl Appending {
     }
 
     /// Called when every batch was appended or refused.
-    fn finish(self) -> Started {
+    fn finish(self) -> Started<Response> {
         let response = Response { items: self.items };
         match self.acks {
             Acks::None => Started::NoResponse(response.failure()),
-            _ if self.waiting.is_empty() => Started::Ready(Ok(super::Response::Produce(response))),
-            _ => Started::Pending(Box::pin(wait(response, self.waiting, self.timeout))),
+            _ if self.waiting.is_empty() => Started::Ready(Ok(response)),
+            _ => Started::pending(wait(response, self.waiting, self.timeout)),
         }
     }
 }
@@ -360,7 +365,7 @@ async fn wait(
     mut response: Response,
     waiting: Vec<Uncommitted>,
     timeout: Duration,
-) -> Result<super::Response, Failure> {
+) -> Result<Response, Failure> {
     let deadline = tokio::time::sleep(timeout);
     tokio::pin!(deadline);
     for Uncommitted { place, partition, commit } in waiting {
@@ -385,7 +390,7 @@ async fn wait(
         };
         fail(&mut response, place, &partition, code, reason);
     }
-    Ok(super::Response::Produce(response))
+    Ok(response)
 }
 
 fn fail(

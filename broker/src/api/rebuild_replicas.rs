@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, ErrorCode, TopicPartition};
 
-use super::{Context, Failure, Services};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::{ControllerRequest, ControllerResponse, Partition, Refusal, Topic};
 use crate::replication::lost_replicas;
 
@@ -21,32 +21,37 @@ pub(crate) struct Rebuilding {
     pub(crate) without_copy: usize,
 }
 
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    context: Context,
-) -> Result<Rebuilding, Failure> {
-    let (broker, image) = (request.broker, services.metadata.image());
-    if image.broker(broker).is_none() {
-        return Err(Refusal::UnknownBroker { broker }.into());
+impl Call for Request {
+    type Response = Rebuilding;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Rebuilding> {
+        Started::pending(async move {
+            let (broker, image) = (self.broker, services.metadata.image());
+            if image.broker(broker).is_none() {
+                return Err(Refusal::UnknownBroker { broker }.into());
+            }
+            if broker != services.table.me() {
+                let message = format!(
+                    "only broker {broker} knows which replicas it has lost, and it does not answer: start it, then try again"
+                );
+                return Err(Failure::new(ErrorCode::LeaderNotAvailable, message));
+            }
+            let at = |(topic, it): (&Arc<Topic>, &Arc<Partition>)| {
+                TopicPartition::new(topic.id, it.index)
+            };
+            let lost: Vec<_> = lost_replicas(&image, &services.table).map(at).collect();
+            if lost.is_empty() {
+                return Ok(Rebuilding { replicas: 0, without_copy: 0 });
+            }
+            let order = ControllerRequest::Rebuild { broker, partitions: lost };
+            let partitions = match services.metadata.submit(order, context.timeout).await? {
+                ControllerResponse::Rebuilding { partitions } => partitions,
+                _ => Vec::new(),
+            };
+            let replicas = partitions.iter().filter(|one| one.is_ok()).count();
+            let without_copy = partitions.len() - replicas;
+            Ok(Rebuilding { replicas, without_copy })
+        })
     }
-    if broker != services.table.me() {
-        let message = format!(
-            "only broker {broker} knows which replicas it has lost, and it does not answer: start it, then try again"
-        );
-        return Err(Failure::new(ErrorCode::LeaderNotAvailable, message));
-    }
-    let at = |(topic, it): (&Arc<Topic>, &Arc<Partition>)| TopicPartition::new(topic.id, it.index);
-    let lost: Vec<_> = lost_replicas(&image, &services.table).map(at).collect();
-    if lost.is_empty() {
-        return Ok(Rebuilding { replicas: 0, without_copy: 0 });
-    }
-    let order = ControllerRequest::Rebuild { broker, partitions: lost };
-    let partitions = match services.metadata.submit(order, context.timeout).await? {
-        ControllerResponse::Rebuilding { partitions } => partitions,
-        _ => Vec::new(),
-    };
-    let replicas = partitions.iter().filter(|one| one.is_ok()).count();
-    let without_copy = partitions.len() - replicas;
-    Ok(Rebuilding { replicas, without_copy })
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
-use super::{Context, Failure, Services};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::{BrokerRemoval, ControllerRequest, ControllerResponse, Image};
 
 #[derive(Debug)]
@@ -30,25 +30,32 @@ pub(crate) struct LastCopy {
     pub(crate) others: Vec<BrokerId>,
 }
 
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    context: Context,
-) -> Result<Removal, Failure> {
-    let Request { broker, accept_loss } = request;
-    let before = services.metadata.image();
-    let remove = ControllerRequest::RemoveBroker { broker, accept_loss };
-    // The controller's service checks that the broker does not answer.
-    let controller = services.lease.controller();
-    let removed = services.metadata.submit_through(controller, remove, context.timeout).await?;
-    let ControllerResponse::BrokerRemoved { removal } = removed else {
-        return Err(Failure::other_kind());
-    };
-    // A removal has changed the replicas.
-    let image = if removal.is_done { before } else { services.metadata.image() };
-    let last_copies = removal.last_copies.iter();
-    let last_copies = last_copies.filter_map(|at| last_copy(&image, *at, broker)).collect();
-    Ok(Removal { removal, last_copies })
+impl Call for Request {
+    type Response = Removal;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Removal> {
+        Started::pending(async move {
+            let Self { broker, accept_loss } = self;
+            let before = services.metadata.image();
+            let remove = ControllerRequest::RemoveBroker { broker, accept_loss };
+            // The controller's service checks that the broker does not answer.
+            let controller = services.lease.controller();
+            let removed =
+                services.metadata.submit_through(controller, remove, context.timeout).await?;
+            let ControllerResponse::BrokerRemoved { removal } = removed else {
+                return Err(Failure::new(
+                    thalweg_protocol::ErrorCode::Internal,
+                    "unexpected response",
+                ));
+            };
+            // A removal has changed the replicas.
+            let image = if removal.is_done { before } else { services.metadata.image() };
+            let last_copies = removal.last_copies.iter();
+            let last_copies = last_copies.filter_map(|at| last_copy(&image, *at, broker)).collect();
+            Ok(Removal { removal, last_copies })
+        })
+    }
 }
 
 /// Describes a partition; `None` if it was deleted meanwhile.

@@ -1,46 +1,35 @@
-//! Decides which requests a connection may send. That depends on who opened it.
+//! The one entry through which every request passes. What a connection may send depends on who opened it.
 
 use std::sync::Arc;
 
-use thalweg_protocol::ErrorCode;
-
-use super::current::{begin_later, may_be_outdated};
-use super::dispatch::begin_now;
-use super::peers::{CallerSession, FollowerSession};
-use super::{Context, Failure, Request, Services, Started};
+use super::current::{possibly_outdated, wait_until_current};
+use super::peers::Session;
+use super::{Call, Context, Services, Started, Wait};
 
 /// Handles the requests of one connection.
 pub(crate) enum Service {
     /// For clients: all requests except those between brokers.
     Client(Arc<Services>),
-    /// For calls of another broker.
-    Calls(CallerSession),
-    /// For a broker that follows partitions of this one, or that coordinates a group which reads them.
-    Replicas(FollowerSession),
+    /// For another broker of this cluster.
+    Broker(Session),
 }
 
 impl Service {
-    pub(crate) fn begin(&self, request: Request, context: Context) -> Started {
-        match (self, request) {
-            (Self::Client(services), request) => begin(services, request, context),
-            (Self::Calls(session), Request::Peer(request)) => session.begin(request, &context),
-            (Self::Replicas(session), Request::Peer(request)) => session.begin(request),
-            (Self::Replicas(session), Request::ListOffsets(request)) => session.find(request),
-            (Self::Calls(_) | Self::Replicas(_), _) => {
-                let message =
-                    "a connection between brokers serves no clients; open one for data or control";
-                Started::Ready(Err(Failure::new(ErrorCode::NotAuthorized, message)))
-            }
+    pub(crate) fn begin<C: Call>(&self, call: C, context: Context) -> Started<C::Response> {
+        let services = match self {
+            Self::Client(services) => Arc::clone(services),
+            Self::Broker(session) => return call.begin_for_broker(session, &context),
+        };
+        // The constant condition keeps this branch from being compiled for every request.
+        if const { matches!(C::WAIT, Wait::ForLeadership(_)) }
+            && let Wait::ForLeadership(partitions) = C::WAIT
+            && let Some(partitions) = possibly_outdated(&services, || partitions(&call, &services))
+        {
+            return Started::pending(async move {
+                wait_until_current(&services, &partitions, context.timeout).await?;
+                call.begin(services, context).response().await
+            });
         }
+        call.begin(services, context)
     }
-}
-
-/// Begins a request. Its appends are finished when this returns, so the requests of one connection take effect in their
-/// order. Only waits overlap.
-fn begin(services: &Arc<Services>, request: Request, context: Context) -> Started {
-    let services = Arc::clone(services);
-    if may_be_outdated(&services, &request) {
-        return begin_later(services, request, context);
-    }
-    begin_now(services, request, context)
 }

@@ -1,11 +1,13 @@
 //! Lists and removes folders that were set aside because the metadata did not contain their partitions.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_storage::{LogDir, METADATA_FILE, PartitionMetadata};
 
-use super::{Failure, Services};
+use super::in_pool::answer_all;
+use super::{Call, Context, Failure, Services, Started, Wait};
 
 /// The folders to remove. If it is empty, nothing is removed.
 #[derive(Debug)]
@@ -30,20 +32,28 @@ pub(crate) struct Stray {
     pub(crate) removed: Result<bool, Failure>,
 }
 
-/// Lists the folders of all directories and removes the requested ones.
-pub(super) fn answer(services: &Services, request: &Request) -> Response {
-    let mut replicas = Vec::new();
-    for directory in services.table.directories() {
-        let dir = directory.dir();
-        // The description of the cluster reports directories that cannot be read.
-        let found = dir.folders().unwrap_or_default();
-        for (at, path) in found.strays {
-            let (name, bytes) = (topic_name(dir, &path), size(dir, &path));
-            let removed = if request.remove.contains(&at) { remove(dir, at) } else { Ok(false) };
-            replicas.push(Stray { at, name, path, bytes, removed });
-        }
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Lists the folders of all directories and removes the requested ones.
+    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+        answer_all(services, usize::MAX, move |services| {
+            let mut replicas = Vec::new();
+            for directory in services.table.directories() {
+                let dir = directory.dir();
+                // The description of the cluster reports directories that cannot be read.
+                let found = dir.folders().unwrap_or_default();
+                for (at, path) in found.strays {
+                    let (name, bytes) = (topic_name(dir, &path), size(dir, &path));
+                    let removed =
+                        if self.remove.contains(&at) { remove(dir, at) } else { Ok(false) };
+                    replicas.push(Stray { at, name, path, bytes, removed });
+                }
+            }
+            Ok(Response { replicas })
+        })
     }
-    Response { replicas }
 }
 
 /// The topic's name, or an empty string if the file does not contain it.

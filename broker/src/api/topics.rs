@@ -7,7 +7,7 @@ use std::time::Duration;
 use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicPartition};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Context, Failure, Services};
+use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::{CreatedTopic, Each, Image, NewTopic, Refusal, TopicChange, TopicSelector};
 use crate::config::{BrokerConfig, LikelySeconds};
 use crate::partition::refusal_of_all;
@@ -61,7 +61,16 @@ pub(crate) struct Outcomes {
     pub(crate) topics: Vec<(String, Result<(), Failure>)>,
 }
 
-pub(super) async fn create(
+impl Call for Create {
+    type Response = Created;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Created> {
+        Started::pending(create(services, self, context))
+    }
+}
+
+async fn create(
     services: Arc<Services>,
     request: Create,
     context: Context,
@@ -174,24 +183,27 @@ pub(super) async fn create_missing(
     refused
 }
 
-pub(super) async fn delete(
-    services: Arc<Services>,
-    request: Delete,
-    context: Context,
-) -> Result<Deleted, Failure> {
-    let deadline = Instant::now() + context.timeout;
-    let image = services.metadata.image();
-    let topics: Vec<_> = request.topics.iter().map(|topic| identify(&image, topic)).collect();
-    let results = services.metadata.delete_topics(request.topics, context.timeout).await?;
-    // Otherwise this broker could still acknowledge records after the response, and delete them.
-    wait_until_applied(&services, deadline).await;
-    let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
-        if let Ok(id) = &result {
-            topic.id = *id;
-        }
-        (topic, result.map(drop).map_err(Failure::from))
-    });
-    Ok(Deleted { topics: results.collect() })
+impl Call for Delete {
+    type Response = Deleted;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Deleted> {
+        Started::pending(async move {
+            let deadline = Instant::now() + context.timeout;
+            let image = services.metadata.image();
+            let topics: Vec<_> = self.topics.iter().map(|topic| identify(&image, topic)).collect();
+            let results = services.metadata.delete_topics(self.topics, context.timeout).await?;
+            // Otherwise this broker could still acknowledge records after the response, and delete them.
+            wait_until_applied(&services, deadline).await;
+            let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
+                if let Ok(id) = &result {
+                    topic.id = *id;
+                }
+                (topic, result.map(drop).map_err(Failure::from))
+            });
+            Ok(Deleted { topics: results.collect() })
+        })
+    }
 }
 
 /// Adds the name to an id, or the id to a name, while the topic still exists.
@@ -222,7 +234,16 @@ impl Outcomes {
     }
 }
 
-pub(super) async fn alter(
+impl Call for Alter {
+    type Response = Outcomes;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Outcomes> {
+        Started::pending(alter(services, self, context))
+    }
+}
+
+async fn alter(
     services: Arc<Services>,
     request: Alter,
     context: Context,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Context, Failure, Services};
+use super::{Call, Context, Services, Started, Wait};
 use crate::cluster::{ControllerRequest, METADATA_VERSION, MetadataError, check_upgrade};
 
 #[derive(Debug)]
@@ -17,25 +17,28 @@ pub(crate) struct Upgrade {
     pub(crate) version: u16,
 }
 
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    context: Context,
-) -> Result<Upgrade, Failure> {
-    let image = services.metadata.image();
-    let (former_version, version) = (image.metadata_version(), METADATA_VERSION);
-    if former_version < version {
-        check_upgrade(&image, version).map_err(MetadataError::from)?;
-        if !request.validate_only {
-            services
-                .metadata
-                .submit(ControllerRequest::Upgrade { version }, context.timeout)
-                .await?;
-            tracing::info!(
-                version,
-                "raised the metadata version on request: brokers cannot be downgraded any more"
-            );
-        }
+impl Call for Request {
+    type Response = Upgrade;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Upgrade> {
+        Started::pending(async move {
+            let image = services.metadata.image();
+            let (former_version, version) = (image.metadata_version(), METADATA_VERSION);
+            if former_version < version {
+                check_upgrade(&image, version).map_err(MetadataError::from)?;
+                if !self.validate_only {
+                    services
+                        .metadata
+                        .submit(ControllerRequest::Upgrade { version }, context.timeout)
+                        .await?;
+                    tracing::info!(
+                        version,
+                        "raised the metadata version on request: brokers cannot be downgraded any more"
+                    );
+                }
+            }
+            Ok(Upgrade { former_version, version })
+        })
     }
-    Ok(Upgrade { former_version, version })
 }

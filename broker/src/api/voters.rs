@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::BrokerId;
 
 use super::describe_cluster::state;
-use super::{Context, Failure, Services};
+use super::{Call, Context, Services, Started, Wait};
 use crate::cluster::{Broker, ControllerRequest, Image};
 
 #[derive(Debug)]
@@ -35,19 +35,22 @@ pub(crate) struct Voter {
     pub(crate) state: &'static str,
 }
 
-pub(super) async fn answer(
-    services: Arc<Services>,
-    request: Request,
-    context: Context,
-) -> Result<Voters, Failure> {
-    let Request { choose, accept_single } = request;
-    if let Some(brokers) = choose {
-        let choose = ControllerRequest::ChooseVoters { brokers, accept_single };
-        services.metadata.submit(choose, context.timeout).await?;
+impl Call for Request {
+    type Response = Voters;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Voters> {
+        Started::pending(async move {
+            let Self { choose, accept_single } = self;
+            if let Some(brokers) = choose {
+                let choose = ControllerRequest::ChooseVoters { brokers, accept_single };
+                services.metadata.submit(choose, context.timeout).await?;
+            }
+            let image = services.metadata.image();
+            let (chosen, brokers) = (image.chosen_voters().to_vec(), voters(&image));
+            Ok(Voters { chosen, brokers, listener: context.listener })
+        })
     }
-    let image = services.metadata.image();
-    let (chosen, brokers) = (image.chosen_voters().to_vec(), voters(&image));
-    Ok(Voters { chosen, brokers, listener: context.listener })
 }
 
 fn voters(image: &Image) -> Vec<Voter> {

@@ -8,7 +8,7 @@ use thalweg_protocol::frame::decode_request_header;
 use thalweg_protocol::native::Api;
 use thalweg_storage::defects::{Defect, planted};
 
-use super::incoming::{Frontend, IncomingRequest, RequestKind, ResponseEncoder, Work};
+use super::incoming::{Frontend, IncomingRequest, RequestKind, Work};
 use super::{kafka, native};
 use crate::cluster::MetadataHandle;
 
@@ -33,7 +33,10 @@ impl ConnectionCodec {
 
     /// Whether the client expects the responses in the order of its requests.
     pub(crate) fn keeps_order(&self) -> bool {
-        matches!(self, Self::Kafka(_)) && !planted(Defect::RespondOutOfOrder)
+        if planted(Defect::RespondOutOfOrder) {
+            return false;
+        }
+        matches!(self, Self::Kafka(_))
     }
 
     /// Whether the client reads from its socket only while the application asks for records. Kafka's Java client works like
@@ -61,7 +64,7 @@ fn decode_native(frame: Bytes, elements_max: usize) -> Result<IncomingRequest, S
     let decoded = native::decode_request(&header, body.with_elements_max(elements_max));
     let timeout = Duration::from_millis(u64::from(header.timeout_ms));
     let kind = Api::from_number(header.api).map(RequestKind::Native);
-    let encoder = ResponseEncoder::Native(header);
+    let errors = native::ErrorEncoder { correlation: header.correlation };
     Ok(IncomingRequest {
         kind,
         version: None,
@@ -69,8 +72,8 @@ fn decode_native(frame: Bytes, elements_max: usize) -> Result<IncomingRequest, S
         timeout: (!timeout.is_zero()).then_some(timeout),
         is_exclusive: false,
         work: match decoded {
-            Ok(request) => Work::Begin(request, encoder),
-            Err(failure) => Work::Refuse(failure, encoder),
+            Ok(exchange) => Work::Begin(exchange, Some(errors)),
+            Err(failure) => Work::Refuse(failure, errors),
         },
     })
 }

@@ -31,9 +31,28 @@ pub(crate) struct LogSlices {
     pinned: Vec<SegmentPin>,
 }
 
+/// A response message, with what its connection needs to know about it.
+#[derive(Debug)]
+pub(crate) struct Reply<M> {
+    message: M,
+    /// The error code of each entry that failed, for the metrics.
+    error_codes: Vec<ErrorCode>,
+    slices: LogSlices,
+}
+
+/// Encodes the result of a handler whose response is `T`.
+pub(crate) trait Encode<T>: Send + 'static {
+    fn encode(self, result: Result<T, Failure>) -> EncodedResponse;
+}
+
+impl<T, F: FnOnce(Result<T, Failure>) -> EncodedResponse + Send + 'static> Encode<T> for F {
+    fn encode(self, result: Result<T, Failure>) -> EncodedResponse {
+        self(result)
+    }
+}
+
 impl EncodedResponse {
-    /// The response to a request that only reads.
-    pub(crate) fn read(error_codes: Vec<ErrorCode>, chunks: Chunks) -> Self {
+    pub(crate) fn new(error_codes: Vec<ErrorCode>, chunks: Chunks) -> Self {
         let bytes = chunks.iter().map(Bytes::len).sum();
         Self {
             chunks,
@@ -45,17 +64,26 @@ impl EncodedResponse {
         }
     }
 
-    /// The response to a request that changes something.
-    pub(crate) fn change(error_codes: Vec<ErrorCode>, chunks: Chunks) -> Self {
-        Self { may_report_change: true, ..Self::read(error_codes, chunks) }
+    fn with_slices(mut self, slices: LogSlices) -> Self {
+        self.copied_bytes = self.copied_bytes.saturating_sub(slices.bytes);
+        self.pinned = slices.pinned;
+        self
+    }
+}
+
+impl<M> Reply<M> {
+    pub(super) fn new(error_codes: Vec<ErrorCode>, message: M) -> Self {
+        Self { message, error_codes, slices: LogSlices::default() }
     }
 
     /// The same response, which contains these slices of the log.
     #[must_use]
-    pub(crate) fn with_slices(mut self, slices: LogSlices) -> Self {
-        self.copied_bytes = self.copied_bytes.saturating_sub(slices.bytes);
-        self.pinned = slices.pinned;
-        self
+    pub(super) fn with_slices(self, slices: LogSlices) -> Self {
+        Self { slices, ..self }
+    }
+
+    pub(super) fn encode(self, frame: impl FnOnce(&M) -> Chunks) -> EncodedResponse {
+        EncodedResponse::new(self.error_codes, frame(&self.message)).with_slices(self.slices)
     }
 }
 
@@ -74,4 +102,9 @@ impl FromIterator<(usize, Option<SegmentPin>)> for LogSlices {
 /// The codes of the items that failed. Allocates nothing when none did.
 pub(crate) fn error_codes<K, T>(items: &[(K, Result<T, Failure>)]) -> Vec<ErrorCode> {
     items.iter().filter_map(|(_, result)| result.as_ref().err().map(|error| error.code)).collect()
+}
+
+/// The same failure for each item of a request that failed as a whole.
+pub(crate) fn all_failed<K, T>(keys: Vec<K>, failure: &Failure) -> Vec<(K, Result<T, Failure>)> {
+    keys.into_iter().map(|key| (key, Err(failure.clone()))).collect()
 }

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use thalweg_protocol::kafka::ApiKey;
-use thalweg_protocol::native::{Api, RequestHeader};
+use thalweg_protocol::native::Api;
 
-use super::{EncodedResponse, native};
-use crate::api::{Failure, Request, Response};
+use super::native::ErrorEncoder;
+use super::{EncodedResponse, Exchange};
+use crate::api::Failure;
 
 /// The protocols that this broker serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,18 +40,13 @@ pub(crate) struct IncomingRequest {
 
 /// How to get the response to a request.
 pub(crate) enum Work {
-    /// Its handler carries it out.
-    Begin(Request, ResponseEncoder),
+    /// Its handler carries it out. An error replaces a response that is too large, except in Kafka's protocol, which has no
+    /// errors for whole requests.
+    Begin(Exchange, Option<ErrorEncoder>),
     /// It cannot be carried out.
-    Refuse(Failure, ResponseEncoder),
+    Refuse(Failure, ErrorEncoder),
     /// The protocol alone determines the response.
     Respond(EncodedResponse),
-}
-
-/// Encodes the response to one request.
-pub(crate) enum ResponseEncoder {
-    Native(RequestHeader),
-    Kafka(Box<dyn FnOnce(Result<Response, Failure>) -> EncodedResponse + Send>),
 }
 
 impl Frontend {
@@ -86,24 +82,6 @@ impl RequestKind {
         match self {
             Self::Native(_) => Frontend::Native,
             Self::Kafka(_) => Frontend::Kafka,
-        }
-    }
-}
-
-impl ResponseEncoder {
-    pub(crate) fn encode(self, result: Result<Response, Failure>) -> EncodedResponse {
-        match self {
-            Self::Native(header) => native::encode(&header, result),
-            Self::Kafka(encode) => encode(result),
-        }
-    }
-
-    /// An encoder for an error in place of a response that is too large. Kafka's protocol has no errors for whole
-    /// requests.
-    pub(crate) fn for_error(&self) -> Option<Self> {
-        match self {
-            Self::Native(header) => Some(Self::Native(header.clone())),
-            Self::Kafka(_) => None,
         }
     }
 }

@@ -1,12 +1,16 @@
-//! Protocols: wire types to the broker's own request types and back, nothing else.
+//! Protocols: wire types to the calls of `api` and back. Also owns what exists in one protocol only, such as Kafka's fetch
+//! sessions.
 
 mod codec;
 mod encoded_response;
+mod exchange;
 mod incoming;
 pub(crate) mod kafka;
 pub(crate) mod native;
 
 pub(crate) use codec::ConnectionCodec;
-use encoded_response::error_codes;
-pub(crate) use encoded_response::{EncodedResponse, LogSlices};
-pub(crate) use incoming::{Frontend, IncomingRequest, RequestKind, ResponseEncoder, Work};
+pub(crate) use encoded_response::EncodedResponse;
+use encoded_response::{Encode, Reply, all_failed, error_codes};
+use exchange::Typed;
+pub(crate) use exchange::{Exchange, Progress};
+pub(crate) use incoming::{Frontend, IncomingRequest, RequestKind, Work};

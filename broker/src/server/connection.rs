@@ -25,7 +25,7 @@ use super::inactivity::{Awaited, Inactivity};
 use super::limits::{COPIED_BYTES_MAX, Limits};
 use super::listener_context::ListenerContext;
 use super::memory::FrameMemory;
-use super::pending::{BlockingRequest, PendingRequests};
+use super::pending::{OpenRequest, PendingRequests, unblocked};
 use super::requests::RequestCounts;
 use super::response_order::ResponseOrder;
 use super::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
@@ -52,8 +52,8 @@ pub(super) struct Connection {
     memory: FrameMemory,
     /// When bytes were last received. No bytes are received while a complete frame waits, so this is its arrival.
     arrived: Monotonic,
-    /// The request that keeps others from beginning.
-    blocking: Option<BlockingRequest>,
+    /// The request that keeps others from beginning, such as one with a large compressed batch that is not appended yet.
+    blocking: Option<OpenRequest>,
     pending: PendingRequests,
     order: ResponseOrder<UnsentResponse>,
     /// Cancelled when a response waits for earlier ones; only if the protocol orders responses.
@@ -151,7 +151,7 @@ impl Connection {
                         // Otherwise the wait would count as time in which the client has not read the response.
                         self.inactivity.reset();
                     }
-                    self.respond(finished.sequence, finished.request, finished.result)?;
+                    self.respond(finished.sequence, finished.request)?;
                 }
                 // Before reading, so that a client that only sends cannot delay its own responses.
                 written = self.unsent.write_some(self.reader.as_ref(), &*self.clock),
@@ -161,8 +161,8 @@ impl Connection {
                     self.inactivity.reset();
                 }
                 // The requests behind a large compressed batch begin when it has been checked and appended.
-                started = BlockingRequest::end(&mut self.blocking), if self.blocking.is_some() => {
-                    self.unblock(started)?;
+                progress = unblocked(&mut self.blocking), if self.blocking.is_some() => {
+                    self.unblock(progress)?;
                 }
                 // A large frame is received only with memory from the budget of all connections.
                 () = self.memory.take(self.frames.announced_bytes()), if reads && !has_memory => {}

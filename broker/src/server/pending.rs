@@ -1,22 +1,22 @@
 //! Requests that were received and have no response yet.
 
+use std::future::{pending, poll_fn};
 use std::sync::Arc;
-
-use futures_util::future::BoxFuture;
 
 use super::byte_budget::{ByteBudget, ByteShare};
 use super::future_set::FutureSet;
 use super::request_timer::RequestTimer;
 use super::response_order::RequestSequence;
-use crate::api::{Failure, Response, Started};
-use crate::frontend::ResponseEncoder;
+use crate::frontend::native::ErrorEncoder;
+use crate::frontend::{Exchange, Progress};
 
 /// The least that a pending request counts for: its state, and its entries among the waiters of its partitions.
 const REQUEST_BYTES_MIN: usize = 1024;
 
 /// A request without a response.
 pub(super) struct OpenRequest {
-    pub(super) encoder: ResponseEncoder,
+    pub(super) exchange: Exchange,
+    pub(super) errors: Option<ErrorEncoder>,
     pub(super) timer: RequestTimer,
     /// The length of its frame.
     pub(super) bytes: usize,
@@ -30,7 +30,6 @@ pub(super) struct OpenRequest {
 pub(super) struct Finished {
     pub(super) sequence: RequestSequence,
     pub(super) request: OpenRequest,
-    pub(super) result: Result<Response, Failure>,
     /// Given back once the response is queued.
     _memory: ByteShare,
 }
@@ -51,18 +50,13 @@ impl PendingRequests {
         Self { requests: FutureSet::new(), bytes: 0, rebalance_waiters: 0, memory }
     }
 
-    pub(super) fn push(
-        &mut self,
-        sequence: RequestSequence,
-        request: OpenRequest,
-        response: BoxFuture<'static, Result<Response, Failure>>,
-    ) {
+    pub(super) fn push(&mut self, sequence: RequestSequence, mut request: OpenRequest) {
         self.bytes += request.bytes;
         self.rebalance_waiters += usize::from(request.awaits_rebalance);
         let memory = self.memory.overdraw(request.bytes.max(REQUEST_BYTES_MIN));
         self.requests.push(async move {
-            let result = response.await;
-            Finished { sequence, request, result, _memory: memory }
+            poll_fn(|task| request.exchange.steps().poll(task)).await;
+            Finished { sequence, request, _memory: memory }
         });
     }
 
@@ -96,19 +90,8 @@ impl PendingRequests {
     }
 }
 
-/// A request that takes long before its effects are ordered, such as one with a large compressed batch. No other request of
-/// its connection may begin before that.
-pub(super) struct BlockingRequest {
-    pub(super) request: OpenRequest,
-    pub(super) started: BoxFuture<'static, Started>,
-}
-
-impl BlockingRequest {
-    /// Waits until other requests may begin. Never ends when nothing blocks them.
-    pub(super) async fn end(blocking: &mut Option<Self>) -> Started {
-        match blocking {
-            Some(blocking) => (&mut blocking.started).await,
-            None => std::future::pending().await,
-        }
-    }
+/// Waits until the request that keeps others from beginning has made progress. Never ends if there is no such request.
+pub(super) async fn unblocked(blocking: &mut Option<OpenRequest>) -> Progress {
+    let Some(request) = blocking else { return pending().await };
+    poll_fn(|task| request.exchange.steps().poll(task)).await
 }

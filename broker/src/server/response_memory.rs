@@ -6,33 +6,32 @@ use thalweg_protocol::ErrorCode;
 
 use super::byte_budget::{ByteBudget, ByteShare};
 use super::closed::Closed;
-use crate::api::{Failure, Response};
-use crate::frontend::{EncodedResponse, ResponseEncoder};
+use crate::api::Failure;
+use crate::frontend::EncodedResponse;
+use crate::frontend::native::ErrorEncoder;
 
 /// Every connection may hold responses with up to this many copied bytes without a share of the budget.
 const SMALL_BYTES: usize = 64 * 1024;
 
-/// Encodes a response and takes its memory from `budget`. A response that does not fit is replaced by an error. If the protocol
-/// has no such error, the connection has to be closed.
-pub(super) fn encode_within(
+/// Takes the memory of a response from `budget`. A response that does not fit is replaced by an error. If the protocol has no
+/// such error, the connection has to be closed.
+pub(super) fn fit_within(
     budget: &Arc<ByteBudget>,
-    encoder: ResponseEncoder,
-    result: Result<Response, Failure>,
+    response: EncodedResponse,
+    errors: Option<ErrorEncoder>,
 ) -> Result<(EncodedResponse, Option<ByteShare>), Closed> {
-    let error_encoder = encoder.for_error();
-    let response = encoder.encode(result);
     let failure = match take_memory(budget, &response) {
         Ok(memory) => return Ok((response, memory)),
         Err(failure) => failure,
     };
-    let Some(encoder) = error_encoder else { return Err(Closed::NoMemory(failure.message)) };
-    let mut refusal = encoder.encode(Err(failure));
+    let Some(errors) = errors else { return Err(Closed::NoMemory(failure.message)) };
+    let mut refusal = errors.encode(failure);
     refusal.error_codes.splice(..0, response.error_codes);
     Ok((refusal, None))
 }
 
 /// Takes the memory for a response from `budget`. A small one needs none.
-pub(super) fn take_memory(
+fn take_memory(
     budget: &Arc<ByteBudget>,
     response: &EncodedResponse,
 ) -> Result<Option<ByteShare>, Failure> {

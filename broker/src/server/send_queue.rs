@@ -173,7 +173,7 @@ mod tests {
     async fn response_leaves_queue_with_its_last_byte() {
         let clock = SystemClock::new();
         let response = |bytes| UnsentResponse {
-            response: EncodedResponse::read(Vec::new(), vec![Bytes::from_static(bytes)]),
+            response: EncodedResponse::new(Vec::new(), vec![Bytes::from_static(bytes)]),
             timer: {
                 let in_flight = UnderWay::new(&Gauge::noop());
                 RequestTimer::new(None, in_flight, clock.now(), clock.now())

@@ -1,63 +1,72 @@
 //! Membership in classic groups, whose members assign partitions among themselves.
 
-use thalweg_protocol::ErrorCode;
+use std::sync::Arc;
+
 use uuid::Uuid;
 
-use crate::api::{Context, Failure, Services, Started};
+use super::ask::ask;
+use crate::api::{Call, Context, Failure, Services, Started, Wait};
 use crate::coordinator::{
     self, Answer, ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced,
 };
 
 #[derive(Debug)]
-pub(crate) enum Request {
-    Join(Box<JoinGroup>),
-    Sync(SyncGroup),
-    Heartbeat(ClassicHeartbeat),
-    Leave(LeaveGroup),
-}
-
-#[derive(Debug)]
-pub(crate) enum Response {
+pub(crate) enum JoinResponse {
     /// The id with which a new member must join again.
     MemberId(String),
     Joined(Joined),
-    Synced(Synced),
-    /// The session was extended.
-    Renewed,
-    /// One result for each member that leaves, in the order of the request.
-    Left(Vec<Result<(), Failure>>),
 }
 
-/// Begins a request. Joins and syncs wait for the other members, up to the timeouts that the members have chosen.
-pub(in crate::api) fn begin(services: &Services, request: Request, context: &Context) -> Started {
-    let question = match request {
-        Request::Join(mut join) => {
-            join.client = (*context.client).clone();
-            join.new_member = new_member(&join);
-            coordinator::Request::Join(join)
-        }
-        Request::Sync(sync) => coordinator::Request::Sync(sync),
-        Request::Heartbeat(beat) => coordinator::Request::ClassicHeartbeat(beat),
-        Request::Leave(leave) => coordinator::Request::Leave(leave),
-    };
-    let answer = services.groups.ask(question, context.timeout);
-    Started::Pending(Box::pin(async move {
-        let response = match answer.await? {
-            Answer::MemberId(id) => Response::MemberId(id),
-            Answer::Joined(joined) => Response::Joined(joined),
-            Answer::Synced(synced) => Response::Synced(synced),
-            Answer::Renewed => Response::Renewed,
-            Answer::Left(members) => {
-                let left = members.into_iter().map(|left| left.map_err(Failure::from));
-                Response::Left(left.collect())
-            }
-            _ => {
-                let message = "the coordinator answered another question";
-                return Err(Failure::new(ErrorCode::Internal, message));
-            }
-        };
-        Ok(crate::api::Response::Classic(response))
-    }))
+impl Call for JoinGroup {
+    type Response = JoinResponse;
+    const WAIT: Wait<Self> = Wait::ForRebalance;
+
+    /// Waits for the other members, up to the timeouts that the members have chosen.
+    fn begin(mut self, services: Arc<Services>, context: Context) -> Started<JoinResponse> {
+        self.client = (*context.client).clone();
+        self.new_member = new_member(&self);
+        let question = coordinator::Request::Join(Box::new(self));
+        ask(&services, question, &context, |answer| match answer {
+            Answer::MemberId(id) => Some(JoinResponse::MemberId(id)),
+            Answer::Joined(joined) => Some(JoinResponse::Joined(joined)),
+            _ => None,
+        })
+    }
+}
+
+impl Call for SyncGroup {
+    type Response = Synced;
+    const WAIT: Wait<Self> = Wait::ForRebalance;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Synced> {
+        ask(&services, coordinator::Request::Sync(self), &context, |answer| {
+            let Answer::Synced(synced) = answer else { return None };
+            Some(synced)
+        })
+    }
+}
+
+impl Call for ClassicHeartbeat {
+    type Response = ();
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<()> {
+        let renewed = |answer| matches!(answer, Answer::Renewed).then_some(());
+        ask(&services, coordinator::Request::ClassicHeartbeat(self), &context, renewed)
+    }
+}
+
+impl Call for LeaveGroup {
+    /// One result for each member that leaves, in the order of the request.
+    type Response = Vec<Result<(), Failure>>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+        ask(&services, coordinator::Request::Leave(self), &context, |answer| {
+            let Answer::Left(members) = answer else { return None };
+            Some(members.into_iter().map(|left| left.map_err(Failure::from)).collect())
+        })
+    }
 }
 
 /// An id for a new member. Begins with a name that an operator knows.

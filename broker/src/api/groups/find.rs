@@ -1,8 +1,15 @@
 //! Finds the coordinator of a group: the leader of the group's shard.
 
+use std::sync::Arc;
+
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
 
-use crate::api::{Context, Failure, Services};
+use super::ask::EachGroup;
+use crate::api::{Call, Context, Failure, Services, Started, Wait};
+
+/// Finds the coordinators of these groups.
+#[derive(Debug)]
+pub(crate) struct Find(pub(crate) Vec<String>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CoordinatorAt {
@@ -15,18 +22,21 @@ pub(crate) struct CoordinatorAt {
     pub(crate) port: u16,
 }
 
-/// Creates `__consumer_offsets` if it does not exist yet.
-pub(super) async fn answer(
-    services: &Services,
-    names: Vec<String>,
-    context: &Context,
-) -> Vec<(String, Result<CoordinatorAt, Failure>)> {
-    let mut found = Vec::with_capacity(names.len());
-    for name in names {
-        let at = find(services, &name, context).await;
-        found.push((name, at));
+impl Call for Find {
+    type Response = EachGroup<CoordinatorAt>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// Creates `__consumer_offsets` if it does not exist yet.
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+        Started::pending(async move {
+            let mut found = Vec::with_capacity(self.0.len());
+            for name in self.0 {
+                let at = find(&services, &name, &context).await;
+                found.push((name, at));
+            }
+            Ok(found)
+        })
     }
-    found
 }
 
 async fn find(

@@ -1,13 +1,18 @@
 //! Requests about groups: coordinators, membership, committed offsets, descriptions.
+//!
+//! A request is in the coordinator's queue when its handler returns, so the requests of one connection are handled in their
+//! order.
 
+mod administration;
 mod ask;
 mod classic;
 mod find;
-mod paced;
+mod heartbeat;
+mod offsets;
 mod size;
 
-pub(super) use ask::begin;
-pub(crate) use ask::{Request, Response};
-pub(super) use classic::begin as begin_classic;
-pub(crate) use classic::{Request as ClassicRequest, Response as ClassicResponse};
-pub(crate) use find::CoordinatorAt;
+pub(crate) use administration::{Delete, Describe, List};
+pub(crate) use classic::JoinResponse;
+pub(crate) use find::{CoordinatorAt, Find};
+pub(crate) use heartbeat::PacedHeartbeat;
+pub(crate) use offsets::FetchAllOffsets;

@@ -2,14 +2,14 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::ErrorCode;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
-use super::{Request, Response, refuse};
-use crate::api::{Context, Failure, Response as AnyResponse, Started};
+use crate::api::{Failure, Started};
 use crate::base::Tasks;
 use crate::cluster::{CallHandler, ClusterCall};
 
@@ -67,18 +67,14 @@ impl CallServer {
 }
 
 impl CallerSession {
-    pub(crate) fn begin(&self, request: Request, context: &Context) -> Started {
-        let Request::ClusterCall(body) = request else {
-            return Started::Ready(Err(refuse(&request)));
-        };
-        let (handler, timeout) = (Arc::clone(&self.server.handler), context.timeout);
-        Started::Pending(Box::pin(async move {
+    pub(super) fn call(&self, body: Bytes, timeout: Duration) -> Started<Bytes> {
+        let handler = Arc::clone(&self.server.handler);
+        Started::pending(async move {
             let call = ClusterCall::decode(body).map_err(|error| {
                 Failure::new(ErrorCode::MalformedRequest, format!("cluster call: {error}"))
             })?;
-            let reply: Bytes = handler.answer(call, timeout).await.encode();
-            Ok(AnyResponse::Peer(Response::ClusterCall(reply)))
-        }))
+            Ok(handler.answer(call, timeout).await.encode())
+        })
     }
 }
 

@@ -4,7 +4,9 @@
 mod calls;
 mod replicas;
 mod request;
+mod session;
 
 pub(crate) use calls::{CallServer, CallerSession};
 pub(crate) use replicas::{FollowerSession, ReplicaServer};
-pub(crate) use request::{Request, Response, refuse};
+pub(crate) use request::EncodedCall;
+pub(crate) use session::Session;

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use thalweg_protocol::{BrokerId, ErrorCode};
+use thalweg_storage::Read;
 use tokio_util::sync::CancellationToken;
 
-use super::{Request, Response, refuse};
-use crate::api::list_offsets::{self, find};
-use crate::api::{Failure, Response as AnyResponse, Started};
+use crate::api::{Failure, Started};
 use crate::base::{Clock, run_blocking};
 use crate::partition::Table;
-use crate::replication::{LeaderSessions, ReplicaFetch, ReplicaRead};
+use crate::replication::{
+    LeaderSessions, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced,
+};
 
 pub(crate) struct ReplicaServer {
     pub(crate) table: Arc<Table>,
@@ -33,7 +34,7 @@ impl ReplicaServer {
         FollowerSession { server: Arc::clone(self), follower }
     }
 
-    async fn fetch(self: Arc<Self>, fetch: ReplicaFetch) -> Result<AnyResponse, Failure> {
+    async fn fetch(self: Arc<Self>, fetch: ReplicaFetch) -> Result<ReplicaFetched, Failure> {
         let fetched = tokio::select! {
             biased;
             fetched = self.sessions.fetch(&fetch, self.clock.as_ref()) => fetched,
@@ -41,58 +42,53 @@ impl ReplicaServer {
                 return Err(Failure::new(ErrorCode::ShuttingDown, "the broker is stopping"));
             }
         };
-        match fetched {
-            Ok(fetched) => Ok(AnyResponse::Peer(Response::ReplicaFetch(fetched))),
-            Err(older) => Err(Failure::new(older.code(), older.to_string())),
-        }
+        fetched.map_err(|older| Failure::new(older.code(), older.to_string()))
     }
 
     /// Reads records for another replica, where its own log or the leader's is damaged.
-    async fn read(self: Arc<Self>, read: ReplicaRead) -> Result<AnyResponse, Failure> {
+    async fn read(self: Arc<Self>, read: ReplicaRead) -> Result<Option<Read>, Failure> {
         let ReplicaRead { at, leader_epoch, from, bytes_max, .. } = read;
         let ask = move || {
             self.table
                 .ask(at, |partition| partition.read_for_replica(leader_epoch, from, bytes_max))
         };
-        Ok(AnyResponse::Peer(Response::ReplicaRead(run_blocking(ask).await?)))
+        Ok(run_blocking(ask).await?)
     }
 }
 
 impl FollowerSession {
-    /// Finds offsets for the coordinator of a group that reads partitions led here.
-    pub(crate) fn find(&self, request: list_offsets::Request) -> Started {
-        let table = Arc::clone(&self.server.table);
-        let find = move || {
-            let found = |item: &list_offsets::Item| (item.partition, find(&table, item));
-            list_offsets::Response { items: request.items.iter().map(found).collect() }
-        };
-        Started::Pending(Box::pin(
-            async move { Ok(AnyResponse::ListOffsets(run_blocking(find).await)) },
-        ))
+    pub(in crate::api) fn table(&self) -> Arc<Table> {
+        Arc::clone(&self.server.table)
     }
 
-    pub(crate) fn begin(&self, request: Request) -> Started {
-        match request {
-            Request::ReplicaFetch(fetch) if fetch.follower.broker == self.follower => {
-                let mut fetching = Box::pin(Arc::clone(&self.server).fetch(fetch));
-                // Poll once now, so that the fetches of a follower take effect in their order.
-                match fetching.as_mut().now_or_never() {
-                    Some(answer) => Started::Ready(answer),
-                    None => Started::Pending(fetching),
-                }
-            }
-            Request::ReplicaSynced(synced) if synced.follower.broker == self.follower => {
-                self.server.sessions.synced(&synced, self.server.clock.now());
-                Started::Ready(Ok(AnyResponse::Peer(Response::ReplicaSynced)))
-            }
-            Request::ReplicaRead(read) if read.follower.broker == self.follower => {
-                Started::Pending(Box::pin(Arc::clone(&self.server).read(read)))
-            }
-            Request::ReplicaFetch(_) | Request::ReplicaRead(_) | Request::ReplicaSynced(_) => {
-                let message = format!("broker {} fetches for itself only", self.follower);
-                Started::Ready(Err(Failure::new(ErrorCode::NotAuthorized, message)))
-            }
-            Request::ClusterCall(_) => Started::Ready(Err(refuse(&request))),
+    pub(super) fn fetch(&self, fetch: ReplicaFetch) -> Started<ReplicaFetched> {
+        if fetch.follower.broker != self.follower {
+            return self.refuse_other_broker();
         }
+        let mut fetching = Box::pin(Arc::clone(&self.server).fetch(fetch));
+        // Poll once now, so that the fetches of a follower take effect in their order.
+        match fetching.as_mut().now_or_never() {
+            Some(answer) => Started::Ready(answer),
+            None => Started::Pending(fetching),
+        }
+    }
+
+    pub(super) fn synced(&self, synced: &ReplicaSynced) -> Started<()> {
+        if synced.follower.broker != self.follower {
+            return self.refuse_other_broker();
+        }
+        self.server.sessions.synced(synced, self.server.clock.now());
+        Started::Ready(Ok(()))
+    }
+
+    pub(super) fn read(&self, read: ReplicaRead) -> Started<Option<Read>> {
+        if read.follower.broker != self.follower {
+            return self.refuse_other_broker();
+        }
+        Started::pending(Arc::clone(&self.server).read(read))
+    }
+
+    fn refuse_other_broker<T>(&self) -> Started<T> {
+        Started::not_authorized(format!("broker {} fetches for itself only", self.follower))
     }
 }

@@ -1,52 +1,78 @@
-//! Requests between brokers, independent of their encoding.
+//! Requests between brokers, and the kind of connection that accepts each of them.
+
+use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_protocol::ErrorCode;
 use thalweg_storage::Read;
 
-use crate::api::Failure;
+use super::Session;
+use crate::api::{Call, Context, Services, Started, Wait};
 use crate::replication::{ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced};
 
+/// An encoded call for `cluster`. The response is the encoded reply.
 #[derive(Debug)]
-pub(crate) enum Request {
-    /// An encoded call for `cluster`.
-    ClusterCall(Bytes),
-    /// A follower fetches records from its leader.
-    ReplicaFetch(ReplicaFetch),
-    /// Another follower asks for records that its leader cannot read.
-    ReplicaRead(ReplicaRead),
-    /// A follower reports how far it has synced.
-    ReplicaSynced(ReplicaSynced),
+pub(crate) struct EncodedCall(pub(crate) Bytes);
+
+impl Call for EncodedCall {
+    type Response = Bytes;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+        refuse("cluster_call")
+    }
+
+    fn begin_for_broker(self, session: &Session, context: &Context) -> Started<Self::Response> {
+        let Session::Calls(session) = session else { return refuse("cluster_call") };
+        session.call(self.0, context.timeout)
+    }
 }
 
-#[derive(Debug)]
-pub(crate) enum Response {
-    /// The encoded reply of `cluster`.
-    ClusterCall(Bytes),
-    /// Records for a follower from its leader.
-    ReplicaFetch(ReplicaFetched),
-    /// Records for another follower; `None` if this replica lacks them, too.
-    ReplicaRead(Option<Read>),
-    /// The report was counted.
-    ReplicaSynced,
+impl Call for ReplicaFetch {
+    type Response = ReplicaFetched;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+        refuse("replica_fetch")
+    }
+
+    fn begin_for_broker(self, session: &Session, _: &Context) -> Started<Self::Response> {
+        let Session::Replicas(session) = session else { return refuse("replica_fetch") };
+        session.fetch(self)
+    }
 }
 
-impl Request {
-    const fn name(&self) -> &'static str {
-        match self {
-            Self::ClusterCall(_) => "cluster_call",
-            Self::ReplicaFetch(_) => "replica_fetch",
-            Self::ReplicaRead(_) => "replica_read",
-            Self::ReplicaSynced(_) => "replica_synced",
-        }
+impl Call for ReplicaRead {
+    /// `None` if this replica lacks the records, too.
+    type Response = Option<Read>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+        refuse("replica_read")
+    }
+
+    fn begin_for_broker(self, session: &Session, _: &Context) -> Started<Self::Response> {
+        let Session::Replicas(session) = session else { return refuse("replica_read") };
+        session.read(self)
+    }
+}
+
+impl Call for ReplicaSynced {
+    type Response = ();
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+        refuse("replica_synced")
+    }
+
+    fn begin_for_broker(self, session: &Session, _: &Context) -> Started<Self::Response> {
+        let Session::Replicas(session) = session else { return refuse("replica_synced") };
+        session.synced(&self)
     }
 }
 
 /// Refuses a request on a connection that is not from a broker, or that was opened for other requests.
-pub(crate) fn refuse(request: &Request) -> Failure {
-    let message = format!(
-        "{} is accepted only from brokers of this cluster, on a connection that was opened for it",
-        request.name()
-    );
-    Failure::new(ErrorCode::NotAuthorized, message)
+fn refuse<T>(name: &str) -> Started<T> {
+    Started::not_authorized(format!(
+        "{name} is accepted only from brokers of this cluster, on a connection that was opened for it"
+    ))
 }

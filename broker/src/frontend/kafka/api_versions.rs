@@ -4,8 +4,8 @@ use thalweg_protocol::ErrorCode::{InvalidRequest, UnsupportedVersion};
 use thalweg_protocol::kafka::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use thalweg_protocol::kafka::{ApiKey, ErrorCode, RequestHeader};
 
-use super::request::{Reply, RequestContext, Translate};
-use crate::frontend::IncomingRequest;
+use super::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for ApiVersionsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {

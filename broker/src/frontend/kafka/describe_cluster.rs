@@ -7,8 +7,8 @@ use thalweg_protocol::kafka::describe_cluster::{
 };
 
 use super::cluster::{CLUSTER_OPERATIONS, brokers, cluster_id, controller, operations};
-use super::request::{Reply, RequestContext, Translate};
-use crate::frontend::IncomingRequest;
+use super::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 /// The value of `endpoint_type` that asks for the addresses of brokers.
 const BROKERS: i8 = 1;

@@ -8,10 +8,9 @@ use thalweg_protocol::kafka::describe_producers::{
 use thalweg_protocol::kafka::{self, ApiKey};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
-use super::request::{Reply, RequestContext, Translate};
-use crate::api::describe_producers::{Request, Response};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
+use super::request::{RequestContext, Translate};
+use crate::api::describe_producers::Request;
+use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::ActiveProducer;
 
 impl Translate for DescribeProducersRequest {
@@ -23,8 +22,7 @@ impl Translate for DescribeProducersRequest {
             let indexes = topic.partition_indexes.into_iter();
             partitions.extend(indexes.map(|index| asked.partition(id, index)));
         }
-        let request = api::Request::DescribeProducers(Request { partitions });
-        context.begin(request, move |result: Result<Response, Failure>| {
+        context.begin(Request { partitions }, move |result| {
             let entries = asked.respond(
                 ApiKey::DescribeProducers,
                 result.map(|response| response.items),

@@ -14,11 +14,11 @@ use thalweg_storage::defects::{Defect, planted};
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::Leaders;
 use super::damage_log::DamageLog;
-use super::request::{Reply, RequestContext, Translate};
-use super::session::FetchSession;
+use super::request::{RequestContext, Translate};
+use super::session::{FetchSession, SessionRequest};
 use crate::api::fetch::{Item, Request, Response};
-use crate::api::{self, Failure, Hint};
-use crate::frontend::IncomingRequest;
+use crate::api::{Failure, Hint};
+use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::Fetched;
 
 /// How long clients wait after an overload before they send another request.
@@ -32,11 +32,9 @@ const READ_COMMITTED: i8 = 1;
 
 impl Translate for FetchRequest {
     fn translate(mut self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let session = Arc::clone(context.fetch_session);
-        let damage_log = Arc::clone(context.damage_log);
         let has_ids = context.version >= FIRST_WITH_IDS;
         let new_id = fastrand::i32(1..);
-        let begun = match lock(&session).begin(&mut self, has_ids, new_id) {
+        let begun = match lock(context.fetch_session).begin(&mut self, has_ids, new_id) {
             Ok(begun) => begun,
             Err(error_code) => {
                 // The client then begins a new session.
@@ -44,46 +42,58 @@ impl Translate for FetchRequest {
                 return context.respond(Reply::new(vec![ErrorCode::InvalidRequest], response));
             }
         };
-        let mut asked = RequestedPartitions::hiding_internal_topics();
-        let mut items = Vec::new();
-        for topic in self.topics {
-            let id = asked.topic(&context.image, topic.topic, topic.topic_id);
-            items.extend(topic.partitions.into_iter().map(|partition| Item {
-                partition: asked.partition(id, partition.partition),
-                leader_epoch: partition.current_leader_epoch,
-                last_epoch: partition.last_fetched_epoch,
-                offset: partition.fetch_offset,
-                bytes_max: size(partition.partition_max_bytes),
-            }));
-        }
-        let request = Request {
-            wait_max: Duration::from_millis(u64::try_from(self.max_wait_ms).unwrap_or_default()),
-            bytes_min: size(self.min_bytes),
-            bytes_max: size(self.max_bytes),
-            items,
-        };
-        let skips_aborted = self.isolation_level == READ_COMMITTED;
-        let (image, listener) = (Arc::clone(&context.image), Arc::clone(context.listener));
-        context.begin(api::Request::Fetch(request), move |result: Result<Response, Failure>| {
-            let results = result.map(|response| response.items);
-            log_damage(&results, &damage_log);
-            let fetched = results.iter().flatten().filter_map(|(_, result)| result.as_ref().ok());
-            let slices = fetched.map(|fetched| (fetched.bytes(), fetched.pin())).collect();
-            let mut leaders = Leaders::default();
-            let mut entries = entries(asked, results, skips_aborted, &mut leaders);
-            lock(&session).finish(begun, &mut entries.topics);
-            let is_overload = |code| matches!(code, ErrorCode::Overloaded | ErrorCode::TimedOut);
-            let is_overloaded = entries.error_codes.iter().copied().any(is_overload);
-            let response = FetchResponse {
-                throttle_time_ms: if is_overloaded { THROTTLE_MS } else { 0 },
-                session_id: begun.session_id,
-                responses: entries.topics,
-                node_endpoints: leaders.endpoints(&image, &listener),
-                ..Default::default()
-            };
-            Reply::new(entries.error_codes, response).with_slices(slices)
-        })
+        let (request, respond) = translate_begun(self, begun, context);
+        context.begin(request, respond)
     }
+}
+
+/// The request for `api`, and the function that makes the response from its result.
+fn translate_begun(
+    message: FetchRequest,
+    begun: SessionRequest,
+    context: &RequestContext<'_, FetchRequest>,
+) -> (Request, impl FnOnce(Result<Response, Failure>) -> Reply<FetchResponse> + use<>) {
+    let mut asked = RequestedPartitions::hiding_internal_topics();
+    let mut items = Vec::new();
+    for topic in message.topics {
+        let id = asked.topic(&context.image, topic.topic, topic.topic_id);
+        items.extend(topic.partitions.into_iter().map(|partition| Item {
+            partition: asked.partition(id, partition.partition),
+            leader_epoch: partition.current_leader_epoch,
+            last_epoch: partition.last_fetched_epoch,
+            offset: partition.fetch_offset,
+            bytes_max: size(partition.partition_max_bytes),
+        }));
+    }
+    let request = Request {
+        wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
+        bytes_min: size(message.min_bytes),
+        bytes_max: size(message.max_bytes),
+        items,
+    };
+    let skips_aborted = message.isolation_level == READ_COMMITTED;
+    let (image, listener) = (Arc::clone(&context.image), Arc::clone(context.listener));
+    let (session, damage_log) = (Arc::clone(context.fetch_session), Arc::clone(context.damage_log));
+    let respond = move |result: Result<Response, Failure>| {
+        let results = result.map(|response| response.items);
+        log_damage(&results, &damage_log);
+        let fetched = results.iter().flatten().filter_map(|(_, result)| result.as_ref().ok());
+        let slices = fetched.map(|fetched| (fetched.bytes(), fetched.pin())).collect();
+        let mut leaders = Leaders::default();
+        let mut entries = entries(asked, results, skips_aborted, &mut leaders);
+        lock(&session).finish(begun, &mut entries.topics);
+        let is_overload = |code| matches!(code, ErrorCode::Overloaded | ErrorCode::TimedOut);
+        let is_overloaded = entries.error_codes.iter().copied().any(is_overload);
+        let response = FetchResponse {
+            throttle_time_ms: if is_overloaded { THROTTLE_MS } else { 0 },
+            session_id: begun.session_id,
+            responses: entries.topics,
+            node_endpoints: leaders.endpoints(&image, &listener),
+            ..Default::default()
+        };
+        Reply::new(entries.error_codes, response).with_slices(slices)
+    };
+    (request, respond)
 }
 
 fn log_damage(results: &Results<Fetched>, log: &DamageLog) {
@@ -96,6 +106,15 @@ fn log_damage(results: &Results<Fetched>, log: &DamageLog) {
 fn lock(session: &Mutex<FetchSession>) -> MutexGuard<'_, FetchSession> {
     // After a panic, a response at worst repeats what the client knows.
     session.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The records for the response: empty instead of null, which some clients cannot read.
+fn records_of(fetched: Fetched) -> Option<Bytes> {
+    let records = fetched.into_records();
+    if planted(Defect::NullRecords) {
+        return Some(records).filter(|records| !records.is_empty());
+    }
+    Some(records)
 }
 
 /// Makes the entries of the response.
@@ -112,8 +131,7 @@ fn entries(
             last_stable_offset: fetched.high_watermark,
             log_start_offset: fetched.log_start,
             aborted_transactions: skips_aborted.then(Vec::new),
-            records: Some(fetched.into_records())
-                .filter(|records| !records.is_empty() || !planted(Defect::NullRecords)),
+            records: records_of(fetched),
             ..Default::default()
         },
         Err(Refused { code, failure }) => FetchedPartition {
@@ -172,11 +190,13 @@ mod tests {
             damage_log: &Arc::default(),
             message: PhantomData,
         };
-        let request = FetchRequest { topics: vec![topic], ..Default::default() };
-        let Work::Begin(_, encoder) = request.translate(&context).work else {
-            unreachable!("a fetch without a session needs its handler")
+        let mut request = FetchRequest { topics: vec![topic], ..Default::default() };
+        let begun = lock(context.fetch_session).begin(&mut request, false, 1).unwrap();
+        let (_, respond) = translate_begun(request, begun, &context);
+        let Work::Respond(response) = context.respond(respond(result)).work else {
+            unreachable!("a reply needs no handler")
         };
-        let frame = Bytes::from(encoder.encode(result.map(api::Response::Fetch)).chunks.concat());
+        let frame = Bytes::from(response.chunks.concat());
         decode_response::<FetchRequest>(version, frame.slice(4..)).unwrap().1
     }
 

@@ -7,10 +7,10 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{BrokerId, ErrorCode};
 
 use super::error::kafka_error;
-use super::request::{Reply, RequestContext, Translate};
+use super::request::{RequestContext, Translate};
+use crate::api::Failure;
 use crate::api::groups::{self, CoordinatorAt};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
+use crate::frontend::{IncomingRequest, Reply, all_failed, error_codes};
 
 /// The value of `key_type` for names of groups.
 const GROUP: i8 = 0;
@@ -29,7 +29,7 @@ impl Translate for FindCoordinatorRequest {
             let message =
                 "this broker serves no transactions; use a producer without a transactional id";
             let failure = Failure::new(ErrorCode::InvalidRequest, message);
-            let found = keys.into_iter().map(|key| (key, Err(failure.clone()))).collect();
+            let found = all_failed(keys, &failure);
             // librdkafka gives up and shows the message only after an authorization error. Newer versions come from clients
             // that show it only after other errors.
             let error_code = if context.version <= LAST_OF_LIBRDKAFKA {
@@ -40,15 +40,8 @@ impl Translate for FindCoordinatorRequest {
             return context.respond(respond(found, has_list, |_| error_code));
         }
         let names = keys.clone();
-        let request = api::Request::Group(groups::Request::Find(keys));
-        context.begin(request, move |result: Result<groups::Response, Failure>| {
-            let found = match result {
-                Ok(groups::Response::Coordinators(found)) => found,
-                other => {
-                    let failure = other.err().unwrap_or_else(Failure::other_kind);
-                    names.into_iter().map(|name| (name, Err(failure.clone()))).collect()
-                }
-            };
+        context.begin(groups::Find(keys), move |result| {
+            let found = result.unwrap_or_else(|failure| all_failed(names, &failure));
             respond(found, has_list, |code| kafka_error(ApiKey::FindCoordinator, code))
         })
     }
@@ -59,8 +52,7 @@ fn respond(
     has_list: bool,
     error_code: impl Fn(ErrorCode) -> kafka::ErrorCode,
 ) -> Reply<FindCoordinatorResponse> {
-    let failures = found.iter().filter_map(|(_, result)| result.as_ref().err());
-    let error_codes = failures.map(|failure| failure.code).collect();
+    let error_codes = error_codes(&found);
     let coordinator = |(key, result)| coordinator(key, result, &error_code);
     let mut coordinators: Vec<Coordinator> = found.into_iter().map(coordinator).collect();
     if has_list {

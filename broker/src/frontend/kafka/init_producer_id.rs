@@ -5,10 +5,9 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
 use super::error::kafka_error;
-use super::request::{Reply, RequestContext, Translate};
+use super::request::{RequestContext, Translate};
 use crate::api::init_producer::{Request, Response};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
+use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for InitProducerIdRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
@@ -24,8 +23,7 @@ impl Translate for InitProducerIdRequest {
             producer: ProducerId::NONE,
             epoch: ProducerEpoch::NONE,
         };
-        let request = api::Request::InitProducer(request);
-        context.begin(request, |result: Result<Response, Failure>| match result {
+        context.begin(request, |result| match result {
             Ok(Response { producer, epoch }) => {
                 let response = InitProducerIdResponse {
                     producer_id: producer,

@@ -7,10 +7,10 @@ use thalweg_protocol::kafka::list_offsets::{
 use thalweg_protocol::{TimestampMs, TopicId};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
-use super::request::{Reply, RequestContext, Translate};
+use super::request::{RequestContext, Translate};
+use crate::api::Failure;
 use crate::api::list_offsets::{Item, Request, Response};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
+use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::OffsetQuery;
 
 /// The time for a new leader to learn the high watermark. Later responses of the connection wait, too, and clients ask again.
@@ -28,7 +28,6 @@ impl Translate for ListOffsetsRequest {
                 query: query(partition.timestamp),
             }));
         }
-        let request = api::Request::ListOffsets(Request { items });
         let respond = move |result: Result<Response, Failure>| {
             let entries = asked.respond(
                 ApiKey::ListOffsets,
@@ -51,7 +50,7 @@ impl Translate for ListOffsetsRequest {
             Reply::new(entries.error_codes, response)
         };
         let asked_ms = if self.timeout_ms > 0 { self.timeout_ms } else { WAIT_MS_MAX };
-        context.begin(request, respond).within(asked_ms.min(WAIT_MS_MAX))
+        context.begin(Request { items }, respond).within(asked_ms.min(WAIT_MS_MAX))
     }
 }
 

@@ -12,11 +12,11 @@ use super::cluster::{
     CLUSTER_OPERATIONS, TOPIC_OPERATIONS, brokers, cluster_id, controller, operations,
 };
 use super::error::kafka_error;
-use super::request::{Reply, RequestContext, Translate};
+use super::request::{RequestContext, Translate};
+use crate::api::Failure;
 use crate::api::metadata::{Missing, Request, Response};
-use crate::api::{self, Failure};
 use crate::cluster::{self, Endpoint, Image, Partition, Topic};
-use crate::frontend::IncomingRequest;
+use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for MetadataRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
@@ -42,7 +42,7 @@ impl Translate for MetadataRequest {
             Ok(response) => describe(&response, cluster_operations, topic_operations),
             Err(failure) => refuse(&failure),
         };
-        context.begin(api::Request::Metadata(request), respond)
+        context.begin(request, respond)
     }
 }
 

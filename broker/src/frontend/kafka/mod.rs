@@ -3,25 +3,13 @@
 //! Kafka's responses repeat what was asked: the topics and partitions, and the error in every entry. So one function for each
 //! API turns its message into a request for `api`, and into a closure that makes the response from the result.
 //!
-//! To add an API:
+//! Each message implements [`Translate`](request::Translate):
 //!
-//! 1. Implement [`Translate`](request::Translate) for its message, in a file of its own. `context.begin` takes the request and
-//!    the closure; the type of the closure's parameter is the response of `api` that it expects:
-//!
-//!    ```text
-//!    impl Translate for LeaveGroupRequest {
-//!        fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-//!            let request = api::Request::Group(groups::Request::Leave(...));
-//!            context.begin(request, move |result: Result<groups::Response, Failure>| Reply::new(codes, response))
-//!        }
-//!    }
-//!    ```
-//!
-//!    Use `context.respond` if no handler is needed, such as for a feature that the broker lacks. `within` passes the timeout
-//!    of the message on. `exclusive` keeps the next request of the connection waiting; use it if the request changes topics or
-//!    settings.
-//! 2. Add the message to `translator` in `decode.rs`. `ApiVersions` lists every API for which there is a message.
-//! 3. Take error codes from [`kafka_error`](error::kafka_error), the only table of them.
+//! - `context.begin` takes the request for `api` and the closure. Use `context.respond` if no handler is needed, such as for a
+//!   feature that the broker lacks.
+//! - `within` passes the timeout of the message on. `exclusive` keeps the next request of the connection waiting; use it if the
+//!   request changes topics or settings.
+//! - Error codes come from [`kafka_error`](error::kafka_error), the only table of them.
 //!
 //! Advertise the versions with topic ids for all APIs or for none: clients that know an id use it everywhere.
 
@@ -44,7 +32,6 @@ mod list_offsets;
 mod metadata;
 mod offset_for_leader_epoch;
 mod old_produce;
-mod outcome;
 mod produce;
 mod request;
 mod session;

@@ -7,10 +7,9 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
 };
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
-use super::request::{Reply, RequestContext, Translate};
-use crate::api::leader_epoch::{Item, Request, Response};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
+use super::request::{RequestContext, Translate};
+use crate::api::leader_epoch::{Item, Request};
+use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for OffsetForLeaderEpochRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
@@ -24,8 +23,7 @@ impl Translate for OffsetForLeaderEpochRequest {
                 wanted: partition.leader_epoch,
             }));
         }
-        let request = api::Request::LeaderEpoch(Request { items });
-        context.begin(request, move |result: Result<Response, Failure>| {
+        context.begin(Request { items }, move |result| {
             let entries = asked.respond(
                 ApiKey::OffsetForLeaderEpoch,
                 result.map(|response| response.items),

@@ -58,7 +58,7 @@ pub(super) fn refuse(header: &RequestHeader, body: Reader) -> Result<IncomingReq
         software: None,
         timeout: None,
         is_exclusive: false,
-        work: Work::Respond(EncodedResponse::read(vec![UnsupportedVersion], chunks)),
+        work: Work::Respond(EncodedResponse::new(vec![UnsupportedVersion], chunks)),
     })
 }
 

@@ -12,10 +12,10 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::Leaders;
-use super::request::{Reply, RequestContext, Translate};
+use super::request::{RequestContext, Translate};
+use crate::api::Failure;
 use crate::api::produce::{Acks, Idempotence, Item, Request, Response};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
+use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::Accepted;
 
 impl Translate for ProduceRequest {
@@ -57,8 +57,11 @@ impl Translate for ProduceRequest {
                 ProduceResponse { responses: topics, node_endpoints, ..Default::default() };
             Reply::new(error_codes, response)
         };
-        let acks = match self.acks {
-            0 if planted(Defect::RespondWithoutAcks) => Acks::Leader,
+        let mut acks = self.acks;
+        if planted(Defect::RespondWithoutAcks) {
+            acks = if acks == 0 { 1 } else { acks };
+        }
+        let acks = match acks {
             0 => Acks::None,
             1 => Acks::Leader,
             -1 => Acks::All,
@@ -69,7 +72,7 @@ impl Translate for ProduceRequest {
             }
         };
         let request = Request { acks, idempotence: Idempotence::Lenient, items };
-        context.begin(api::Request::Produce(request), respond).within(self.timeout_ms)
+        context.begin(request, respond).within(self.timeout_ms)
     }
 }
 

@@ -4,18 +4,14 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::{Request, response_frame};
 
 use super::damage_log::DamageLog;
 use super::error::report_internal;
-use super::outcome::Outcome;
 use super::session::FetchSession;
-use crate::api::{self, Failure};
+use crate::api::{Call, Failure};
 use crate::cluster::Image;
-use crate::frontend::{
-    EncodedResponse, IncomingRequest, LogSlices, RequestKind, ResponseEncoder, Work,
-};
+use crate::frontend::{EncodedResponse, Exchange, IncomingRequest, Reply, RequestKind, Work};
 
 /// A message that this broker serves.
 pub(super) trait Translate: Request + Sized {
@@ -40,27 +36,6 @@ pub(super) struct RequestContext<'a, R> {
     pub(super) message: PhantomData<fn(R)>,
 }
 
-/// A response message, with what its connection needs to know about it.
-#[derive(Debug)]
-pub(super) struct Reply<T> {
-    message: T,
-    /// The error code of each entry that failed, for the metrics.
-    error_codes: Vec<ErrorCode>,
-    slices: LogSlices,
-}
-
-impl<T> Reply<T> {
-    pub(super) fn new(error_codes: Vec<ErrorCode>, message: T) -> Self {
-        Self { message, error_codes, slices: LogSlices::default() }
-    }
-
-    /// The same response, which contains these slices of the log.
-    #[must_use]
-    pub(super) fn with_slices(self, slices: LogSlices) -> Self {
-        Self { slices, ..self }
-    }
-}
-
 impl<'a> RequestContext<'a, ()> {
     /// The same, for the message `R`.
     pub(super) fn of<R>(self) -> RequestContext<'a, R> {
@@ -78,20 +53,17 @@ impl<'a> RequestContext<'a, ()> {
 }
 
 impl<R: Request> RequestContext<'_, R> {
-    /// Has `request` carried out. `respond` makes the response from its result.
-    pub(super) fn begin<T: Outcome>(
+    /// Has `call` carried out. `respond` makes the response from its result.
+    pub(super) fn begin<C: Call>(
         &self,
-        request: api::Request,
-        respond: impl FnOnce(Result<T, Failure>) -> Reply<R::Response> + Send + 'static,
+        call: C,
+        respond: impl FnOnce(Result<C::Response, Failure>) -> Reply<R::Response> + Send + 'static,
     ) -> IncomingRequest {
         let (version, correlation_id) = (self.version, self.correlation_id);
-        let encode = move |result: Result<api::Response, Failure>| {
-            let result =
-                result.and_then(|response| T::take(response).ok_or_else(Failure::other_kind));
-            let result = result.map_err(report_internal);
-            encode::<R>(version, correlation_id, respond(result))
+        let encode = move |result: Result<C::Response, Failure>| {
+            encode::<R>(version, correlation_id, respond(result.map_err(report_internal)))
         };
-        incoming::<R>(version, Work::Begin(request, ResponseEncoder::Kafka(Box::new(encode))))
+        incoming::<R>(version, Work::Begin(Exchange::new(call, encode), None))
     }
 
     /// Responds without a handler.
@@ -117,8 +89,7 @@ fn encode<R: Request>(
     correlation_id: i32,
     reply: Reply<R::Response>,
 ) -> EncodedResponse {
-    let chunks = response_frame::<R>(version, correlation_id, &reply.message);
-    EncodedResponse::read(reply.error_codes, chunks).with_slices(reply.slices)
+    reply.encode(|message| response_frame::<R>(version, correlation_id, message))
 }
 
 impl IncomingRequest {

@@ -1,20 +1,28 @@
-//! Encodes responses about brokers and replicas.
+//! Translates requests about brokers and replicas.
 
 use std::time::Duration;
 
 use thalweg_protocol::native;
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
 use super::fields::{count, endpoint, split};
+use super::request::{Decoded, RequestContext, Translate};
 use crate::api::describe_replicas::{self, LedPartition};
 use crate::api::{
-    describe_cluster, elect_leaders, rebuild_replicas, remove_broker, stray_replicas,
-    upgrade_cluster, voters,
+    check_cluster, describe_cluster, elect_leaders, rebuild_replicas, remove_broker,
+    stray_replicas, upgrade_cluster, voters,
 };
 use crate::cluster::{CheckResult, Finding};
+use crate::frontend::{Reply, error_codes};
 use crate::partition::FollowerStatus;
 
-pub(super) fn cluster(response: describe_cluster::Response) -> native::DescribeClusterResponse {
+impl Translate for native::DescribeClusterRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(describe_cluster::Request, cluster)
+    }
+}
+
+fn cluster(response: describe_cluster::Response) -> Reply<native::DescribeClusterResponse> {
     let directory = |dir: describe_cluster::DescribedDirectory| native::DescribedDirectory {
         id: dir.id,
         path: dir.path,
@@ -47,7 +55,7 @@ pub(super) fn cluster(response: describe_cluster::Response) -> native::DescribeC
             metadata_version_max: described.broker.metadata_version_max,
         }
     };
-    native::DescribeClusterResponse {
+    let message = native::DescribeClusterResponse {
         cluster: response.image.cluster(),
         controller: response.image.controller(),
         topics: count(response.image.topic_count()),
@@ -61,14 +69,22 @@ pub(super) fn cluster(response: describe_cluster::Response) -> native::DescribeC
         is_current: response.is_current,
         time_ms: Some(response.time.get()),
         brokers: response.brokers.into_iter().map(broker).collect(),
+    };
+    Reply::new(Vec::new(), message)
+}
+
+impl Translate for native::CheckClusterRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(check_cluster::Request { stop: self.stop }, checked)
     }
 }
 
-pub(super) fn checked(result: CheckResult) -> native::CheckClusterResponse {
-    native::CheckClusterResponse {
+fn checked(result: CheckResult) -> Reply<native::CheckClusterResponse> {
+    let message = native::CheckClusterResponse {
         problems: result.problems.into_iter().map(finding).collect(),
         warnings: result.warnings.into_iter().map(finding).collect(),
-    }
+    };
+    Reply::new(Vec::new(), message)
 }
 
 fn finding(finding: Finding) -> native::Finding {
@@ -79,13 +95,20 @@ fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
-pub(super) fn replicas(response: describe_replicas::Response) -> native::DescribeReplicasResponse {
+impl Translate for native::DescribeReplicasRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let Self { names, behind_only } = self;
+        context.read(describe_replicas::Request { names, behind_only }, replicas)
+    }
+}
+
+fn replicas(response: describe_replicas::Response) -> Reply<native::DescribeReplicasResponse> {
     let topics = response.topics.into_iter().map(|(topic, partitions)| native::ReplicatedTopic {
         topic: topic.id,
         name: topic.name.to_string(),
         partitions: partitions.iter().map(led_partition).collect(),
     });
-    native::DescribeReplicasResponse { topics: topics.collect() }
+    Reply::new(Vec::new(), native::DescribeReplicasResponse { topics: topics.collect() })
 }
 
 fn led_partition(led: &LedPartition) -> native::ReplicatedPartition {
@@ -103,7 +126,14 @@ fn led_partition(led: &LedPartition) -> native::ReplicatedPartition {
     }
 }
 
-pub(super) fn strays(response: stray_replicas::Response) -> native::StrayReplicasResponse {
+impl Translate for native::StrayReplicasRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let remove = self.remove.iter().map(|it| TopicPartition::new(it.topic, it.partition));
+        context.change(stray_replicas::Request { remove: remove.collect() }, strays)
+    }
+}
+
+fn strays(response: stray_replicas::Response) -> Reply<native::StrayReplicasResponse> {
     let replica = |stray: stray_replicas::Stray| {
         let (removed, failed) = split(stray.removed);
         native::StrayReplica {
@@ -116,35 +146,60 @@ pub(super) fn strays(response: stray_replicas::Response) -> native::StrayReplica
             error: failed,
         }
     };
-    native::StrayReplicasResponse { replicas: response.replicas.into_iter().map(replica).collect() }
+    let message = native::StrayReplicasResponse {
+        replicas: response.replicas.into_iter().map(replica).collect(),
+    };
+    Reply::new(Vec::new(), message)
 }
 
-pub(super) fn rebuilding(
-    response: &rebuild_replicas::Rebuilding,
-) -> native::RebuildReplicasResponse {
-    let (replicas, without_copy) = (count(response.replicas), count(response.without_copy));
-    native::RebuildReplicasResponse { replicas, without_copy }
+impl Translate for native::RebuildReplicasRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(rebuild_replicas::Request { broker: self.broker }, |response| {
+            let (replicas, without_copy) = (count(response.replicas), count(response.without_copy));
+            Reply::new(Vec::new(), native::RebuildReplicasResponse { replicas, without_copy })
+        })
+    }
 }
 
-pub(super) fn removal(response: remove_broker::Removal) -> native::RemoveBrokerResponse {
+impl Translate for native::RemoveBrokerRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let Self { broker, accept_loss } = self;
+        context.change(remove_broker::Request { broker, accept_loss }, removal)
+    }
+}
+
+fn removal(response: remove_broker::Removal) -> Reply<native::RemoveBrokerResponse> {
     let last_copy = |it: remove_broker::LastCopy| native::LastCopy {
         topic: it.topic,
         partition: it.partition,
         others: it.others,
     };
-    native::RemoveBrokerResponse {
+    let message = native::RemoveBrokerResponse {
         removed: response.removal.is_done,
         replaced: response.removal.replaced,
         not_replaced: response.removal.not_replaced,
         last_copies: response.last_copies.into_iter().map(last_copy).collect(),
+    };
+    Reply::new(Vec::new(), message)
+}
+
+impl Translate for native::UpgradeClusterRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(upgrade_cluster::Request { validate_only: self.validate_only }, |done| {
+            let upgrade_cluster::Upgrade { former_version, version } = done;
+            Reply::new(Vec::new(), native::UpgradeClusterResponse { former_version, version })
+        })
     }
 }
 
-pub(super) const fn upgrade(done: &upgrade_cluster::Upgrade) -> native::UpgradeClusterResponse {
-    native::UpgradeClusterResponse { former_version: done.former_version, version: done.version }
+impl Translate for native::VotersRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let Self { choose, accept_single } = self;
+        context.change(voters::Request { choose, accept_single }, voters)
+    }
 }
 
-pub(super) fn voters(response: voters::Voters) -> native::VotersResponse {
+fn voters(response: voters::Voters) -> Reply<native::VotersResponse> {
     let voter = |it: voters::Voter| {
         let address = it.broker.as_deref().map(|broker| endpoint(broker, &response.listener));
         let (host, port) = address.unwrap_or_default();
@@ -152,15 +207,28 @@ pub(super) fn voters(response: voters::Voters) -> native::VotersResponse {
         native::DescribedVoter { broker: it.id, role, host, port, state }
     };
     let voters = response.brokers.into_iter().map(voter).collect();
-    native::VotersResponse { chosen: response.chosen, voters }
+    Reply::new(Vec::new(), native::VotersResponse { chosen: response.chosen, voters })
 }
 
-pub(super) fn elected(response: elect_leaders::Elected) -> native::ElectLeadersResponse {
+impl Translate for native::ElectLeadersRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let election = |it: native::Election| elect_leaders::Election {
+            partition: TopicPartition::new(it.topic, it.partition),
+            leader: it.leader,
+            unclean: it.unclean,
+        };
+        let elections = self.elections.into_iter().map(election).collect();
+        context.change(elect_leaders::Request { elections }, elected)
+    }
+}
+
+fn elected(response: elect_leaders::Elected) -> Reply<native::ElectLeadersResponse> {
+    let codes = error_codes(&response.items);
     let elected = response.items.into_iter().map(|(at, outcome)| {
         let (elected, failed) = split(outcome);
         let (leader, leader_epoch) = elected.unwrap_or((BrokerId::NONE, LeaderEpoch::UNCHECKED));
         let (topic, partition) = (at.topic, at.partition);
         native::Elected { topic, partition, error: failed, leader, leader_epoch }
     });
-    native::ElectLeadersResponse { elections: elected.collect() }
+    Reply::new(codes, native::ElectLeadersResponse { elections: elected.collect() })
 }

@@ -2,10 +2,51 @@
 
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::frame::{error_frame, response_frame, response_frame_in};
-use thalweg_protocol::native::{self, RequestHeader, ResponseHeader, Wire};
+use thalweg_protocol::native::{self, ResponseHeader, Wire};
 
 use super::fields::error;
 use crate::api::Failure;
+use crate::frontend::{Encode, EncodedResponse, Reply};
+
+/// Whether a request may change something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    Read,
+    Change,
+}
+
+/// Encodes the response `T` of a handler as the message `M`, in the version of its request.
+pub(crate) struct Encoder<T, M> {
+    pub(super) version: u16,
+    pub(super) correlation: u32,
+    pub(super) effect: Effect,
+    pub(super) respond: fn(T) -> Reply<M>,
+}
+
+impl<T: 'static, M: Wire + 'static> Encode<T> for Encoder<T, M> {
+    fn encode(self, result: Result<T, Failure>) -> EncodedResponse {
+        let Self { version, correlation, effect, respond } = self;
+        let reply = match result {
+            Ok(response) => respond(response),
+            Err(failure) => return ErrorEncoder { correlation }.encode(failure),
+        };
+        let header = ResponseHeader::ok(correlation);
+        let encoded = reply.encode(|message| response_frame_in(version, &header, Some(message)));
+        EncodedResponse { may_report_change: effect == Effect::Change, ..encoded }
+    }
+}
+
+/// Encodes an error in place of the response to one request.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ErrorEncoder {
+    pub(crate) correlation: u32,
+}
+
+impl ErrorEncoder {
+    pub(crate) fn encode(self, failure: Failure) -> EncodedResponse {
+        EncodedResponse::new(vec![failure.code], encode_failure(self.correlation, failure))
+    }
+}
 
 /// The response to a request that failed as a whole.
 pub(crate) fn encode_failure(correlation: u32, failure: Failure) -> Chunks {
@@ -15,9 +56,4 @@ pub(crate) fn encode_failure(correlation: u32, failure: Failure) -> Chunks {
 /// The response to a handshake.
 pub(crate) fn encode_handshake(correlation: u32, response: &native::HandshakeResponse) -> Chunks {
     response_frame(&ResponseHeader::ok(correlation), Some(response))
-}
-
-/// The frame of a response, in the version of its request.
-pub(super) fn frame(header: &RequestHeader, body: &impl Wire) -> Chunks {
-    response_frame_in(header.version, &ResponseHeader::ok(header.correlation), Some(body))
 }

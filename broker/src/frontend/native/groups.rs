@@ -1,80 +1,153 @@
-//! Encodes responses about groups.
+//! Translates requests about groups.
 
-use thalweg_protocol::native::{self, ApiError, RequestHeader};
+use thalweg_protocol::native::{self, ApiError, GroupPartitions};
 use thalweg_protocol::{BrokerId, GroupEpoch, PartitionIndex, TopicPartition};
 
+use super::by_topic::by_topic;
 use super::fields::error;
-use super::frames::{encode_failure, frame};
+use super::frames::Effect;
+use super::request::{Decoded, RequestContext, Translate};
 use crate::api::{Failure, groups};
 use crate::coordinator::{
-    AssignedTopic, CommittedOffset, DescribedGroup, DescribedMember, DescribedOffset, GroupKind,
-    GroupState, ListedGroup, Subscription,
+    AssignedTopic, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,
+    DescribedMember, DescribedOffset, FetchOffsets, GroupKind, GroupState, Heartbeat, ListedGroup,
+    Subscription,
 };
-use crate::frontend::native::by_topic::by_topic;
-use crate::frontend::{EncodedResponse, error_codes};
+use crate::frontend::{Encode, Exchange, Reply, error_codes};
 
-/// Encodes the response to the request with this `header`.
-pub(super) fn encode(header: &RequestHeader, response: groups::Response) -> EncodedResponse {
-    let read = EncodedResponse::read;
-    let change = EncodedResponse::change;
-    match response {
-        groups::Response::Coordinators(found) => {
+impl Translate for native::FindCoordinatorRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(groups::Find(self.groups), |found| {
             let codes = error_codes(&found);
             let coordinators = found.into_iter().map(coordinator).collect();
-            read(codes, frame(header, &native::FindCoordinatorResponse { coordinators }))
-        }
-        groups::Response::Heartbeat(answer) => {
+            Reply::new(codes, native::FindCoordinatorResponse { coordinators })
+        })
+    }
+}
+
+impl Translate for native::GroupHeartbeatRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let subscription = self.subscription.map(|it| (it.names, it.pattern.unwrap_or_default()));
+        let (names, pattern) = subscription.unzip();
+        let heartbeat = Heartbeat {
+            group: self.group,
+            member: self.member,
+            instance: self.instance,
+            epoch: self.epoch,
+            session_timeout_ms: self.session_timeout_ms,
+            drain_timeout_ms: self.drain_timeout_ms,
+            names,
+            pattern,
+            assignor: self.assignor,
+            owned: self.owned.map(partitions),
+            // The handler adds the client, which only the connection knows.
+            client: ClientInfo::default(),
+        };
+        context.change(heartbeat, |answer| {
             let topics = |topics: Vec<_>| topics.into_iter().map(assigned).collect();
             let response = native::GroupHeartbeatResponse {
                 epoch: answer.epoch,
                 heartbeat_interval_ms: answer.heartbeat_interval_ms,
                 target: answer.target.map(topics),
             };
-            change(Vec::new(), frame(header, &response))
+            Reply::new(Vec::new(), response)
+        })
+    }
+}
+
+impl Translate for native::CommitOffsetsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let mut items = Vec::new();
+        for topic in self.topics {
+            items.extend(topic.partitions.into_iter().map(|one| CommitItem {
+                partition: TopicPartition::new(topic.topic, one.partition),
+                offset: one.offset,
+                leader_epoch: one.leader_epoch,
+                metadata: one.metadata,
+            }));
         }
-        groups::Response::Committed(items) => {
-            let codes = error_codes(&items);
-            change(codes, frame(header, &native::CommitOffsetsResponse { topics: results(items) }))
-        }
-        // A native request names one group.
-        groups::Response::Offsets(groups) => match groups.into_iter().next() {
-            Some(Err(failure)) => {
-                read(vec![failure.code], encode_failure(header.correlation, failure))
-            }
-            found => {
-                let items = found.and_then(Result::ok).unwrap_or_default();
-                let codes = error_codes(&items);
-                read(codes, frame(header, &native::FetchOffsetsResponse { topics: offsets(items) }))
-            }
-        },
-        groups::Response::Described(described) => {
+        let Self { group, member, epoch, .. } = self;
+        let commit = Commit { group, member, instance: None, epoch, is_strict: true, items };
+        context.change(commit, |items| {
+            Reply::new(
+                error_codes(&items),
+                native::CommitOffsetsResponse { topics: results(items) },
+            )
+        })
+    }
+}
+
+impl Translate for native::FetchOffsetsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let Self { group, member, epoch, topics } = self;
+        let fetch = FetchOffsets { group, member, epoch, partitions: topics.map(partitions) };
+        let encoder = context.encoder(Effect::Read, |items: Vec<_>| {
+            Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })
+        });
+        // The request names one group, whose failure is that of the whole request.
+        let encode = move |groups: Result<Vec<_>, Failure>| {
+            encoder.encode(groups.and_then(|mut groups| groups.pop().unwrap_or(Ok(Vec::new()))))
+        };
+        Decoded::Request(Exchange::new(groups::FetchAllOffsets(vec![fetch]), encode))
+    }
+}
+
+impl Translate for native::DeleteOffsetsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let delete = DeleteOffsets { group: self.group, partitions: partitions(self.topics) };
+        context.change(delete, |items| {
+            Reply::new(
+                error_codes(&items),
+                native::DeleteOffsetsResponse { topics: results(items) },
+            )
+        })
+    }
+}
+
+impl Translate for native::DescribeGroupsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(groups::Describe(self.groups), |described| {
             let codes = error_codes(&described);
             let groups = described.into_iter().map(described_group).collect();
-            read(codes, frame(header, &native::DescribeGroupsResponse { groups }))
-        }
-        groups::Response::Listed(listed, missing) => {
+            Reply::new(codes, native::DescribeGroupsResponse { groups })
+        })
+    }
+}
+
+impl Translate for native::ListGroupsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let states = self.states.into_iter().map(wanted_state).collect();
+        context.read(groups::List(states), |(listed, missing)| {
             let codes = missing.iter().map(|(_, failure)| failure.code).collect();
             let groups = listed.into_iter().map(listed_group).collect();
-            let missing = missing
-                .into_iter()
-                .map(|(shard, failure)| native::MissingShard { shard, error: error(failure) });
-            let missing = missing.collect();
-            read(codes, frame(header, &native::ListGroupsResponse { groups, missing }))
-        }
-        groups::Response::Deleted(groups) => {
+            let shard = |(shard, failure)| native::MissingShard { shard, error: error(failure) };
+            let missing = missing.into_iter().map(shard).collect();
+            Reply::new(codes, native::ListGroupsResponse { groups, missing })
+        })
+    }
+}
+
+impl Translate for native::DeleteGroupsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(groups::Delete(self.groups), |groups| {
             let codes = error_codes(&groups);
             let result = |(group, outcome): (String, Result<(), Failure>)| native::GroupResult {
                 group,
                 error: outcome.err().map(error),
             };
             let groups = groups.into_iter().map(result).collect();
-            change(codes, frame(header, &native::DeleteGroupsResponse { groups }))
-        }
-        groups::Response::OffsetsDeleted(items) => {
-            let codes = error_codes(&items);
-            change(codes, frame(header, &native::DeleteOffsetsResponse { topics: results(items) }))
-        }
+            Reply::new(codes, native::DeleteGroupsResponse { groups })
+        })
     }
+}
+
+/// Flattens the topics, in the order of the request.
+fn partitions(topics: Vec<GroupPartitions>) -> Vec<TopicPartition> {
+    let of_topic = |topic: GroupPartitions| {
+        let at = move |partition: PartitionIndex| TopicPartition::new(topic.topic, partition);
+        topic.partitions.into_iter().map(at)
+    };
+    topics.into_iter().flat_map(of_topic).collect()
 }
 
 fn coordinator(
@@ -142,6 +215,15 @@ const fn kind(kind: GroupKind) -> native::GroupKind {
     match kind {
         GroupKind::Consumer => native::GroupKind::Consumer,
         GroupKind::Classic => native::GroupKind::Classic,
+    }
+}
+
+const fn wanted_state(state: native::GroupState) -> GroupState {
+    match state {
+        native::GroupState::Empty => GroupState::Empty,
+        native::GroupState::Assigning => GroupState::Assigning,
+        native::GroupState::Reconciling => GroupState::Reconciling,
+        native::GroupState::Stable => GroupState::Stable,
     }
 }
 

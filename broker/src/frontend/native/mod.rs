@@ -1,19 +1,23 @@
 //! The native protocol: converts between `thalweg_protocol::native` and `api`.
+//!
+//! Each message implements [`Translate`](request::Translate) in the file of its family, beside the function that makes its
+//! response.
 
 mod by_topic;
 mod cluster;
 mod decode;
-mod encode;
 mod fields;
 mod frames;
 mod groups;
 mod log_ends;
+mod peers;
 mod records;
 mod replicas;
+mod request;
 mod topics;
 
-pub(crate) use decode::{Decoded, decode, decode_request};
-pub(crate) use encode::encode;
-pub(crate) use frames::{encode_failure, encode_handshake};
+pub(crate) use decode::{decode, decode_request};
+pub(crate) use frames::{Encoder, ErrorEncoder, encode_failure, encode_handshake};
 pub(crate) use log_ends::{from_log_ends, to_log_ends};
 pub(crate) use replicas::{from_fetch, from_read, from_synced, to_fetched};
+pub(crate) use request::Decoded;

@@ -1,14 +1,21 @@
-//! Encodes responses about the records of partitions.
+//! Translates requests about the records of partitions.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::native::{self, EpochEnd, LeaderHint};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
+use super::by_topic::by_topic;
 use super::fields::{error, split};
+use super::frames::Effect;
+use super::request::{Decoded, RequestContext, Translate};
 use crate::api::{
-    Failure, Hint, compact_topics, delete_records, fetch, leader_epoch, list_offsets, produce,
+    Failure, Hint, compact_topics, delete_records, fetch, init_producer, leader_epoch,
+    list_offsets, produce,
 };
-use crate::frontend::native::by_topic::by_topic;
+use crate::frontend::{Exchange, Reply, Typed, error_codes};
+use crate::partition::OffsetQuery;
 
 const fn leader(hint: Hint) -> Option<LeaderHint> {
     match hint {
@@ -17,7 +24,29 @@ const fn leader(hint: Hint) -> Option<LeaderHint> {
     }
 }
 
-pub(super) fn produced(response: produce::Response) -> native::ProduceResponse {
+impl Translate for native::ProduceRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let acks = match self.acks {
+            native::Acks::None => produce::Acks::None,
+            native::Acks::Leader => produce::Acks::Leader,
+            native::Acks::All => produce::Acks::All,
+        };
+        let mut items = Vec::new();
+        for topic in self.topics {
+            items.extend(topic.partitions.into_iter().map(|partition| produce::Item {
+                partition: TopicPartition::new(topic.topic, partition.partition),
+                leader_epoch: partition.leader_epoch,
+                records: partition.records,
+            }));
+        }
+        let call = produce::Request { acks, idempotence: produce::Idempotence::Strict, items };
+        let encoder = context.encoder(Effect::Change, produced);
+        Decoded::Request(Exchange::Produce(Typed::new(call, encoder)))
+    }
+}
+
+fn produced(response: produce::Response) -> Reply<native::ProduceResponse> {
+    let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
         |at, outcome| match outcome {
@@ -40,10 +69,41 @@ pub(super) fn produced(response: produce::Response) -> native::ProduceResponse {
         },
         |topic, partitions| native::ProducedTopic { topic, partitions },
     );
-    native::ProduceResponse { topics }
+    Reply::new(codes, native::ProduceResponse { topics })
 }
 
-pub(super) fn fetched(response: fetch::Response) -> native::FetchResponse {
+impl Translate for native::FetchRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let mut items = Vec::new();
+        for topic in self.topics {
+            items.extend(topic.partitions.into_iter().map(|partition| fetch::Item {
+                partition: TopicPartition::new(topic.topic, partition.partition),
+                leader_epoch: partition.leader_epoch,
+                last_epoch: partition.last_epoch,
+                offset: partition.offset,
+                bytes_max: size(partition.bytes_max),
+            }));
+        }
+        let call = fetch::Request {
+            wait_max: Duration::from_millis(u64::from(self.wait_ms_max)),
+            bytes_min: size(self.bytes_min),
+            bytes_max: size(self.bytes_max),
+            items,
+        };
+        let encoder = context.encoder(Effect::Read, fetched);
+        Decoded::Request(Exchange::Fetch(Typed::new(call, encoder)))
+    }
+}
+
+/// Converts a size in bytes. A size beyond `usize` means no limit.
+fn size(bytes: u32) -> usize {
+    usize::try_from(bytes).unwrap_or(usize::MAX)
+}
+
+fn fetched(response: fetch::Response) -> Reply<native::FetchResponse> {
+    let fetched = response.items.iter().filter_map(|(_, result)| result.as_ref().ok());
+    let slices = fetched.map(|fetched| (fetched.bytes(), fetched.pin())).collect();
+    let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
         |at, outcome| match outcome {
@@ -61,7 +121,7 @@ pub(super) fn fetched(response: fetch::Response) -> native::FetchResponse {
         },
         |topic, partitions| native::FetchedTopic { topic, partitions },
     );
-    native::FetchResponse { topics }
+    Reply::new(codes, native::FetchResponse { topics }).with_slices(slices)
 }
 
 fn fetch_failed(at: TopicPartition, failure: Failure) -> native::FetchedPartition {
@@ -87,7 +147,28 @@ fn fetch_failed(at: TopicPartition, failure: Failure) -> native::FetchedPartitio
     }
 }
 
-pub(super) fn listed(response: list_offsets::Response) -> native::ListOffsetsResponse {
+impl Translate for native::ListOffsetsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let query = |query| match query {
+            native::OffsetQuery::Earliest => OffsetQuery::Earliest,
+            native::OffsetQuery::Latest => OffsetQuery::Latest,
+            native::OffsetQuery::MaxTimestamp => OffsetQuery::MaxTimestamp,
+            native::OffsetQuery::AtOrAfter(time) => OffsetQuery::AtOrAfter(time),
+        };
+        let mut items = Vec::new();
+        for topic in self.topics {
+            items.extend(topic.partitions.into_iter().map(|partition| list_offsets::Item {
+                partition: TopicPartition::new(topic.topic, partition.partition),
+                leader_epoch: partition.leader_epoch,
+                query: query(partition.query),
+            }));
+        }
+        context.read(list_offsets::Request { items }, listed)
+    }
+}
+
+fn listed(response: list_offsets::Response) -> Reply<native::ListOffsetsResponse> {
+    let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
         |at, outcome| {
@@ -102,10 +183,25 @@ pub(super) fn listed(response: list_offsets::Response) -> native::ListOffsetsRes
         },
         |topic, partitions| native::ListedTopic { topic, partitions },
     );
-    native::ListOffsetsResponse { topics }
+    Reply::new(codes, native::ListOffsetsResponse { topics })
 }
 
-pub(super) fn epoch_ends(response: leader_epoch::Response) -> native::LeaderEpochResponse {
+impl Translate for native::LeaderEpochRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let mut items = Vec::new();
+        for topic in self.topics {
+            items.extend(topic.partitions.into_iter().map(|partition| leader_epoch::Item {
+                partition: TopicPartition::new(topic.topic, partition.partition),
+                leader_epoch: partition.leader_epoch,
+                wanted: partition.wanted,
+            }));
+        }
+        context.read(leader_epoch::Request { items }, epoch_ends)
+    }
+}
+
+fn epoch_ends(response: leader_epoch::Response) -> Reply<native::LeaderEpochResponse> {
+    let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
         |at, outcome| {
@@ -118,10 +214,24 @@ pub(super) fn epoch_ends(response: leader_epoch::Response) -> native::LeaderEpoc
         },
         |topic, partitions| native::TopicEpochEnds { topic, partitions },
     );
-    native::LeaderEpochResponse { topics }
+    Reply::new(codes, native::LeaderEpochResponse { topics })
 }
 
-pub(super) fn deleted(response: delete_records::Response) -> native::DeleteRecordsResponse {
+impl Translate for native::DeleteRecordsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let mut items = Vec::new();
+        for topic in self.topics {
+            items.extend(topic.partitions.into_iter().map(|partition| delete_records::Item {
+                partition: TopicPartition::new(topic.topic, partition.partition),
+                before: (partition.before != Offset::NONE).then_some(partition.before),
+            }));
+        }
+        context.change(delete_records::Request { items }, deleted)
+    }
+}
+
+fn deleted(response: delete_records::Response) -> Reply<native::DeleteRecordsResponse> {
+    let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
         |at, outcome| {
@@ -134,10 +244,23 @@ pub(super) fn deleted(response: delete_records::Response) -> native::DeleteRecor
         },
         |topic, partitions| native::DeletedRecordsTopic { topic, partitions },
     );
-    native::DeleteRecordsResponse { topics }
+    Reply::new(codes, native::DeleteRecordsResponse { topics })
 }
 
-pub(super) fn compacted(response: compact_topics::Response) -> native::CompactTopicsResponse {
+impl Translate for native::CompactTopicsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let mut items = Vec::new();
+        for native::CompactTopic { topic, partitions } in self.topics {
+            items.extend(
+                partitions.into_iter().map(|partition| TopicPartition::new(topic, partition)),
+            );
+        }
+        context.change(compact_topics::Request { items, run: self.run }, compacted)
+    }
+}
+
+fn compacted(response: compact_topics::Response) -> Reply<native::CompactTopicsResponse> {
+    let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
         |at, outcome| {
@@ -161,5 +284,15 @@ pub(super) fn compacted(response: compact_topics::Response) -> native::CompactTo
         },
         |topic, partitions| native::CompactedTopic { topic, partitions },
     );
-    native::CompactTopicsResponse { topics }
+    Reply::new(codes, native::CompactTopicsResponse { topics })
+}
+
+impl Translate for native::InitProducerRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let Self { transactional_id, producer, epoch } = self;
+        context.change(init_producer::Request { transactional_id, producer, epoch }, |response| {
+            let init_producer::Response { producer, epoch } = response;
+            Reply::new(Vec::new(), native::InitProducerResponse { producer, epoch })
+        })
+    }
 }

@@ -1,4 +1,4 @@
-//! Encodes responses about topics.
+//! Translates requests about topics.
 
 use std::sync::Arc;
 
@@ -6,11 +6,29 @@ use thalweg_protocol::native;
 use thalweg_protocol::{Offset, TopicId};
 
 use super::fields::{endpoint, error, split};
+use super::request::{Decoded, RequestContext, Translate};
 use crate::api::{Failure, describe_topics, metadata, topics};
-use crate::cluster::{CreatedTopic, Partition, Topic};
+use crate::cluster::{CreatedTopic, NewTopic, Partition, Topic, TopicChange, TopicSelector};
 use crate::config::{DescribedSetting, SettingSource};
+use crate::frontend::{Reply, error_codes};
 
-pub(super) fn created(response: topics::Created) -> native::CreateTopicsResponse {
+impl Translate for native::CreateTopicsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let topic = |topic: native::NewTopic| NewTopic {
+            name: topic.name,
+            partitions: (topic.partitions != -1).then_some(topic.partitions),
+            replication_factor: (topic.replication_factor != -1)
+                .then_some(topic.replication_factor),
+            configs: topic.configs.into_iter().map(|entry| (entry.key, entry.value)).collect(),
+            ..NewTopic::default()
+        };
+        let topics = self.topics.into_iter().map(topic).collect();
+        context.change(topics::Create { topics, validate_only: self.validate_only }, created)
+    }
+}
+
+fn created(response: topics::Created) -> Reply<native::CreateTopicsResponse> {
+    let codes = error_codes(&response.topics);
     let topic = |(name, outcome): (String, Result<CreatedTopic, Failure>)| {
         let (topic, failed) = split(outcome);
         native::CreatedTopic {
@@ -21,25 +39,53 @@ pub(super) fn created(response: topics::Created) -> native::CreateTopicsResponse
             replication_factor: topic.as_ref().map_or(-1, |topic| topic.replication_factor),
         }
     };
-    native::CreateTopicsResponse { topics: response.topics.into_iter().map(topic).collect() }
+    let message =
+        native::CreateTopicsResponse { topics: response.topics.into_iter().map(topic).collect() };
+    Reply::new(codes, message)
 }
 
-pub(super) fn removed(response: topics::Deleted) -> Vec<native::TopicResult> {
-    let topic = |(topic, outcome): (topics::DeletedTopic, Result<(), Failure>)| {
-        native::TopicResult { name: topic.name, error: outcome.err().map(error) }
-    };
-    response.topics.into_iter().map(topic).collect()
+impl Translate for native::DeleteTopicsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let topics = self.names.into_iter().map(|name| TopicSelector::Name { name }).collect();
+        context.change(topics::Delete { topics }, |response| {
+            let codes = error_codes(&response.topics);
+            let topics =
+                response.topics.into_iter().map(|(topic, outcome)| result(topic.name, outcome));
+            Reply::new(codes, native::DeleteTopicsResponse { topics: topics.collect() })
+        })
+    }
 }
 
-pub(super) fn outcomes(response: topics::Outcomes) -> Vec<native::TopicResult> {
-    let topic = |(name, outcome): (String, Result<(), Failure>)| native::TopicResult {
-        name,
-        error: outcome.err().map(error),
-    };
-    response.topics.into_iter().map(topic).collect()
+impl Translate for native::AlterTopicsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let topic = |topic: native::AlterTopic| TopicChange {
+            name: topic.name,
+            partitions: topic.partitions,
+            replication_factor: topic.replication_factor,
+            configs: topic.configs.into_iter().map(|it| (it.key, it.value.into())).collect(),
+            ..TopicChange::default()
+        };
+        let topics = self.topics.into_iter().map(topic).collect();
+        context.change(topics::Alter { topics, validate_only: self.validate_only }, |response| {
+            let codes = error_codes(&response.topics);
+            let topics = response.topics.into_iter().map(|(name, outcome)| result(name, outcome));
+            Reply::new(codes, native::AlterTopicsResponse { topics: topics.collect() })
+        })
+    }
 }
 
-pub(super) fn from_metadata(response: metadata::Response) -> native::MetadataResponse {
+fn result(name: String, outcome: Result<(), Failure>) -> native::TopicResult {
+    native::TopicResult { name, error: outcome.err().map(error) }
+}
+
+impl Translate for native::MetadataRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        let Self { names, ids } = self;
+        context.read(metadata::Request { names, ids, creates_missing: false }, from_metadata)
+    }
+}
+
+fn from_metadata(response: metadata::Response) -> Reply<native::MetadataResponse> {
     let brokers = response.image.live_brokers().map(|broker| {
         let (host, port) = endpoint(broker, &response.listener);
         native::BrokerEndpoint {
@@ -68,12 +114,13 @@ pub(super) fn from_metadata(response: metadata::Response) -> native::MetadataRes
             partitioning: native::KeyPartitioning::Murmur2Modulo,
         },
     };
-    native::MetadataResponse {
+    let message = native::MetadataResponse {
         cluster: response.image.cluster(),
         controller: response.image.controller(),
         brokers: brokers.collect(),
         topics: response.topics.into_iter().map(topic).collect(),
-    }
+    };
+    Reply::new(Vec::new(), message)
 }
 
 fn partition(partition: &Partition) -> native::PartitionMetadata {
@@ -87,7 +134,13 @@ fn partition(partition: &Partition) -> native::PartitionMetadata {
     }
 }
 
-pub(super) fn described(response: describe_topics::Response) -> native::DescribeTopicsResponse {
+impl Translate for native::DescribeTopicsRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(describe_topics::Request { names: self.names }, described)
+    }
+}
+
+fn described(response: describe_topics::Response) -> Reply<native::DescribeTopicsResponse> {
     let topic = |topic: Result<describe_topics::Description, metadata::Missing>| match topic {
         Ok(description) => native::DescribedTopic {
             error: None,
@@ -106,7 +159,9 @@ pub(super) fn described(response: describe_topics::Response) -> native::Describe
             configs: Vec::new(),
         },
     };
-    native::DescribeTopicsResponse { topics: response.topics.into_iter().map(topic).collect() }
+    let message =
+        native::DescribeTopicsResponse { topics: response.topics.into_iter().map(topic).collect() };
+    Reply::new(Vec::new(), message)
 }
 
 fn described_partition(

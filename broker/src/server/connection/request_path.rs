@@ -9,14 +9,14 @@ use bytes::Bytes;
 use thalweg_protocol::ErrorCode;
 
 use super::Connection;
-use crate::api::groups::ClassicRequest;
-use crate::api::{Context, Failure, Request, Response, Started};
-use crate::frontend::Work;
+use crate::api::Context;
+use crate::frontend::native::ErrorEncoder;
+use crate::frontend::{EncodedResponse, Progress, Work};
 use crate::metrics::Phase;
 use crate::server::closed::Closed;
-use crate::server::pending::{BlockingRequest, OpenRequest};
+use crate::server::pending::OpenRequest;
 use crate::server::request_timer::RequestTimer;
-use crate::server::response_memory::{encode_within, take_memory};
+use crate::server::response_memory::fit_within;
 use crate::server::response_order::RequestSequence;
 use crate::server::send_queue::UnsentResponse;
 
@@ -30,71 +30,62 @@ impl Connection {
         }
         let kind = incoming.kind.map(|kind| self.requests.of(kind));
         let in_flight = self.metrics.request();
-        let timer =
+        let mut timer =
             RequestTimer::new(kind.map(Arc::clone), in_flight, self.arrived, self.clock.now());
         let is_exclusive = incoming.is_exclusive;
         match incoming.work {
-            Work::Begin(request, encoder) => {
+            Work::Begin(mut exchange, errors) => {
                 let context = Context {
                     timeout: self.limits.request_timeout(incoming.timeout),
                     listener: Arc::clone(&self.listener),
                     client: Arc::clone(&self.client),
                     early_end: self.early_end.clone(),
                 };
-                let awaits_rebalance = matches!(
-                    request,
-                    Request::Classic(ClassicRequest::Join(_) | ClassicRequest::Sync(_))
-                );
-                let started = self.service.begin(request, context);
-                let request = OpenRequest { encoder, timer, bytes, is_exclusive, awaits_rebalance };
-                self.proceed(request, started)
+                let awaits_rebalance = exchange.steps().awaits_rebalance();
+                let progress = exchange.steps().begin(&self.service, context);
+                let request =
+                    OpenRequest { exchange, errors, timer, bytes, is_exclusive, awaits_rebalance };
+                self.proceed(request, progress)
             }
-            Work::Refuse(failure, encoder) => {
+            Work::Refuse(failure, errors) => {
                 tracing::debug!(client = %self.peer, %failure, "request refused");
                 if failure.code == ErrorCode::MalformedRequest {
                     self.metrics.malformed(self.codec.frontend().label());
                 }
                 let sequence = self.order.begin();
-                let request =
-                    OpenRequest { encoder, timer, bytes, is_exclusive, awaits_rebalance: false };
-                self.respond(sequence, request, Err(failure))
+                timer.enter(Phase::Sending, self.clock.now());
+                self.send(sequence, errors.encode(failure), Some(errors), timer)
             }
             Work::Respond(response) => {
-                let memory = take_memory(&self.limits.memory.responses, &response)
-                    .map_err(|failure| Closed::NoMemory(failure.message))?;
                 let sequence = self.order.begin();
-                self.send(sequence, UnsentResponse { response, timer, memory });
-                Ok(())
+                self.send(sequence, response, None, timer)
             }
         }
     }
 
-    pub(super) fn unblock(&mut self, started: Started) -> Result<(), Closed> {
-        let Some(BlockingRequest { request, .. }) = self.blocking.take() else { return Ok(()) };
+    pub(super) fn unblock(&mut self, progress: Progress) -> Result<(), Closed> {
+        let Some(request) = self.blocking.take() else { return Ok(()) };
         self.memory.release();
         self.inactivity.reset();
-        self.proceed(request, started)
+        self.proceed(request, progress)
     }
 
-    fn proceed(&mut self, mut request: OpenRequest, started: Started) -> Result<(), Closed> {
-        match started {
-            Started::Ready(result) => {
+    fn proceed(&mut self, mut request: OpenRequest, progress: Progress) -> Result<(), Closed> {
+        match progress {
+            Progress::Ready => {
                 let sequence = self.order.begin();
-                self.respond(sequence, request, result)?;
+                self.respond(sequence, request)?;
             }
-            Started::Pending(response) => {
+            Progress::Pending => {
                 request.timer.enter(Phase::Waiting, self.clock.now());
                 if request.is_exclusive {
-                    let started = Box::pin(async { Started::Ready(response.await) });
-                    self.blocking = Some(BlockingRequest { request, started });
+                    self.blocking = Some(request);
                 } else {
-                    self.pending.push(self.order.begin(), request, response);
+                    self.pending.push(self.order.begin(), request);
                 }
             }
-            Started::Blocking(started) => {
-                self.blocking = Some(BlockingRequest { request, started });
-            }
-            Started::NoResponse(result) => {
+            Progress::Blocking => self.blocking = Some(request),
+            Progress::NoResponse(result) => {
                 let code = result.as_ref().err().map(|failure| failure.code);
                 request.timer.responded(code.as_slice());
                 request.timer.end(self.clock.now());
@@ -108,19 +99,23 @@ impl Connection {
         &mut self,
         sequence: RequestSequence,
         request: OpenRequest,
-        result: Result<Response, Failure>,
     ) -> Result<(), Closed> {
-        let OpenRequest { encoder, mut timer, .. } = request;
+        let OpenRequest { mut exchange, errors, mut timer, .. } = request;
         timer.enter(Phase::Sending, self.clock.now());
-        let (response, memory) = encode_within(&self.limits.memory.responses, encoder, result)?;
-        self.send(sequence, UnsentResponse { response, timer, memory });
-        Ok(())
+        self.send(sequence, exchange.steps().encode(), errors, timer)
     }
 
-    /// Queues a response, once the protocol allows that.
-    fn send(&mut self, sequence: RequestSequence, mut response: UnsentResponse) {
-        response.timer.responded(&response.response.error_codes);
-        self.order.complete(sequence, response);
+    /// Takes the memory for a response, and queues it once the protocol allows that.
+    fn send(
+        &mut self,
+        sequence: RequestSequence,
+        response: EncodedResponse,
+        errors: Option<ErrorEncoder>,
+        mut timer: RequestTimer,
+    ) -> Result<(), Closed> {
+        let (response, memory) = fit_within(&self.limits.memory.responses, response, errors)?;
+        timer.responded(&response.error_codes);
+        self.order.complete(sequence, UnsentResponse { response, timer, memory });
         while let Some(next) = self.order.next() {
             self.unsent.push(next);
         }
@@ -130,5 +125,6 @@ impl Connection {
             // Later requests get another token: they do not delay this response.
             std::mem::take(early_end).cancel();
         }
+        Ok(())
     }
 }

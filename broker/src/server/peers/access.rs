@@ -9,7 +9,7 @@ use tokio::sync::{SetOnce, watch};
 use super::hello::PeerIdentity;
 use super::secret::ClusterSecret;
 use crate::api::Service;
-use crate::api::peers::{CallServer, ReplicaServer};
+use crate::api::peers::{CallServer, ReplicaServer, Session};
 use crate::cluster::Image;
 use crate::metrics::ConnectionMetrics;
 use crate::server::limits::Limits;
@@ -190,9 +190,9 @@ impl BrokerAccess {
 
 impl Accepted {
     pub(super) fn serve(&self, caller: PeerIdentity) -> Service {
-        match &self.server {
-            PeerServer::Calls(server) => Service::Calls(server.connected(caller.incarnation)),
-            PeerServer::Replicas(server) => Service::Replicas(server.connected(caller.broker)),
-        }
+        Service::Broker(match &self.server {
+            PeerServer::Calls(server) => Session::Calls(server.connected(caller.incarnation)),
+            PeerServer::Replicas(server) => Session::Replicas(server.connected(caller.broker)),
+        })
     }
 }

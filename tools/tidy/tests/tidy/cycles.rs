@@ -7,25 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::imports::imports;
 use crate::source::Source;
 
-/// The cycles that are allowed, each with its number of files and one of them. The list may only shrink.
-const KNOWN: &[(&str, usize)] = &[
-    // `Response` names the response of each API, and the handlers that may wait return a `Response`.
-    ("broker/src/api/response.rs", 6),
-];
-
 type Files<'a> = BTreeSet<&'a str>;
 
-/// Finds cycles that are not known, and known ones that have changed.
+/// Describes each cycle.
 pub(crate) fn new_cycles(files: &[Source]) -> Vec<String> {
-    let found = cycles(files);
-    let is = |cycle: &Files<'_>, (file, count): &(&str, usize)| {
-        cycle.contains(file) && cycle.len() == *count
-    };
-    let new = found.iter().filter(|cycle| !KNOWN.iter().any(|known| is(cycle, known)));
-    let gone = KNOWN.iter().filter(|known| !found.iter().any(|cycle| is(cycle, known)));
-    new.map(|cycle| format!("these {} files import each other: {cycle:?}", cycle.len()))
-        .chain(gone.map(|(file, count)| format!("{file} is no longer in a cycle of {count} files")))
-        .collect()
+    let describe =
+        |cycle: &Files<'_>| format!("these {} files import each other: {cycle:?}", cycle.len());
+    cycles(files).iter().map(describe).collect()
 }
 
 fn cycles(files: &[Source]) -> BTreeSet<Files<'_>> {

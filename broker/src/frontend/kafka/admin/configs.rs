@@ -16,13 +16,13 @@ use thalweg_protocol::{BrokerId, ErrorCode};
 
 use super::entries::{Entries, check_distinct};
 use super::settings;
+use crate::api::Failure;
 use crate::api::describe_configs::{Request, Resource, Response, Settings};
 use crate::api::topics::{Alter, Outcomes};
-use crate::api::{self, Failure};
 use crate::cluster::{SettingChange, TopicChange};
 use crate::frontend::kafka::error::error_code;
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
-use crate::frontend::{IncomingRequest, error_codes};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply, error_codes};
 
 /// The types of resources on the wire.
 const TOPIC: i8 = 2;
@@ -54,7 +54,7 @@ impl Translate for DescribeConfigsRequest {
             }
             Reply::new(error_codes, DescribeConfigsResponse { results, ..Default::default() })
         };
-        context.begin(api::Request::DescribeConfigs(Request { resources }), respond)
+        context.begin(Request { resources }, respond)
     }
 }
 
@@ -195,6 +195,6 @@ fn alter<R: kafka::Request>(
         };
         Reply::new(error_codes, response(results.into_iter().map(result).collect()))
     };
-    let request = api::Request::AlterTopics(Alter { topics, validate_only });
+    let request = Alter { topics, validate_only };
     context.begin(request, respond).exclusive()
 }

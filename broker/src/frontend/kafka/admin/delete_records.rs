@@ -6,11 +6,11 @@ use thalweg_protocol::kafka::delete_records::{
 };
 use thalweg_protocol::{Offset, TopicId};
 
+use crate::api::Failure;
 use crate::api::delete_records::{Item, Request, Response};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
 use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions};
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for DeleteRecordsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
@@ -44,7 +44,6 @@ impl Translate for DeleteRecordsRequest {
             let response = DeleteRecordsResponse { topics: entries.topics, ..Default::default() };
             Reply::new(entries.error_codes, response)
         };
-        let request = api::Request::DeleteRecords(Request { items });
-        context.begin(request, respond).within(self.timeout_ms)
+        context.begin(Request { items }, respond).within(self.timeout_ms)
     }
 }

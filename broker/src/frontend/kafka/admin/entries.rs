@@ -36,8 +36,9 @@ impl<K> Entries<K> {
         results: Result<impl IntoIterator<Item = Result<T, Failure>>, Failure>,
     ) -> Vec<(K, Result<T, Failure>)> {
         let mut results = results.map(IntoIterator::into_iter);
+        let missing = || Failure::new(ErrorCode::Internal, "the handler has skipped an entry");
         let mut next = || match &mut results {
-            Ok(results) => results.next().unwrap_or_else(|| Err(Failure::other_kind())),
+            Ok(results) => results.next().unwrap_or_else(|| Err(missing())),
             Err(failure) => Err(failure.clone()),
         };
         self.0.into_iter().map(|(key, entry)| (key, entry.and_then(|()| next()))).collect()

@@ -6,18 +6,16 @@ use thalweg_protocol::kafka::describe_log_dirs::{
 };
 
 use crate::api::log_dirs::{LogDir, Replica, Request, Response};
-use crate::api::{self, Failure};
-use crate::frontend::IncomingRequest;
 use crate::frontend::kafka::error::{error_code, kafka_error};
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for DescribeLogDirsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let topics = self.topics.map(|topics| {
             topics.into_iter().map(|topic| (topic.topic, topic.partitions)).collect()
         });
-        let request = api::Request::LogDirs(Request { topics });
-        context.begin(request, |result: Result<Response, Failure>| match result {
+        context.begin(Request { topics }, |result| match result {
             Ok(Response { directories }) => {
                 let failures = directories.iter().filter_map(|it| it.replicas.as_ref().err());
                 let error_codes = failures.map(|failure| failure.code).collect();

@@ -8,8 +8,8 @@ use thalweg_protocol::kafka::sasl_authenticate::{
 };
 use thalweg_protocol::kafka::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 
-use crate::frontend::IncomingRequest;
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 const NO_AUTHENTICATION: &str =
     "this broker asks for no authentication: set security.protocol=PLAINTEXT";

@@ -18,14 +18,14 @@ use thalweg_protocol::{ErrorCode, TopicId};
 
 use super::entries::{Entries, check_distinct};
 use super::settings;
+use crate::api::Failure;
 use crate::api::describe_configs::topic_settings;
 use crate::api::topics::{Alter, Create, Created, Delete, Deleted, DeletedTopic, Outcomes};
-use crate::api::{self, Failure};
 use crate::cluster::{self, NewTopic, TopicChange, TopicSelector};
 use crate::config::BrokerConfig;
 use crate::frontend::kafka::error::{error_code, kafka_error};
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
-use crate::frontend::{IncomingRequest, error_codes};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply, all_failed, error_codes};
 
 /// Kafka Connect asks for three replicas of its topics, unless these settings say otherwise.
 const ADVICE_FOR_CONNECT: &str = "Kafka Connect takes the broker's default if config.storage.replication.factor, \
@@ -50,7 +50,6 @@ impl Translate for CreateTopicsRequest {
             let topics = topics.into_iter().map(refused).collect();
             Reply::new(error_codes, CreateTopicsResponse { topics, ..Default::default() })
         };
-        let request = api::Request::CreateTopics(request);
         context.begin(request, respond).within(self.timeout_ms).exclusive()
     }
 }
@@ -118,16 +117,12 @@ impl Translate for DeleteTopicsRequest {
             if context.version >= FIRST_WITH_IDS { topics.collect() } else { names.collect() };
         let asked: Vec<DeletedTopic> = topics.iter().map(DeletedTopic::named_by).collect();
         let respond = move |result: Result<Deleted, Failure>| {
-            let all_failed = |failure: Failure| {
-                asked.into_iter().map(|topic| (topic, Err(failure.clone()))).collect()
-            };
-            let topics = result.map_or_else(all_failed, |deleted| deleted.topics);
+            let topics = result.map_or_else(|failure| all_failed(asked, &failure), |it| it.topics);
             let error_codes = error_codes(&topics);
             let responses = topics.into_iter().map(deleted_topic).collect();
             Reply::new(error_codes, DeleteTopicsResponse { responses, ..Default::default() })
         };
-        let request = api::Request::DeleteTopics(Delete { topics });
-        context.begin(request, respond).within(self.timeout_ms).exclusive()
+        context.begin(Delete { topics }, respond).within(self.timeout_ms).exclusive()
     }
 }
 
@@ -164,8 +159,7 @@ impl Translate for CreatePartitionsRequest {
             let results = results.into_iter().map(result).collect();
             Reply::new(error_codes, CreatePartitionsResponse { results, ..Default::default() })
         };
-        let request =
-            api::Request::AlterTopics(Alter { topics, validate_only: self.validate_only });
+        let request = Alter { topics, validate_only: self.validate_only };
         context.begin(request, respond).within(self.timeout_ms).exclusive()
     }
 }

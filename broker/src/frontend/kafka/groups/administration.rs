@@ -15,15 +15,12 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, GroupEpoch};
 
 use super::consumer::kafka_assignor;
-use crate::api::{self, Failure, groups};
+use crate::api::{Failure, groups};
 use crate::coordinator::{self, AssignedTopic, DescribedMember, GroupKind, GroupState};
-use crate::frontend::IncomingRequest;
 use crate::frontend::kafka::cluster::operations;
 use crate::frontend::kafka::error::{error_code, kafka_error};
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
-
-/// The name of a group, and its description.
-type Described = (String, Result<coordinator::DescribedGroup, Failure>);
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply, all_failed, error_codes};
 
 /// A bit for each operation on a group: read, delete, describe.
 const GROUP_OPERATIONS: i32 = 0b1_0100_1000;
@@ -36,9 +33,8 @@ impl Translate for DescribeGroupsRequest {
         let version = context.version;
         let allowed = operations(self.include_authorized_operations, GROUP_OPERATIONS);
         let names = self.groups.clone();
-        let request = api::Request::Group(groups::Request::Describe(self.groups));
-        context.begin(request, move |result| {
-            let described = described(names, result);
+        context.begin(groups::Describe(self.groups), move |result| {
+            let described = result.unwrap_or_else(|failure| all_failed(names, &failure));
             let codes = error_codes(&described);
             let group = |(name, group)| describe(version, name, group, allowed);
             let groups = described.into_iter().map(group).collect();
@@ -109,9 +105,8 @@ impl Translate for ConsumerGroupDescribeRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let allowed = operations(self.include_authorized_operations, GROUP_OPERATIONS);
         let names = self.group_ids.clone();
-        let request = api::Request::Group(groups::Request::Describe(self.group_ids));
-        context.begin(request, move |result| {
-            let mut described = described(names, result);
+        context.begin(groups::Describe(self.group_ids), move |result| {
+            let mut described = result.unwrap_or_else(|failure| all_failed(names, &failure));
             for (name, group) in &mut described {
                 if group.as_ref().is_ok_and(|it| !is_consumer_group(it.kind, it.epoch)) {
                     let message = format!("group {name:?} is not a consumer group");
@@ -187,13 +182,12 @@ fn assignment(topics: Vec<AssignedTopic>) -> Assignment {
 impl Translate for ListGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let (states, types) = (self.states_filter, self.types_filter);
-        let request = api::Request::Group(groups::Request::List(Vec::new()));
-        context.begin(request, move |result: Result<groups::Response, Failure>| {
+        context.begin(groups::List(Vec::new()), move |result| {
             let (groups, missing) = match result {
-                Ok(groups::Response::Listed(groups, missing)) => {
+                Ok((groups, missing)) => {
                     (groups, missing.into_iter().map(|(_, failure)| failure.code).collect())
                 }
-                other => (Vec::new(), vec![other.err().unwrap_or_else(Failure::other_kind).code]),
+                Err(failure) => (Vec::new(), vec![failure.code]),
             };
             let fits = |filter: &[String], value: &str| {
                 filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(value))
@@ -239,14 +233,9 @@ const fn state(kind: GroupKind, state: GroupState) -> &'static str {
 impl Translate for DeleteGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let names = self.groups_names.clone();
-        let request = api::Request::Group(groups::Request::Delete(self.groups_names));
-        context.begin(request, move |result: Result<groups::Response, Failure>| {
-            let deleted = match result {
-                Ok(groups::Response::Deleted(deleted)) => deleted,
-                other => all_failed(names, &other.err().unwrap_or_else(Failure::other_kind)),
-            };
-            let failures = deleted.iter().filter_map(|(_, group)| group.as_ref().err());
-            let codes = failures.map(|failure| failure.code).collect();
+        context.begin(groups::Delete(self.groups_names), move |result| {
+            let deleted = result.unwrap_or_else(|failure| all_failed(names, &failure));
+            let codes = error_codes(&deleted);
             let result = |(group_id, group): (String, Result<(), Failure>)| DeletedGroup {
                 group_id,
                 error_code: error_code(ApiKey::DeleteGroups, &group),
@@ -255,22 +244,4 @@ impl Translate for DeleteGroupsRequest {
             Reply::new(codes, DeleteGroupsResponse { results, ..Default::default() })
         })
     }
-}
-
-/// The same failure for each group.
-/// The described groups, or the same failure for each of them.
-fn described(names: Vec<String>, result: Result<groups::Response, Failure>) -> Vec<Described> {
-    match result {
-        Ok(groups::Response::Described(described)) => described,
-        other => all_failed(names, &other.err().unwrap_or_else(Failure::other_kind)),
-    }
-}
-
-fn error_codes(described: &[Described]) -> Vec<ErrorCode> {
-    let failures = described.iter().filter_map(|(_, group)| group.as_ref().err());
-    failures.map(|failure| failure.code).collect()
-}
-
-fn all_failed<T>(names: Vec<String>, failure: &Failure) -> Vec<(String, Result<T, Failure>)> {
-    names.into_iter().map(|name| (name, Err(failure.clone()))).collect()
 }

@@ -10,11 +10,11 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, MemberEpoch, TopicName, TopicPartition};
 use uuid::Uuid;
 
-use crate::api::{self, Failure, groups};
+use crate::api::{Failure, groups};
 use crate::coordinator::{AssignedTopic, ClientInfo, Heartbeat};
-use crate::frontend::IncomingRequest;
 use crate::frontend::kafka::error::kafka_error;
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 /// From this version on, clients choose the ids of their members.
 const FIRST_WITH_CHOSEN_ID: i16 = 1;
@@ -63,9 +63,8 @@ impl Translate for ConsumerGroupHeartbeatRequest {
             // The handler adds the client, which only the connection knows.
             client: ClientInfo::default(),
         };
-        let request = api::Request::Group(groups::Request::PacedHeartbeat(heartbeat));
-        context.begin(request, move |result: Result<groups::Response, Failure>| match result {
-            Ok(groups::Response::Heartbeat(answer)) => {
+        context.begin(groups::PacedHeartbeat(heartbeat), move |result| match result {
+            Ok(answer) => {
                 let interval = i32::try_from(answer.heartbeat_interval_ms);
                 let response = ConsumerGroupHeartbeatResponse {
                     member_id: Some(member),
@@ -76,8 +75,7 @@ impl Translate for ConsumerGroupHeartbeatRequest {
                 };
                 Reply::new(Vec::new(), response)
             }
-            other => {
-                let Failure { code, message, .. } = other.err().unwrap_or_else(Failure::other_kind);
+            Err(Failure { code, message, .. }) => {
                 refused(code, kafka_error(ApiKey::ConsumerGroupHeartbeat, code), message)
             }
         })

@@ -11,15 +11,15 @@ use thalweg_protocol::kafka::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, GroupEpoch};
 
-use crate::api::groups::{ClassicRequest, ClassicResponse};
-use crate::api::{self, Failure};
+use crate::api::Failure;
+use crate::api::groups::JoinResponse;
 use crate::coordinator::{
     ClassicHeartbeat, ClientInfo, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver,
     MemberProtocol, SyncGroup,
 };
-use crate::frontend::IncomingRequest;
 use crate::frontend::kafka::error::{error_code, kafka_error};
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 /// From this version on, a new member first gets its id.
 const FIRST_WITH_KNOWN_ID: i16 = 4;
@@ -51,16 +51,14 @@ impl Translate for JoinGroupRequest {
             can_skip_assignment: context.version >= FIRST_WITH_SKIPPED_ASSIGNMENT,
             client: ClientInfo::default(),
         };
-        let request = api::Request::Classic(ClassicRequest::Join(Box::new(join)));
-        context.begin(request, move |result: Result<ClassicResponse, Failure>| match result {
-            Ok(ClassicResponse::Joined(joined)) => Reply::new(Vec::new(), respond_to_join(joined)),
-            Ok(ClassicResponse::MemberId(member_id)) => {
+        context.begin(join, move |result| match result {
+            Ok(JoinResponse::Joined(joined)) => Reply::new(Vec::new(), respond_to_join(joined)),
+            Ok(JoinResponse::MemberId(member_id)) => {
                 let error_code = kafka::ErrorCode::MEMBER_ID_REQUIRED;
                 let response = JoinGroupResponse { error_code, member_id, ..Default::default() };
                 Reply::new(Vec::new(), response)
             }
-            other => {
-                let code = code_of(other);
+            Err(Failure { code, .. }) => {
                 let error_code = kafka_error(ApiKey::JoinGroup, code);
                 let response =
                     JoinGroupResponse { error_code, member_id: member, ..Default::default() };
@@ -100,9 +98,8 @@ impl Translate for SyncGroupRequest {
             protocol: self.protocol_name,
             assignments: assignments.map(|one| (one.member_id, one.assignment)).collect(),
         };
-        let request = api::Request::Classic(ClassicRequest::Sync(sync));
-        context.begin(request, |result: Result<ClassicResponse, Failure>| match result {
-            Ok(ClassicResponse::Synced(synced)) => {
+        context.begin(sync, |result| match result {
+            Ok(synced) => {
                 let response = SyncGroupResponse {
                     protocol_type: Some(synced.protocol_type),
                     protocol_name: Some(synced.protocol),
@@ -111,8 +108,7 @@ impl Translate for SyncGroupRequest {
                 };
                 Reply::new(Vec::new(), response)
             }
-            other => {
-                let code = code_of(other);
+            Err(Failure { code, .. }) => {
                 let error_code = kafka_error(ApiKey::SyncGroup, code);
                 Reply::new(vec![code], SyncGroupResponse { error_code, ..Default::default() })
             }
@@ -128,15 +124,13 @@ impl Translate for HeartbeatRequest {
             member: self.member_id,
             instance: self.group_instance_id,
         };
-        let request = api::Request::Classic(ClassicRequest::Heartbeat(heartbeat));
-        context.begin(request, |result: Result<ClassicResponse, Failure>| match result {
-            Ok(ClassicResponse::Renewed) => Reply::new(Vec::new(), HeartbeatResponse::default()),
+        context.begin(heartbeat, |result| match result {
+            Ok(()) => Reply::new(Vec::new(), HeartbeatResponse::default()),
             // Clients expect no error while the group loads, and some stop consuming if they get one.
             Err(failure) if failure.code == ErrorCode::CoordinatorLoading => {
                 Reply::new(vec![failure.code], HeartbeatResponse::default())
             }
-            other => {
-                let code = code_of(other);
+            Err(Failure { code, .. }) => {
                 let error_code = kafka_error(ApiKey::Heartbeat, code);
                 Reply::new(vec![code], HeartbeatResponse { error_code, ..Default::default() })
             }
@@ -158,12 +152,10 @@ impl Translate for LeaveGroupRequest {
         };
         let members = leaving.iter().map(leaver).collect();
         let leave = LeaveGroup { group: self.group_id, members };
-        let request = api::Request::Classic(ClassicRequest::Leave(leave));
-        context.begin(request, move |result: Result<ClassicResponse, Failure>| {
+        context.begin(leave, move |result| {
             let left = match result {
-                Ok(ClassicResponse::Left(left)) => left,
-                other => {
-                    let code = code_of(other);
+                Ok(left) => left,
+                Err(Failure { code, .. }) => {
                     let error_code = kafka_error(ApiKey::LeaveGroup, code);
                     let response = LeaveGroupResponse { error_code, ..Default::default() };
                     return Reply::new(vec![code], response);
@@ -184,9 +176,4 @@ impl Translate for LeaveGroupRequest {
             Reply::new(codes, response)
         })
     }
-}
-
-/// Why a request failed.
-fn code_of(result: Result<ClassicResponse, Failure>) -> ErrorCode {
-    result.err().unwrap_or_else(Failure::other_kind).code
 }

@@ -16,13 +16,13 @@ use thalweg_protocol::kafka::offset_fetch::{
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, MemberEpoch, PartitionIndex, TopicId, TopicPartition};
 
-use crate::api::{self, Failure, groups};
+use crate::api::{Failure, groups};
 use crate::cluster::Image;
 use crate::coordinator::{Commit, CommitItem, CommittedOffset, DeleteOffsets, FetchOffsets};
-use crate::frontend::IncomingRequest;
 use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions};
 use crate::frontend::kafka::error::kafka_error;
-use crate::frontend::kafka::request::{Reply, RequestContext, Translate};
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
 
 /// From this version on, a request may name several groups.
 const FIRST_WITH_GROUPS: i16 = 8;
@@ -58,12 +58,7 @@ impl Translate for OffsetCommitRequest {
             is_strict: false,
             items,
         };
-        let request = api::Request::Group(groups::Request::Commit(commit));
-        context.begin(request, move |result: Result<groups::Response, Failure>| {
-            let results = match result {
-                Ok(groups::Response::Committed(results)) => Ok(results),
-                other => Err(other.err().unwrap_or_else(Failure::other_kind)),
-            };
+        context.begin(commit, move |results| {
             let entries = asked.respond(
                 ApiKey::OffsetCommit,
                 results,
@@ -101,21 +96,13 @@ impl Translate for OffsetFetchRequest {
         };
         let (asked, fetches) = groups.into_iter().map(|group| ask(&image, group)).unzip();
         let asked: Vec<AskedGroup> = asked;
-        let request = api::Request::Group(groups::Request::FetchOffsets(fetches));
-        context.begin(request, move |result: Result<groups::Response, Failure>| {
-            let mut results = match result {
-                Ok(groups::Response::Offsets(results)) => Ok(results.into_iter()),
-                other => Err(other.err().unwrap_or_else(Failure::other_kind)),
-            };
+        context.begin(groups::FetchAllOffsets(fetches), move |result| {
+            let results = result.unwrap_or_else(|failure| vec![Err(failure); asked.len()]);
             let mut codes = Vec::new();
-            let respond = |group: AskedGroup| {
-                let result = match &mut results {
-                    Ok(results) => results.next().unwrap_or_else(|| Err(Failure::other_kind())),
-                    Err(failure) => Err(failure.clone()),
-                };
+            let respond = |(group, result): (AskedGroup, _)| {
                 group.respond(&image, version, result, &mut codes)
             };
-            let groups = asked.into_iter().map(respond).collect();
+            let groups = asked.into_iter().zip(results).map(respond).collect();
             let response = respond_to_fetch(version, groups);
             Reply::new(codes, response)
         })
@@ -239,12 +226,10 @@ impl Translate for OffsetDeleteRequest {
             partitions.extend(indexes.map(|index| asked.partition(id, index)));
         }
         let delete = DeleteOffsets { group: self.group_id, partitions };
-        let request = api::Request::Group(groups::Request::DeleteOffsets(delete));
-        context.begin(request, move |result: Result<groups::Response, Failure>| {
+        context.begin(delete, move |result| {
             let results = match result {
-                Ok(groups::Response::OffsetsDeleted(results)) => results,
-                other => {
-                    let code = other.err().unwrap_or_else(Failure::other_kind).code;
+                Ok(results) => results,
+                Err(Failure { code, .. }) => {
                     let error_code = kafka_error(ApiKey::OffsetDelete, code);
                     let response = OffsetDeleteResponse { error_code, ..Default::default() };
                     return Reply::new(vec![code], response);

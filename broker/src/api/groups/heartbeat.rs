@@ -1,0 +1,76 @@
+//! Heartbeats of members whose partitions the broker assigns.
+
+use std::sync::Arc;
+
+use super::ask::ask;
+use crate::api::{Call, Context, Services, Started, Wait};
+use crate::base::Millis;
+use crate::config::GroupsConfig;
+use crate::coordinator::{self, Answer, Heartbeat, HeartbeatAnswer};
+
+/// The number of heartbeats in a session while no partitions move, as in Kafka.
+const HEARTBEATS_PER_SESSION: u32 = 9;
+
+/// A heartbeat of Kafka's consumers, which leave the session timeout and the interval to the broker.
+#[derive(Debug)]
+pub(crate) struct PacedHeartbeat(pub(crate) Heartbeat);
+
+impl Call for Heartbeat {
+    type Response = HeartbeatAnswer;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<HeartbeatAnswer> {
+        send(&services, self, &context, |answer| answer)
+    }
+}
+
+impl Call for PacedHeartbeat {
+    type Response = HeartbeatAnswer;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<HeartbeatAnswer> {
+        let config = Arc::clone(&services.config);
+        let heartbeat = with_timeouts(&config.groups, self.0);
+        send(&services, heartbeat, &context, move |answer| with_interval(&config.groups, answer))
+    }
+}
+
+fn send(
+    services: &Services,
+    mut heartbeat: Heartbeat,
+    context: &Context,
+    adapt: impl FnOnce(HeartbeatAnswer) -> HeartbeatAnswer + Send + 'static,
+) -> Started<HeartbeatAnswer> {
+    heartbeat.client = (*context.client).clone();
+    ask(services, coordinator::Request::Heartbeat(heartbeat), context, |answer| {
+        let Answer::Heartbeat(answer) = answer else { return None };
+        Some(adapt(answer))
+    })
+}
+
+/// The same heartbeat, with the timeouts of the broker.
+fn with_timeouts(config: &GroupsConfig, heartbeat: Heartbeat) -> Heartbeat {
+    let longest_drain = ms(config.drain_timeout_ms_max);
+    Heartbeat {
+        session_timeout_ms: session_timeout_ms(config),
+        // Applications choose up to 24 days, so that they are never removed for slow work.
+        drain_timeout_ms: heartbeat.drain_timeout_ms.min(longest_drain),
+        ..heartbeat
+    }
+}
+
+/// The same response. The next heartbeat comes soon only while partitions move.
+fn with_interval(config: &GroupsConfig, answer: HeartbeatAnswer) -> HeartbeatAnswer {
+    let calm = session_timeout_ms(config) / HEARTBEATS_PER_SESSION;
+    let interval = if answer.is_settled { calm } else { calm.min(answer.heartbeat_interval_ms) };
+    HeartbeatAnswer { heartbeat_interval_ms: interval, ..answer }
+}
+
+fn session_timeout_ms(config: &GroupsConfig) -> u32 {
+    let (min, max) = (config.session_timeout_ms_min, config.session_timeout_ms_max);
+    ms(config.consumer_session_timeout_ms.min(max).max(min))
+}
+
+fn ms(time: Millis) -> u32 {
+    u32::try_from(time.ms()).unwrap_or(u32::MAX)
+}

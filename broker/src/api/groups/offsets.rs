@@ -1,0 +1,73 @@
+//! Commits, fetches and deletes the offsets of groups.
+
+use std::sync::Arc;
+
+use thalweg_protocol::TopicPartition;
+
+use super::ask::{ask, check_distinct, for_each, led_shards, refused};
+use super::size::{OffsetsSize, check_repetitions};
+use crate::api::{Call, Context, Failure, Services, Started, Wait};
+use crate::coordinator::{
+    self, Answer, Commit, CommittedOffset, DeleteOffsets, Each, FetchOffsets,
+};
+
+/// Fetches the offsets of each of these groups.
+#[derive(Debug)]
+pub(crate) struct FetchAllOffsets(pub(crate) Vec<FetchOffsets>);
+
+/// One result for each partition, in the order of the request.
+type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
+
+impl Call for Commit {
+    type Response = EachPartition<()>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+        ask(&services, coordinator::Request::Commit(self), &context, done)
+    }
+}
+
+impl Call for DeleteOffsets {
+    type Response = EachPartition<()>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+        ask(&services, coordinator::Request::DeleteOffsets(self), &context, done)
+    }
+}
+
+impl Call for FetchAllOffsets {
+    /// One result for each group, in the order of the request.
+    type Response = Vec<Result<EachPartition<CommittedOffset>, Failure>>;
+    const WAIT: Wait<Self> = Wait::ForLeadership(led_shards);
+
+    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+        let checked = check_distinct(self.0.iter().map(|fetch| &fetch.group))
+            .and_then(|()| check_repetitions(&self.0, &services.config));
+        if let Err(failure) = checked {
+            return Started::Ready(Err(failure));
+        }
+        let size = Arc::new(OffsetsSize::new(services.config.limits.answer_bytes_max));
+        let all = for_each(self.0, move |fetch| {
+            let question = coordinator::Request::FetchOffsets(fetch);
+            let (answer, size) =
+                (services.groups.ask(question, context.timeout), Arc::clone(&size));
+            async move {
+                match answer.await {
+                    Ok(Answer::Offsets(items)) => size.add(&items).map(|()| each(items)),
+                    other => Err(refused(other)),
+                }
+            }
+        });
+        Started::pending(async move { Ok(all.await) })
+    }
+}
+
+fn done(answer: Answer) -> Option<EachPartition<()>> {
+    let Answer::Done(items) = answer else { return None };
+    Some(each(items))
+}
+
+fn each<T>(items: Each<T>) -> EachPartition<T> {
+    items.into_iter().map(|(at, result)| (at, result.map_err(Failure::from))).collect()
+}

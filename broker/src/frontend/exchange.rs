@@ -1,0 +1,104 @@
+//! A request of any kind on its way from its frame to its response.
+//!
+//! A frontend pairs a [`Call`] with the encoder of its response, and the compiler checks that both fit. The connection drives
+//! the pair without knowing its types.
+
+use std::task::{self, Poll, ready};
+
+use thalweg_protocol::native::{FetchResponse, ProduceResponse};
+
+use super::native::Encoder;
+use super::{Encode, EncodedResponse};
+use crate::api::{Call, Context, Failure, Service, Started, Wait, fetch, produce};
+
+/// A call with the encoder of its response. The most frequent native requests are held in place, which saves an allocation.
+pub(crate) enum Exchange {
+    Produce(Typed<produce::Request, Encoder<produce::Response, ProduceResponse>>),
+    Fetch(Typed<fetch::Request, Encoder<fetch::Response, FetchResponse>>),
+    Other(Box<dyn Steps>),
+}
+
+/// How far a request has come. [`Started`] explains the variants.
+pub(crate) enum Progress {
+    Ready,
+    Pending,
+    Blocking,
+    NoResponse(Result<(), Failure>),
+}
+
+impl Exchange {
+    pub(super) fn new<C: Call>(call: C, encoder: impl Encode<C::Response>) -> Self {
+        Self::Other(Box::new(Typed::new(call, encoder)))
+    }
+
+    pub(crate) fn steps(&mut self) -> &mut dyn Steps {
+        match self {
+            Self::Produce(typed) => typed,
+            Self::Fetch(typed) => typed,
+            Self::Other(typed) => typed.as_mut(),
+        }
+    }
+}
+
+/// The steps of an exchange, in their order.
+pub(crate) trait Steps: Send {
+    /// Whether the request may wait for a rebalance of its group, beyond the time limit for requests.
+    fn awaits_rebalance(&self) -> bool;
+
+    fn begin(&mut self, service: &Service, context: Context) -> Progress;
+
+    /// Continues after [`Progress::Pending`] or [`Progress::Blocking`].
+    fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<Progress>;
+
+    /// Encodes the response after [`Progress::Ready`].
+    fn encode(&mut self) -> EncodedResponse;
+}
+
+/// An exchange with its types. Each step takes the field that it consumes.
+pub(crate) struct Typed<C: Call, E> {
+    call: Option<C>,
+    started: Option<Started<C::Response>>,
+    encoder: Option<E>,
+}
+
+impl<C: Call, E> Typed<C, E> {
+    pub(super) const fn new(call: C, encoder: E) -> Self {
+        Self { call: Some(call), started: None, encoder: Some(encoder) }
+    }
+
+    fn reach(&mut self, started: Started<C::Response>) -> Progress {
+        match self.started.insert(started) {
+            Started::Ready(_) => Progress::Ready,
+            Started::Pending(_) => Progress::Pending,
+            Started::Blocking(_) => Progress::Blocking,
+            Started::NoResponse(result) => Progress::NoResponse(result.clone()),
+        }
+    }
+}
+
+impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
+    fn awaits_rebalance(&self) -> bool {
+        matches!(C::WAIT, Wait::ForRebalance)
+    }
+
+    fn begin(&mut self, service: &Service, context: Context) -> Progress {
+        let Some(call) = self.call.take() else { unreachable!("a request begins once") };
+        self.reach(service.begin(call, context))
+    }
+
+    fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<Progress> {
+        let started = match &mut self.started {
+            Some(Started::Pending(result)) => Started::Ready(ready!(result.as_mut().poll(task))),
+            Some(Started::Blocking(started)) => ready!(started.as_mut().poll(task)),
+            _ => unreachable!("only a request that waits is polled"),
+        };
+        Poll::Ready(self.reach(started))
+    }
+
+    fn encode(&mut self) -> EncodedResponse {
+        match (self.encoder.take(), self.started.take()) {
+            (Some(encoder), Some(Started::Ready(result))) => encoder.encode(result),
+            _ => unreachable!("a response is encoded once, when it is ready"),
+        }
+    }
+}

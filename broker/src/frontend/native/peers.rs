@@ -1,0 +1,43 @@
+//! Translates requests between brokers.
+
+use thalweg_protocol::native;
+use thalweg_storage::Read;
+
+use super::replicas::{from_fetched, to_fetch, to_read, to_synced};
+use super::request::{Decoded, RequestContext, Translate};
+use crate::api::peers::EncodedCall;
+use crate::frontend::Reply;
+
+impl Translate for native::ClusterCallRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(EncodedCall(self.body), |body| {
+            Reply::new(Vec::new(), native::ClusterCallResponse { body })
+        })
+    }
+}
+
+impl Translate for native::ReplicaFetchRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(to_fetch(self), |fetched| {
+            let slices = fetched.records().map(|it| (it.records.len(), it.hold.clone())).collect();
+            Reply::new(Vec::new(), from_fetched(fetched)).with_slices(slices)
+        })
+    }
+}
+
+impl Translate for native::ReplicaReadRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(to_read(self), |read| {
+            let slices = read.iter().map(|read| (read.bytes().len(), read.pin())).collect();
+            let records = read.map(Read::into_bytes);
+            Reply::new(Vec::new(), native::ReplicaReadResponse { records }).with_slices(slices)
+        })
+    }
+}
+
+impl Translate for native::ReplicaSyncedRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context
+            .change(to_synced(self), |()| Reply::new(Vec::new(), native::ReplicaSyncedResponse {}))
+    }
+}
