@@ -17,6 +17,7 @@ use crate::controller::RegisteredDirectory;
 use crate::forming::BlankBroker;
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::entry_id::{LastEntry, MetadataIndex};
+use crate::metadata::field::fields;
 use crate::metadata::image::{Endpoint, Image};
 use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
@@ -65,18 +66,19 @@ pub enum ClusterCall {
     ReportUsage(Usage),
 }
 
-/// A heartbeat of one start of a broker.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Heartbeat {
-    pub broker: BrokerId,
-    /// The random number of this start.
-    pub incarnation: u64,
-    /// The last metadata entry that the broker has applied.
-    pub applied: MetadataIndex,
-    /// Unusable log directories.
-    pub offline: Vec<DirectoryId>,
-    /// Log directories that are full or whose sync took too long.
-    pub troubled: Vec<DirectoryId>,
+fields! {
+    /// A heartbeat of one start of a broker.
+    pub struct Heartbeat {
+        pub broker: BrokerId,
+        /// The random number of this start.
+        pub incarnation: u64,
+        /// The last metadata entry that the broker has applied.
+        pub applied: MetadataIndex,
+        /// Unusable log directories.
+        pub offline: Vec<DirectoryId>,
+        /// Log directories that are full or whose sync took too long.
+        pub troubled: Vec<DirectoryId>,
+    }
 }
 
 impl Heartbeat {
@@ -88,39 +90,40 @@ impl Heartbeat {
     }
 }
 
-/// The measurements of one start of a broker. The controller keeps them in memory only.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Usage {
-    pub broker: BrokerId,
-    /// The random number of this start.
-    pub incarnation: u64,
-    /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
-    pub sync_median: Option<Duration>,
-    /// The brokers to which it has just failed to open a connection.
-    pub unreachable: Vec<BrokerId>,
-}
+fields! {
+    /// The measurements of one start of a broker. The controller keeps them in memory only.
+    pub struct Usage {
+        pub broker: BrokerId,
+        /// The random number of this start.
+        pub incarnation: u64,
+        /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
+        pub sync_median: Option<Duration>,
+        /// The brokers to which it has just failed to open a connection.
+        pub unreachable: Vec<BrokerId>,
+    }
 
-/// The controller's view of a broker that sent a heartbeat.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HeartbeatReply {
-    /// Whether this start is registered. If not, another one has replaced it.
-    pub registered: bool,
-    pub fenced: bool,
-    /// The controller's last committed entry.
-    pub last: MetadataIndex,
-}
+    /// The controller's view of a broker that sent a heartbeat.
+    #[derive(Copy)]
+    pub struct HeartbeatReply {
+        /// Whether this start is registered. If not, another one has replaced it.
+        pub registered: bool,
+        pub fenced: bool,
+        /// The controller's last committed entry.
+        pub last: MetadataIndex,
+    }
 
-/// A broker's view of the controller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ControllerView {
-    /// The controller according to the broker's metadata.
-    pub controller: BrokerId,
-    /// Whether it answered the broker's last heartbeat, or is the broker itself.
-    pub is_reachable: bool,
-    /// The last metadata entry that the broker has applied.
-    pub last: MetadataIndex,
-    /// The number of recoveries of the cluster.
-    pub recovery: u32,
+    /// A broker's view of the controller.
+    #[derive(Copy)]
+    pub struct ControllerView {
+        /// The controller according to the broker's metadata.
+        pub controller: BrokerId,
+        /// Whether it answered the broker's last heartbeat, or is the broker itself.
+        pub is_reachable: bool,
+        /// The last metadata entry that the broker has applied.
+        pub last: MetadataIndex,
+        /// The number of recoveries of the cluster.
+        pub recovery: u32,
+    }
 }
 
 /// The controller's reply.
@@ -173,14 +176,16 @@ pub enum ClusterReply {
     Time(TimestampMs),
 }
 
-/// Why the controller did not execute a call.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{message}")]
-pub struct Failure {
-    /// The error code, on which the caller acts.
-    pub code: ErrorCode,
-    /// The reason, for people.
-    pub message: String,
+fields! {
+    /// Why the controller did not execute a call.
+    #[derive(thiserror::Error)]
+    #[error("{message}")]
+    pub struct Failure {
+        /// The error code, on which the caller acts.
+        pub code: ErrorCode,
+        /// The reason, for people.
+        pub message: String,
+    }
 }
 
 /// Sends calls to the controller. The implementation knows the addresses of brokers, and follows

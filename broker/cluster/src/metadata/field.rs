@@ -101,14 +101,27 @@ macro_rules! variants {
             }
         }
 
+        $crate::metadata::field::numbered! {
+            $name as u16 { $($number => $variant $({ $($field),* })?,)* }
+        }
+    )+};
+}
+pub(crate) use variants;
+
+/// Encodes an enum as the variant's number, which has the given type, followed by its fields in the given order.
+macro_rules! numbered {
+    ($name:ident as $tag:ident {
+        $($number:literal => $variant:ident $({ $($field:ident),* })? $(($value:ident))?,)*
+    }) => {
         impl $crate::metadata::field::Field for $name {
-            const BYTES_MIN: usize = 2;
+            const BYTES_MIN: usize = size_of::<$tag>();
 
             fn encode(&self, writer: &mut thalweg_protocol::codec::Writer) {
                 match self {
-                    $(Self::$variant $({ $($field),* })? => {
-                        writer.u16($number);
+                    $(Self::$variant $({ $($field),* })? $(($value))? => {
+                        writer.$tag($number);
                         $($($crate::metadata::field::Field::encode($field, writer);)*)?
+                        $($crate::metadata::field::Field::encode($value, writer);)?
                     })*
                 }
             }
@@ -117,13 +130,17 @@ macro_rules! variants {
                 reader: &mut thalweg_protocol::codec::Reader,
                 what: &'static str,
             ) -> Result<Self, thalweg_protocol::codec::DecodeError> {
-                match reader.u16(what)? {
-                    $($number => Ok(Self::$variant $({
-                        $($field: $crate::metadata::field::Field::decode(
+                match reader.$tag(what)? {
+                    $($number => Ok(Self::$variant
+                        $({ $($field: $crate::metadata::field::Field::decode(
                             reader,
                             concat!(stringify!($variant), ".", stringify!($field)),
-                        )?,)*
-                    })?),)*
+                        )?,)* })?
+                        $(($crate::metadata::field::Field::decode(
+                            reader,
+                            concat!(stringify!($variant), ".", stringify!($value)),
+                        )?))?
+                    ),)*
                     found => Err(thalweg_protocol::codec::DecodeError::Value {
                         what,
                         found: i64::from(found),
@@ -131,6 +148,6 @@ macro_rules! variants {
                 }
             }
         }
-    )+};
+    };
 }
-pub(crate) use variants;
+pub(crate) use numbered;

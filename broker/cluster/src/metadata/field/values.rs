@@ -7,30 +7,34 @@ use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
-    TimestampMs, TopicId, TopicName, TopicPartition,
+    TimestampMs, TopicId, TopicName, TopicPartition, native,
 };
 
 use super::Field;
 use crate::metadata::entry_id::{MetadataIndex, Term};
 use crate::metadata::image::{Partition, PartitionEpoch};
 
-/// Integers are big-endian, signed ones in two's complement.
-macro_rules! integers {
+/// Values of a fixed size are encoded as in the native protocol: integers big-endian, UUIDs as their 16 bytes, a `bool` as 0
+/// or 1. The golden files of the metadata pin these bytes, too.
+macro_rules! as_on_the_wire {
     ($($name:ident),* $(,)?) => {$(
         impl Field for $name {
-            const BYTES_MIN: usize = size_of::<$name>();
+            const BYTES_MIN: usize = <Self as native::Wire>::BYTES_MIN;
 
             fn encode(&self, writer: &mut Writer) {
-                writer.put(&self.to_be_bytes());
+                native::Wire::encode(self, writer);
             }
 
             fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-                reader.array(what).map(Self::from_be_bytes)
+                native::Wire::decode(reader, what)
             }
         }
     )*};
 }
-integers!(i16, i32, i64, u16, u32, u64);
+as_on_the_wire! {
+    bool, i16, i32, i64, u16, u32, u64, BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex,
+    ProducerId, TimestampMs, TopicId,
+}
 
 /// Newtypes are encoded like the integer inside.
 macro_rules! numbers {
@@ -48,44 +52,7 @@ macro_rules! numbers {
         }
     )*};
 }
-numbers! {
-    BrokerEpoch(i64), BrokerId(i32), LeaderEpoch(i32), MetadataIndex(u64), Offset(i64), PartitionEpoch(i32),
-    PartitionIndex(i32), ProducerId(i64), Term(u64), TimestampMs(i64),
-}
-
-/// UUIDs are encoded as their 16 bytes.
-macro_rules! uniques {
-    ($($name:ident),*) => {$(
-        impl Field for $name {
-            const BYTES_MIN: usize = 16;
-
-            fn encode(&self, writer: &mut Writer) {
-                writer.put(self.as_bytes());
-            }
-
-            fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-                reader.array(what).map(Self::from_bytes)
-            }
-        }
-    )*};
-}
-uniques!(TopicId, DirectoryId, ClusterId);
-
-impl Field for bool {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        writer.u8(u8::from(*self));
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        match reader.u8(what)? {
-            0 => Ok(false),
-            1 => Ok(true),
-            found => Err(DecodeError::Value { what, found: i64::from(found) }),
-        }
-    }
-}
+numbers!(MetadataIndex(u64), PartitionEpoch(i32), Term(u64));
 
 /// A `u32` length and UTF-8, without a limit on the length.
 impl Field for String {
