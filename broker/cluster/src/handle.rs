@@ -7,20 +7,19 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, ProducerId, TopicId};
+use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
-use crate::controller::{
-    CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic, ProducerIdBlock, Refusal,
-    Registration, TopicChange, TopicSelector,
-};
+use crate::controller::{CreatedTopic, Each, NewTopic, ProducerIdBlock, Refusal, Registration};
 use crate::job::{Answer, Job, JobState, Work};
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::image::Image;
 use crate::metadata::request_id::RequestId;
 use crate::metadata_error::MetadataError;
 use crate::peers::ControllerLink;
-use crate::request::{ControllerRequest, ControllerResponse};
+use crate::request::{
+    ControllerRequest, ControllerResponse, CreateTopics, Register, Request, ReserveProducerIds,
+};
 
 /// Access to the metadata for other modules. Cheap to clone.
 ///
@@ -118,6 +117,26 @@ impl MetadataHandle {
         self.call("copy the metadata log", timeout, work).await
     }
 
+    /// Like [`submit`](Self::submit), and returns the response that the request names.
+    pub async fn execute<R: Request>(
+        &self,
+        request: R,
+        timeout: Duration,
+    ) -> Result<R::Response, MetadataError> {
+        R::take(self.submit(request.into(), timeout).await?).map_err(|other| unexpected(&other))
+    }
+
+    /// Like [`submit_through`](Self::submit_through), and returns the response that the request names.
+    pub async fn execute_through<R: Request>(
+        &self,
+        controller: &dyn ControllerLink,
+        request: R,
+        timeout: Duration,
+    ) -> Result<R::Response, MetadataError> {
+        let response = self.submit_through(controller, request.into(), timeout).await?;
+        R::take(response).map_err(|other| unexpected(&other))
+    }
+
     /// Registers this broker's start: returns its new epoch, and starts a new leader epoch for every partition that it
     /// leads. Creates the cluster if there is none.
     pub async fn register_broker(
@@ -125,108 +144,22 @@ impl MetadataHandle {
         registration: Registration,
         timeout: Duration,
     ) -> Result<BrokerEpoch, MetadataError> {
-        match self.submit(ControllerRequest::Register { registration }, timeout).await? {
-            ControllerResponse::Registered { epoch, .. } => Ok(epoch),
-            other => Err(unexpected(&other)),
-        }
+        self.execute(Register { registration }, timeout).await.map(|(_, epoch)| epoch)
     }
 
-    /// Registers another log directory of a running broker.
-    pub async fn register_directory(
-        &self,
-        broker: BrokerId,
-        broker_epoch: BrokerEpoch,
-        directory: DirectoryId,
-        timeout: Duration,
-    ) -> Result<(), MetadataError> {
-        let request = ControllerRequest::RegisterDirectory { broker, broker_epoch, directory };
-        self.submit(request, timeout).await.map(drop)
-    }
-
-    /// Fences or unfences a broker.
-    pub async fn change_fence(
-        &self,
-        broker: BrokerId,
-        broker_epoch: BrokerEpoch,
-        fenced: bool,
-        timeout: Duration,
-    ) -> Result<(), MetadataError> {
-        let replicas = Vec::new();
-        let request = ControllerRequest::ChangeFence { broker, broker_epoch, fenced, replicas };
-        self.submit(request, timeout).await.map(drop)
-    }
-
-    /// Creates topics. Each succeeds or fails separately. With `validate_only` nothing is created, and the ids are
-    /// [`TopicId::NONE`].
+    /// Creates topics. Each succeeds or fails separately.
     pub async fn create_topics(
         &self,
         topics: Vec<NewTopic>,
         validate_only: bool,
         timeout: Duration,
     ) -> Result<Each<CreatedTopic>, MetadataError> {
-        let request = ControllerRequest::CreateTopics { topics, validate_only };
-        match self.submit(request, timeout).await? {
-            ControllerResponse::TopicsCreated { topics } => Ok(topics),
-            other => Err(unexpected(&other)),
-        }
-    }
-
-    /// Adds partitions and replicas to topics and changes their settings. Each topic succeeds or fails separately. With
-    /// `validate_only` nothing is changed.
-    pub async fn alter_topics(
-        &self,
-        changes: Vec<TopicChange>,
-        validate_only: bool,
-        timeout: Duration,
-    ) -> Result<Each<()>, MetadataError> {
-        self.each(ControllerRequest::AlterTopics { changes, validate_only }, timeout).await
-    }
-
-    /// Deletes topics. Each succeeds or fails separately.
-    pub async fn delete_topics(
-        &self,
-        topics: Vec<TopicSelector>,
-        timeout: Duration,
-    ) -> Result<Each<TopicId>, MetadataError> {
-        match self.submit(ControllerRequest::DeleteTopics { topics }, timeout).await? {
-            ControllerResponse::TopicsDeleted { topics } => Ok(topics),
-            other => Err(unexpected(&other)),
-        }
-    }
-
-    /// Records the directories in which a broker has created and synced the folders of its replicas. Nothing may be
-    /// appended to a replica before this has succeeded. Each replica succeeds or fails separately, because its topic
-    /// may have been deleted.
-    pub async fn assign_directories(
-        &self,
-        broker: BrokerId,
-        broker_epoch: BrokerEpoch,
-        replicas: Vec<CreatedReplica>,
-        timeout: Duration,
-    ) -> Result<Each<()>, MetadataError> {
-        let request = ControllerRequest::AssignDirectories { broker, broker_epoch, replicas };
-        self.each(request, timeout).await
-    }
-
-    /// Changes the ISRs of partitions that `leader` leads. Each succeeds or fails separately.
-    pub async fn change_isr(
-        &self,
-        leader: BrokerId,
-        broker_epoch: BrokerEpoch,
-        changes: Vec<IsrChange>,
-        timeout: Duration,
-    ) -> Result<Each<()>, MetadataError> {
-        let request = ControllerRequest::ChangeIsr { leader, broker_epoch, changes };
-        self.each(request, timeout).await
+        self.execute(CreateTopics { topics, validate_only }, timeout).await
     }
 
     /// Reserves a block of producer ids for the caller.
     pub async fn producer_ids(&self, timeout: Duration) -> Result<ProducerIdBlock, MetadataError> {
-        let request = ControllerRequest::ReserveProducerIds { broker: self.broker };
-        match self.submit(request, timeout).await? {
-            ControllerResponse::ProducerIds { block } => Ok(block),
-            other => Err(unexpected(&other)),
-        }
+        self.execute(ReserveProducerIds { broker: self.broker }, timeout).await
     }
 
     /// Reserves producer ids ahead of the first request for one, so that producers can start while the controller is away.
@@ -280,17 +213,6 @@ impl MetadataHandle {
         // While the block is locked, an id is being assigned, which may be this one.
         id >= self.image.load().producer_next()
             || self.ids.try_lock().is_ok_and(|block| block.holds(id))
-    }
-
-    async fn each(
-        &self,
-        request: ControllerRequest,
-        timeout: Duration,
-    ) -> Result<Each<()>, MetadataError> {
-        match self.submit(request, timeout).await? {
-            ControllerResponse::Each { results } => Ok(results),
-            other => Err(unexpected(&other)),
-        }
     }
 
     /// Sends work to the metadata thread and waits for the result.

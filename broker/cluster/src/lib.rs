@@ -30,7 +30,7 @@ mod metadata;
 mod metadata_error;
 mod peers;
 mod raft;
-mod request;
+pub mod request;
 #[cfg(test)]
 mod tests;
 mod worker;

@@ -21,14 +21,66 @@ use crate::metadata::sickness::Sickness;
 /// Random numbers for new ids, from the system or from a test's seed.
 pub type Random<'a> = &'a mut dyn FnMut() -> u128;
 
-variants! {
+/// A request to the controller that names its response.
+pub trait Request: Into<ControllerRequest> {
+    type Response;
+
+    /// The content of `response`, which is returned if it is of another kind.
+    fn take(response: ControllerResponse) -> Result<Self::Response, ControllerResponse>;
+}
+
+/// Declares each request as a variant, which is sent and planned, and as a struct of the same name that implements
+/// [`Request`]. The arrow names the variant of [`ControllerResponse`] whose fields the caller gets.
+macro_rules! requests {
+    ($(#[$meta:meta])* pub enum ControllerRequest {$(
+        $(#[$request_meta:meta])*
+        $name:ident {
+            $($(#[$field_meta:meta])* $field:ident: $kind:ty,)*
+        } = $number:literal -> $response:ident { $($part:ident: $part_kind:ty),* },
+    )*}) => {
+        variants! {
+            $(#[$meta])*
+            pub enum ControllerRequest {
+                $($(#[$request_meta])* $name { $($(#[$field_meta])* $field: $kind,)* } = $number,)*
+            }
+        }
+        $(
+            $(#[$request_meta])*
+            #[derive(Clone, Debug)]
+            pub struct $name {
+                $($(#[$field_meta])* pub $field: $kind,)*
+            }
+
+            impl From<$name> for ControllerRequest {
+                fn from($name { $($field),* }: $name) -> Self {
+                    Self::$name { $($field),* }
+                }
+            }
+
+            #[allow(unused_parens, reason = "a response with one field is no tuple")]
+            impl Request for $name {
+                type Response = ($($part_kind),*);
+
+                fn take(response: ControllerResponse) -> Result<Self::Response, ControllerResponse> {
+                    let ControllerResponse::$response { $($part),* } = response else {
+                        return Err(response);
+                    };
+                    let content = ($($part),*);
+                    Ok(content)
+                }
+            }
+        )*
+    };
+}
+
+requests! {
     /// A change of the metadata. Requests from brokers contain the epoch of their registration, so that requests from
     /// an earlier start are refused.
     pub enum ControllerRequest {
         /// Registers a broker's start, and creates the cluster if there is none.
         Register {
             registration: Registration,
-        } = 1,
+        } = 1 -> Registered { broker: BrokerId, epoch: BrokerEpoch },
         /// Fences a broker, or unfences it once its logs are open.
         ChangeFence {
             broker: BrokerId,
@@ -38,36 +90,36 @@ variants! {
             /// Replicas whose logs the controller must know: unclean and recovering ones, those that lack records, and
             /// those whose last epoch is not below the leader epoch in the image.
             replicas: Vec<ReplicaReport>,
-        } = 2,
+        } = 2 -> Done {},
         /// Prepares a broker's shutdown: moves its leaderships to other brokers.
         StopBroker {
             broker: BrokerId,
             /// The epoch of its registration.
             broker_epoch: BrokerEpoch,
-        } = 3,
+        } = 3 -> Stopping { leaderships: u32 },
         /// Creates topics. Each succeeds or fails separately.
         CreateTopics {
             topics: Vec<NewTopic>,
             /// Only validates the request; the returned ids are [`TopicId::NONE`].
             validate_only: bool,
-        } = 4,
+        } = 4 -> TopicsCreated { topics: Each<CreatedTopic> },
         /// Adds partitions, changes settings and replication factors. Each topic succeeds or fails separately.
         AlterTopics {
             changes: Vec<TopicChange>,
             /// Only validates the request.
             validate_only: bool,
-        } = 5,
+        } = 5 -> Each { results: Each<()> },
         /// Deletes topics. Each succeeds or fails separately.
         DeleteTopics {
             topics: Vec<TopicSelector>,
-        } = 6,
+        } = 6 -> TopicsDeleted { topics: Each<TopicId> },
         /// Registers another log directory of a running broker.
         RegisterDirectory {
             broker: BrokerId,
             /// The epoch of its registration.
             broker_epoch: BrokerEpoch,
             directory: DirectoryId,
-        } = 7,
+        } = 7 -> Done {},
         /// Reports problems with log directories of a running broker. Replaces the previous report.
         ReportDirectories {
             broker: BrokerId,
@@ -77,7 +129,7 @@ variants! {
             offline: Vec<DirectoryId>,
             /// Directories that are full or whose syncs take too long.
             troubled: Vec<DirectoryId>,
-        } = 8,
+        } = 8 -> Done {},
         /// Reports the directories in which a broker has created and synced the folders of its replicas. Nothing may be
         /// appended to a replica before the response has arrived.
         AssignDirectories {
@@ -86,7 +138,7 @@ variants! {
             broker_epoch: BrokerEpoch,
             /// The replicas. Each succeeds or fails separately.
             replicas: Vec<CreatedReplica>,
-        } = 9,
+        } = 9 -> Each { results: Each<()> },
         /// Changes the ISRs of partitions that a broker leads.
         ChangeIsr {
             leader: BrokerId,
@@ -94,11 +146,11 @@ variants! {
             broker_epoch: BrokerEpoch,
             /// The changes. Each succeeds or fails separately.
             changes: Vec<IsrChange>,
-        } = 10,
+        } = 10 -> Each { results: Each<()> },
         /// Reserves producer ids for one start of a broker.
         ReserveProducerIds {
             broker: BrokerId,
-        } = 11,
+        } = 11 -> ProducerIds { block: ProducerIdBlock },
         /// Elects leaders manually. An empty list of partitions means all.
         Elect {
             partitions: Vec<TopicPartition>,
@@ -106,46 +158,46 @@ variants! {
             leader: BrokerId,
             /// Whether a partition without a leader gets one that may lack committed records, which are then lost.
             unclean: bool,
-        } = 12,
+        } = 12 -> Elected { leaders: Each<BrokerId> },
         /// Orders a broker to create the folders of lost replicas again and to copy them.
         Rebuild {
             broker: BrokerId,
             /// The partitions. An empty list means all in directories that the broker no longer has.
             partitions: Vec<TopicPartition>,
-        } = 13,
+        } = 13 -> Rebuilding { partitions: Each<TopicPartition> },
         /// Makes the broker that the voters have elected the controller.
         TakeControl {
             broker: BrokerId,
-        } = 14,
+        } = 14 -> Done {},
         /// Sets the voters that an operator wants.
         ChooseVoters {
             /// An empty list leaves the choice to the controller.
             brokers: Vec<BrokerId>,
             /// Whether a cluster of several brokers may have a single voter.
             accept_single: bool,
-        } = 15,
+        } = 15 -> Done {},
         /// Removes a broker that never comes back.
         RemoveBroker {
             broker: BrokerId,
             /// Whether to do so although records are lost of which no other broker has a complete copy.
             accept_loss: bool,
-        } = 16,
+        } = 16 -> BrokerRemoved { removal: BrokerRemoval },
         /// Like `Rebuild`, but the only replica of an internal partition begins empty, and its records are lost.
         ReplaceLost {
             broker: BrokerId,
             /// The partitions, each with a leader epoch in which its replica was lost.
             partitions: Vec<(TopicPartition, LeaderEpoch)>,
-        } = 17,
+        } = 17 -> Rebuilding { partitions: Each<TopicPartition> },
         /// Like `Register`, after the controller has asked the broker to confirm that a disk is an older copy.
         RegisterOlderCopy {
             registration: Registration,
             /// The epoch of the start that it replaces, from the controller's reply.
             former: BrokerEpoch,
-        } = 18,
+        } = 18 -> Registered { broker: BrokerId, epoch: BrokerEpoch },
         /// Raises the metadata version. Sent only if all brokers support that version.
         Upgrade {
             version: u16,
-        } = 22,
+        } = 22 -> Done {},
         /// Records why a broker is in quarantine. Only the controller itself submits this.
         ReportSickness {
             broker: BrokerId,
@@ -153,15 +205,17 @@ variants! {
             broker_epoch: BrokerEpoch,
             /// `None` at the end of the quarantine.
             sickness: Option<Sickness>,
-        } = 24,
+        } = 24 -> Done {},
         /// Fences brokers that have crashed together with the controller. Only the controller itself submits it, so it is
         /// never sent and works in every metadata version.
         FenceTogether {
             /// The brokers, each with the epoch of its registration.
             starts: Vec<(BrokerId, BrokerEpoch)>,
-        } = 26,
+        } = 26 -> Done {},
     }
+}
 
+variants! {
     /// The result of a request. Lists are in the order of the request.
     pub enum ControllerResponse {
         /// The change took effect.

@@ -6,7 +6,8 @@ use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
 
 use super::{Call, Context, Failure, Services, Started, Wait};
-use crate::cluster::{ControllerRequest, ControllerResponse, Image, Partition};
+use crate::cluster::request::Elect;
+use crate::cluster::{Image, Partition};
 
 /// Elections; each succeeds or fails on its own.
 #[derive(Debug)]
@@ -46,16 +47,13 @@ impl Call for Request {
                     items.push((at, Err(no_leader(&image, at))));
                     continue;
                 }
-                let wanted = ControllerRequest::Elect {
+                let wanted = Elect {
                     partitions: vec![at],
                     leader: election.leader,
                     unclean: election.unclean,
                 };
                 let left = deadline.saturating_duration_since(Instant::now());
-                let elected = match services.metadata.submit(wanted, left).await? {
-                    ControllerResponse::Elected { mut leaders } => leaders.pop(),
-                    _ => None,
-                };
+                let elected = services.metadata.execute(wanted, left).await?.pop();
                 let image = services.metadata.image();
                 let epoch =
                     image.partition(at).map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch);

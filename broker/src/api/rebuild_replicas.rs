@@ -5,7 +5,8 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, TopicPartition};
 
 use super::{Call, Context, Failure, Services, Started, Wait};
-use crate::cluster::{ControllerRequest, ControllerResponse, Partition, Refusal, Topic};
+use crate::cluster::request::Rebuild;
+use crate::cluster::{Partition, Refusal, Topic};
 use crate::replication::lost_replicas;
 
 #[derive(Debug)]
@@ -44,11 +45,8 @@ impl Call for Request {
             if lost.is_empty() {
                 return Ok(Rebuilding { replicas: 0, without_copy: 0 });
             }
-            let order = ControllerRequest::Rebuild { broker, partitions: lost };
-            let partitions = match services.metadata.submit(order, context.timeout).await? {
-                ControllerResponse::Rebuilding { partitions } => partitions,
-                _ => Vec::new(),
-            };
+            let order = Rebuild { broker, partitions: lost };
+            let partitions = services.metadata.execute(order, context.timeout).await?;
             let replicas = partitions.iter().filter(|one| one.is_ok()).count();
             let without_copy = partitions.len() - replicas;
             Ok(Rebuilding { replicas, without_copy })

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
-use super::{Call, Context, Failure, Services, Started, Wait};
-use crate::cluster::{BrokerRemoval, ControllerRequest, ControllerResponse, Image};
+use super::{Call, Context, Services, Started, Wait};
+use crate::cluster::request::RemoveBroker;
+use crate::cluster::{BrokerRemoval, Image};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -38,17 +39,11 @@ impl Call for Request {
         Started::pending(async move {
             let Self { broker, accept_loss } = self;
             let before = services.metadata.image();
-            let remove = ControllerRequest::RemoveBroker { broker, accept_loss };
+            let remove = RemoveBroker { broker, accept_loss };
             // The controller's service checks that the broker does not answer.
             let controller = services.lease.controller();
-            let removed =
-                services.metadata.submit_through(controller, remove, context.timeout).await?;
-            let ControllerResponse::BrokerRemoved { removal } = removed else {
-                return Err(Failure::new(
-                    thalweg_protocol::ErrorCode::Internal,
-                    "unexpected response",
-                ));
-            };
+            let removal =
+                services.metadata.execute_through(controller, remove, context.timeout).await?;
             // A removal has changed the replicas.
             let image = if removal.is_done { before } else { services.metadata.image() };
             let last_copies = removal.last_copies.iter();

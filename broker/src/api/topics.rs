@@ -8,6 +8,7 @@ use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicPartition};
 use tokio::time::{Instant, timeout_at};
 
 use super::{Call, Context, Failure, Services, Started, Wait};
+use crate::cluster::request::{AlterTopics, DeleteTopics};
 use crate::cluster::{CreatedTopic, Each, Image, NewTopic, Refusal, TopicChange, TopicSelector};
 use crate::config::{BrokerConfig, LikelySeconds};
 use crate::partition::refusal_of_all;
@@ -192,7 +193,8 @@ impl Call for Delete {
             let deadline = Instant::now() + context.timeout;
             let image = services.metadata.image();
             let topics: Vec<_> = self.topics.iter().map(|topic| identify(&image, topic)).collect();
-            let results = services.metadata.delete_topics(self.topics, context.timeout).await?;
+            let request = DeleteTopics { topics: self.topics };
+            let results = services.metadata.execute(request, context.timeout).await?;
             // Otherwise this broker could still acknowledge records after the response, and delete them.
             wait_until_applied(&services, deadline).await;
             let results = topics.into_iter().zip(results).map(|(mut topic, result)| {
@@ -258,8 +260,8 @@ async fn alter(
     let adds_partitions = request.topics.iter().any(|topic| topic.partitions.is_some());
     let no_space = no_space(&services).filter(|_| adds_partitions);
     let validate_only = request.validate_only || no_space.is_some();
-    let results =
-        services.metadata.alter_topics(request.topics, validate_only, context.timeout).await?;
+    let request = AlterTopics { changes: request.topics, validate_only };
+    let results = services.metadata.execute(request, context.timeout).await?;
     if let Some(failure) = no_space {
         let refused =
             |result: Result<_, Refusal>| Err(result.err().map_or(failure.clone(), Failure::from));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Call, Context, Services, Started, Wait};
-use crate::cluster::{ControllerRequest, METADATA_VERSION, MetadataError, check_upgrade};
+use crate::cluster::{METADATA_VERSION, MetadataError, check_upgrade, request};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -30,7 +30,7 @@ impl Call for Request {
                 if !self.validate_only {
                     services
                         .metadata
-                        .submit(ControllerRequest::Upgrade { version }, context.timeout)
+                        .execute(request::Upgrade { version }, context.timeout)
                         .await?;
                     tracing::info!(
                         version,

@@ -6,7 +6,8 @@ use thalweg_protocol::BrokerId;
 
 use super::describe_cluster::state;
 use super::{Call, Context, Services, Started, Wait};
-use crate::cluster::{Broker, ControllerRequest, Image};
+use crate::cluster::request::ChooseVoters;
+use crate::cluster::{Broker, Image};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -43,8 +44,8 @@ impl Call for Request {
         Started::pending(async move {
             let Self { choose, accept_single } = self;
             if let Some(brokers) = choose {
-                let choose = ControllerRequest::ChooseVoters { brokers, accept_single };
-                services.metadata.submit(choose, context.timeout).await?;
+                let choose = ChooseVoters { brokers, accept_single };
+                services.metadata.execute(choose, context.timeout).await?;
             }
             let image = services.metadata.image();
             let (chosen, brokers) = (image.chosen_voters().to_vec(), voters(&image));

@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use super::isr_reporter::{IsrBatch, IsrReporter, isr_changes};
 use crate::base::Clock;
 use crate::cluster::MetadataHandle;
+use crate::cluster::request::ChangeIsr;
 use crate::partition::{IsrProposal, IsrRequests, Member};
 
 /// The timeout of one request. Keep it short: while a replica that has stopped fetching is in the ISR, the high
@@ -45,7 +46,8 @@ impl IsrRequestQueue {
             };
             let changes = isr_changes(&batch);
             let Member { broker, broker_epoch } = leader;
-            match metadata.change_isr(broker, broker_epoch, changes, TIMEOUT).await {
+            let request = ChangeIsr { leader: broker, broker_epoch, changes };
+            match metadata.execute(request, TIMEOUT).await {
                 Ok(results) => {
                     for refusal in results.into_iter().filter_map(Result::err) {
                         tracing::debug!(%refusal, "ISR not changed");

@@ -8,6 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use thalweg_base::{Readiness, SystemClock, Tasks};
+use thalweg_cluster::request::{AlterTopics, AssignDirectories, DeleteTopics};
 use thalweg_cluster::{
     AssignedReplica, ControllerCore, ControllerRequest, CreatedReplica, EntryId, FileMetadataLog,
     Image, METADATA_VERSION, MetadataError, MetadataHandle, MetadataIndex, MetadataLog,
@@ -91,17 +92,20 @@ fn topic_requests_from_creation_to_deletion() {
             replica: AssignedReplica { topic: id, partition, directory: directory(1) },
             leader_epoch: LeaderEpoch::FIRST,
         });
-        let assigned = handle.assign_directories(BROKER, epoch, replicas.collect(), LONG).await;
+        let request =
+            AssignDirectories { broker: BROKER, broker_epoch: epoch, replicas: replicas.collect() };
+        let assigned = handle.execute(request, LONG).await;
         assert_eq!(assigned.unwrap(), vec![Ok(()); 3]);
         let image = handle.image();
         assert!(image.partitions().all(|(_, one)| one.replicas[0].directory == directory(1)));
 
         let change =
             TopicChange { name: "a".to_owned(), partitions: Some(4), ..TopicChange::default() };
-        handle.alter_topics(vec![change], false, LONG).await.unwrap()[0].clone().unwrap();
+        let request = AlterTopics { changes: vec![change], validate_only: false };
+        handle.execute(request, LONG).await.unwrap()[0].clone().unwrap();
         assert_eq!(handle.image().topic(id).unwrap().partitions.len(), 4);
         let topic = TopicSelector::Name { name: "a".to_owned() };
-        let deleted = handle.delete_topics(vec![topic], LONG).await.unwrap();
+        let deleted = handle.execute(DeleteTopics { topics: vec![topic] }, LONG).await.unwrap();
         assert_eq!(deleted, [Ok(id)]);
         assert_eq!(handle.image().topic_count(), 0);
     });
