@@ -7,7 +7,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, 
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Each, Refusal, Rules, coordinators, election, replicas};
+use super::{Each, Refusal, Rules, coordinators, election, replicas, trouble};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Broker, Image, Replica};
 use crate::metadata::record::{
@@ -207,13 +207,8 @@ fn avoid(
                 election::improve(now, draft);
             }
             let partition = draft.entry();
-            let is_other = |one: &&Replica| {
-                one.broker != broker
-                    && partition.isr.contains(&one.broker)
-                    && election::is_healthy(now, one)
-            };
-            let others = partition.replicas.iter().filter(is_other).count();
-            if partition.leader != broker && others >= topic.insync_replicas_min().max(1) {
+            // The picked replica is not healthy, so it does not count.
+            if partition.leader != broker && trouble::has_enough(now, topic, partition) {
                 draft.fence(broker);
             }
         },

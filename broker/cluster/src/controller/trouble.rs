@@ -50,7 +50,7 @@ pub(crate) fn report_sickness(
 }
 
 /// Whether the ISR has `min.insync.replicas` healthy members.
-fn has_enough(image: &Image, topic: &Topic, partition: &Partition) -> bool {
+pub(super) fn has_enough(image: &Image, topic: &Topic, partition: &Partition) -> bool {
     let healthy = members(partition).filter(|it| election::is_healthy(image, it));
     healthy.count() >= topic.insync_replicas_min().max(1)
 }
