@@ -14,12 +14,26 @@ use std::time::Duration;
 use thalweg_base::Monotonic;
 
 use crate::metadata::entry_id::MetadataIndex;
+use crate::peers::HeartbeatReply;
 
 /// The maximum age of a response.
 pub const LEASE_MAX: Duration = Duration::from_secs(1);
 
 /// The number of responses to keep. They reach back for many seconds, so that a slow disk has the time to store an entry.
 const ANSWERS_MAX: usize = 64;
+
+/// The state of this broker according to the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BrokerStatus {
+    /// The last heartbeat was not answered.
+    NoResponse,
+    /// This start is registered and not fenced.
+    Live,
+    /// This start is registered and fenced.
+    Fenced,
+    /// Another start of this broker is registered, or the broker was removed.
+    Replaced,
+}
 
 /// The controller's recent responses to heartbeats.
 #[derive(Debug, Default)]
@@ -29,8 +43,27 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// Records the response to the heartbeat that was sent at `sent`.
-    pub fn answered(&mut self, sent: Monotonic, last: MetadataIndex) {
+    /// Handles the response to the heartbeat that was sent at `sent`. A start that is not registered gets no lease.
+    pub fn replied(&mut self, sent: Monotonic, reply: HeartbeatReply) -> BrokerStatus {
+        if !reply.registered {
+            return BrokerStatus::Replaced;
+        }
+        self.answered(sent, reply.last);
+        if reply.fenced { BrokerStatus::Fenced } else { BrokerStatus::Live }
+    }
+
+    /// Whether reads are current on a broker that has stored the metadata up to `stored`, and applied it to its replicas up
+    /// to `applied`. Replicas to which an image was not applied yet may still act as leaders.
+    pub fn is_current(
+        &self,
+        stored: MetadataIndex,
+        applied: MetadataIndex,
+        now: Monotonic,
+    ) -> bool {
+        self.until(stored.min(applied)).is_some_and(|until| now < until)
+    }
+
+    fn answered(&mut self, sent: Monotonic, last: MetadataIndex) {
         if self.answers.len() == ANSWERS_MAX {
             self.answers.pop_front();
         }
@@ -39,7 +72,7 @@ impl Lease {
 
     /// The time until which reads are current on a broker that has applied everything up to `applied`; `None` if they
     /// are not.
-    pub fn until(&self, applied: MetadataIndex) -> Option<Monotonic> {
+    fn until(&self, applied: MetadataIndex) -> Option<Monotonic> {
         self.confirmed(applied).map(|sent| sent.plus(LEASE_MAX))
     }
 

@@ -16,7 +16,9 @@
 //! decides which brokers are dead. `membership` runs this.
 
 mod address_problems;
+mod admission;
 mod check;
+mod cold_start;
 mod controller;
 mod forming;
 mod handle;
@@ -30,13 +32,19 @@ mod metadata;
 mod metadata_error;
 mod peers;
 mod raft;
+mod registering;
+mod replies;
 pub mod request;
+mod submission;
 #[cfg(test)]
 mod tests;
+mod unfencing;
 mod worker;
 
 pub use address_problems::{AddressProblem, Advertised, address_problems};
+pub use admission::Admission;
 pub use check::{CheckResult, Finding, cause_of_sickness};
+pub use cold_start::ColdStart;
 pub use controller::recover as plan_recovery;
 pub use controller::{
     BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, IsrMember, NewTopic,
@@ -51,7 +59,7 @@ pub use forming::{
 };
 pub use handle::MetadataHandle;
 pub use identity::{Claim, Found, IdentityError, StartRole, start_role};
-pub use lease::{LEASE_MAX, Lease};
+pub use lease::{BrokerStatus, LEASE_MAX, Lease};
 pub use liveness::{HEARTBEAT_INTERVAL, Liveness, LivenessOptions, Verdict};
 pub use log::file_log::{FileMetadataLog, FileMetadataLogOptions};
 pub use log::metadata_log::{
@@ -60,11 +68,10 @@ pub use log::metadata_log::{
 pub use log::observer::{Observer, ObserverStep};
 pub use log::publisher::Publisher;
 pub use membership::{
-    BrokerStatus, ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions,
-    DirectoryTrouble, Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions,
-    OtherController, Presence, Reports, choose_voters, copy_metadata, find_other_controller,
-    find_unreachable, hand_over_control, join_cluster, register_voter, take_part_in_elections,
-    watch_brokers,
+    ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
+    Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence,
+    Reports, choose_voters, copy_metadata, find_other_controller, find_unreachable,
+    hand_over_control, join_cluster, register_voter, take_part_in_elections, watch_brokers,
 };
 pub use metadata::delta::Delta;
 pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
@@ -88,12 +95,16 @@ pub use metadata::voters::{VoterId, Voters};
 pub use metadata_error::MetadataError;
 pub use peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
-    Heartbeat, HeartbeatReply, Probe, Probed, Usage,
+    Heartbeat, HeartbeatReply, Probe, Probed, Usage, probe_broker,
 };
 pub use raft::{
     Applied, Change, CommittedEntries, Inbox, InboxError, Network, PieceError, Quorum, QuorumError,
     QuorumLog, QuorumOptions, RaftLog, RemoteVoter, Types, VoterLink, check_voter_log, forget_vote,
     has_vote, take_over_entries,
 };
+pub use registering::{Registering, RegisteringStep};
+pub use replies::Replies;
 pub use request::{ControllerRequest, ControllerResponse, Random};
+pub use submission::{Submission, Submitted};
+pub use unfencing::Unfencing;
 pub use worker::{ControllerCore, MetadataOptions, MetadataWorker, RequestResult};

@@ -30,7 +30,7 @@ use self::quarantine::Quarantine;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::record::OPERATIONS_SINCE;
 use crate::metadata::sickness::Sickness;
-use crate::peers::{Heartbeat, HeartbeatReply, Probed, Usage};
+use crate::peers::{Heartbeat, Probed, Usage};
 use crate::request::ControllerRequest;
 
 /// The interval in which brokers send heartbeats and the controller checks sessions.
@@ -133,15 +133,13 @@ impl Liveness {
     }
 
     /// Processes a heartbeat, if it comes from the registered start of its broker.
-    pub fn heartbeat(&mut self, image: &Image, heartbeat: Heartbeat) -> HeartbeatReply {
+    pub fn heartbeat(&mut self, image: &Image, heartbeat: &Heartbeat) {
         self.follow(image);
-        let reply = heartbeat.reply(image);
         if let Some(session) = self.session(heartbeat.broker, heartbeat.incarnation) {
             (session.silence, session.witnessed_silence) = (Duration::ZERO, Duration::ZERO);
             session.is_dead = false;
-            session.directories = Some((heartbeat.offline, heartbeat.troubled));
+            session.directories = Some((heartbeat.offline.clone(), heartbeat.troubled.clone()));
         }
-        reply
     }
 
     /// Processes a usage report, if it comes from the registered start of its broker.

@@ -9,7 +9,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use thalweg_base::transport::PeerError;
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TimestampMs};
 
@@ -18,7 +18,7 @@ use crate::forming::BlankBroker;
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::entry_id::{LastEntry, MetadataIndex};
 use crate::metadata::field::fields;
-use crate::metadata::image::{Endpoint, Image};
+use crate::metadata::image::{Broker, Endpoint};
 use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
 
@@ -79,18 +79,7 @@ fields! {
         /// Log directories that are full or whose sync took too long.
         pub troubled: Vec<DirectoryId>,
     }
-}
 
-impl Heartbeat {
-    /// The response of a controller with this image.
-    pub(crate) fn reply(&self, image: &Image) -> HeartbeatReply {
-        let known = image.broker(self.broker).filter(|known| known.incarnation == self.incarnation);
-        let fenced = known.is_none_or(|known| known.fenced);
-        HeartbeatReply { registered: known.is_some(), fenced, last: image.index() }
-    }
-}
-
-fields! {
     /// The measurements of one start of a broker. The controller keeps them in memory only.
     pub struct Usage {
         pub broker: BrokerId,
@@ -176,6 +165,17 @@ pub enum ClusterReply {
     Time(TimestampMs),
 }
 
+impl ClusterReply {
+    /// The entry that an observer must have stored to count as caught up, if this reply carries metadata.
+    pub const fn last_entry(&self) -> Option<MetadataIndex> {
+        if let Self::Metadata { last, .. } = self { Some(*last) } else { None }
+    }
+
+    pub(crate) const fn failed(code: ErrorCode, message: String) -> Self {
+        Self::Failed(Failure { code, message })
+    }
+}
+
 fields! {
     /// Why the controller did not execute a call.
     #[derive(thiserror::Error)]
@@ -230,6 +230,12 @@ pub enum Probed {
 pub trait Probe: Debug + Send + Sync + 'static {
     /// Probes one address. Ends by the timeout.
     fn probe(&self, endpoint: Endpoint, timeout: Duration) -> BoxFuture<'_, Probed>;
+}
+
+/// Asks which start answers at each address of a broker.
+pub async fn probe_broker(probe: &dyn Probe, broker: &Broker, timeout: Duration) -> Vec<Probed> {
+    let probes = broker.endpoints.iter().map(|at| probe.probe(at.clone(), timeout));
+    join_all(probes.collect::<Vec<_>>()).await
 }
 
 /// Answers calls of other brokers.

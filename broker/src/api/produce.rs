@@ -378,17 +378,9 @@ async fn wait(
                 continue;
             }
         };
-        let (code, reason) = match outcome {
-            Outcome::Committed => continue,
-            Outcome::NotEnoughReplicas => (
-                ErrorCode::NotEnoughReplicasAfterAppend,
-                "fewer replicas are in sync than min.insync.replicas asks for",
-            ),
-            Outcome::Unknown => {
-                (ErrorCode::OutcomeUnknown, "this broker stopped leading before it was committed")
-            }
-        };
-        fail(&mut response, place, &partition, code, reason);
+        if let Some((code, reason)) = outcome.failure() {
+            fail(&mut response, place, &partition, code, reason);
+        }
     }
     Ok(response)
 }

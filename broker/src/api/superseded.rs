@@ -5,10 +5,9 @@ use thalweg_protocol::{ErrorCode, TopicPartition};
 use super::{Failure, Services};
 use crate::partition::Table;
 
-/// Whether another broker may lead this partition by now, although this one has not learned of it: the controller does not
-/// respond, or the disk blocks the metadata. A record that no other replica has could then be lost.
+/// Whether a record that no other replica has could be lost, because another broker may lead this partition by now.
 pub(super) fn may_have_other_leader(services: &Services, at: TopicPartition) -> bool {
-    !services.lease.is_current() && may_be_superseded(services, &[at])
+    !services.followers.may_write_alone(at, services.lease.is_current(), services.clock.now())
 }
 
 pub(super) fn may_be_superseded(services: &Services, partitions: &[TopicPartition]) -> bool {

@@ -16,6 +16,7 @@
 
 mod answers;
 mod catch_up;
+mod logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::EpochEnd;
 
 use self::catch_up::CatchUp;
+pub use self::logs::Setback;
 use super::backoff::Backoff;
 use super::messages::ReplicaFetch;
 use crate::base::Monotonic;
@@ -208,6 +210,11 @@ impl FetchState {
     /// After an election, producers wait for the followers.
     pub fn is_urgent(&self) -> bool {
         self.is_urgent && self.outstanding.len() < OUTSTANDING_MAX
+    }
+
+    /// The fetch to send while the driver waits for the responses to `in_flight` others.
+    pub fn due(&mut self, in_flight: usize, now: Monotonic) -> Option<ReplicaFetch> {
+        if in_flight == 0 || self.is_urgent() { self.next(now) } else { None }
     }
 
     /// The next fetch. `None` during a pause of the broker, or if no partition is followed.

@@ -7,7 +7,7 @@ use futures_util::stream::FuturesUnordered;
 use thalweg_protocol::{BrokerId, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
-use super::fetch_state::{FetchState, FollowerStep};
+use super::fetch_state::{FetchState, FollowerStep, Setback};
 use super::fetcher_options::FetcherOptions;
 use super::inbox::Inbox;
 use super::messages::{FetchId, ReplicaFetched, ReplicaSynced, SyncedEnd};
@@ -59,9 +59,7 @@ impl Fetcher {
             }
             let now = self.options.clock.now();
             self.state.catch_up_from(self.options.catch_up.resumes_at());
-            if (fetches.is_empty() || self.state.is_urgent())
-                && let Some(fetch) = self.state.next(now)
-            {
+            if let Some(fetch) = self.state.due(fetches.len(), now) {
                 let (id, leader) = (fetch.id(), self.leader);
                 let answer = leaders.fetch(leader, fetch);
                 fetches.push(async move { (id, answer.await) });
@@ -83,7 +81,7 @@ impl Fetcher {
     async fn take(&mut self, event: Event) {
         match event {
             Event::Updated => return,
-            Event::Repaired((partition, Some(done))) => self.executed(&partition, done),
+            Event::Repaired((partition, Some(done))) => self.executed(&partition, false, done),
             Event::Repaired((partition, None)) => {
                 let (at, now) = (partition.at(), self.options.clock.now());
                 self.state.failed(at, partition.position(), now);
@@ -96,20 +94,13 @@ impl Fetcher {
                         self.state.forget(at);
                         continue;
                     };
-                    match step {
+                    match self.state.resolve(&partition, step) {
                         FollowerStep::Delete(epoch, log_start) => {
                             deletions.push(Deletion { partition, epoch, log_start });
                         }
                         FollowerStep::Truncate(epoch, leaders) => {
                             diverged.push(Divergence { partition, epoch, leaders });
                         }
-                        FollowerStep::Halt(epoch) => match partition.overruled(epoch) {
-                            Some(divergence) => {
-                                self.state.follow(at, partition.position());
-                                diverged.push(divergence);
-                            }
-                            None => self.execute(&partition, FollowerStep::Halt(epoch)).await,
-                        },
                         FollowerStep::Repair(epoch, range) => {
                             self.repairs.add(Repair { partition, epoch, range }, &self.options);
                         }
@@ -134,17 +125,8 @@ impl Fetcher {
     fn take_updates(&mut self) {
         let updates = self.inbox.take();
         for (at, is_followed) in updates.followed {
-            match self.options.table.get(at) {
-                Ok(partition) if is_followed && !partition.awaits_repair() => {
-                    let position = partition.position();
-                    if position.is_damaged {
-                        // Send the request for a new copy even if the leader knows the rest of the position.
-                        self.state.forget(at);
-                    }
-                    self.state.follow(at, position);
-                }
-                _ => self.state.forget(at),
-            }
+            let partition = self.options.table.get(at).ok().filter(|_| is_followed);
+            self.state.track(at, partition.as_deref());
         }
         for (at, end) in updates.synced {
             self.state.synced(at, end.leader_epoch, end.offset);
@@ -174,22 +156,11 @@ impl Fetcher {
             let partition = Arc::clone(partition);
             run_blocking(move || step.execute(&partition, now)).await
         };
-        if halts && done.is_ok() {
-            self.halted(
-                partition,
-                "this replica and its leader have different bytes at the same offsets",
-            );
-        }
-        if halts && matches!(done, Err(PartitionError::Repairing { .. })) {
-            // The difference was damage of this replica, so the histories are compared again.
-            return self.state.follow(partition.at(), partition.position());
-        }
-        self.executed(partition, done);
+        self.executed(partition, halts, done);
     }
 
-    /// Tells the operator of a replica that has stopped for the rest of the epoch, and fetches nothing more for it.
-    fn halted(&mut self, partition: &Partition, reason: &str) {
-        self.state.forget(partition.at());
+    /// Tells the operator of a replica that has stopped for the rest of the epoch.
+    fn halted(&self, partition: &Partition, reason: &str) {
         self.options.metrics.contradictions.increment(1);
         tracing::error!(
             %partition,
@@ -211,7 +182,7 @@ impl Fetcher {
         })
         .await;
         for (Deletion { partition, .. }, done) in deletions.iter().zip(done) {
-            self.executed(partition, done);
+            self.executed(partition, false, done);
         }
     }
 
@@ -227,26 +198,21 @@ impl Fetcher {
         })
         .await;
         for (Divergence { partition, .. }, done) in diverged.iter().zip(done) {
-            self.executed(partition, done);
+            self.executed(partition, false, done);
         }
     }
 
     fn executed(
         &mut self,
-        partition: &Arc<Partition>,
+        partition: &Partition,
+        halts: bool,
         done: Result<ReplicaPosition, PartitionError>,
     ) {
-        let (at, now) = (partition.at(), self.options.clock.now());
-        match done {
-            Ok(position) => self.state.moved(at, position, now),
-            Err(PartitionError::Halted { high_watermark, .. }) => {
-                let reason =
-                    format!("the leader lacks committed records below offset {high_watermark}");
-                self.halted(partition, &reason);
-            }
-            Err(error) => {
+        match self.state.executed(partition, halts, done, self.options.clock.now()) {
+            None => {}
+            Some(Setback::Halted(reason)) => self.halted(partition, &reason),
+            Some(Setback::Failed(error)) => {
                 tracing::warn!(%partition, leader = %self.leader, %error, "cannot copy from the leader; retrying");
-                self.state.failed(at, partition.position(), now);
             }
         }
     }

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
-use thalweg_storage::LastStop;
+use thalweg_storage::{DirState, LastStop};
 
-use crate::cluster::{Image, Partition as PartitionEntry, ReplicaReport, Topic};
+use crate::cluster::{
+    Broker, DirectoryTrouble, Image, Partition as PartitionEntry, ReplicaReport, Topic,
+};
 use crate::partition::{Partition, Table};
 
 /// The logs of this start of a broker.
@@ -75,6 +77,20 @@ impl LogReports {
     fn is_compared(&self, entry: &PartitionEntry) -> bool {
         entry.unclean.contains(&self.broker) || entry.recovering.contains(&self.broker)
     }
+}
+
+/// The registered log directories that are missing or offline, and those that are full or hang.
+pub fn directory_trouble(table: &Table, known: &Broker, all_hang: bool) -> DirectoryTrouble {
+    let (mut offline, mut troubled) = (Vec::new(), Vec::new());
+    for id in &known.directories {
+        let found = table.directories().iter().find(|it| it.dir().directory_id() == *id);
+        match found.map(|directory| (directory.dir().state(), all_hang || directory.hangs())) {
+            None | Some((DirState::Offline { .. }, _)) => offline.push(*id),
+            Some((DirState::ReadOnly { .. }, _) | (_, true)) => troubled.push(*id),
+            Some(_) => {}
+        }
+    }
+    (offline, troubled)
 }
 
 /// Whether committed or synced records are missing at the end of the log. In a directory that was considered intact, truncated

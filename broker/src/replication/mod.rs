@@ -32,11 +32,11 @@ mod tests;
 pub use after_restart::AfterRestart;
 pub use assignment::{Assignment, AssignmentOptions};
 pub(crate) use driver::{AssignmentDriver, ReplicationOptions};
-pub use fetch_state::{FetchOptions, FetchState, FollowerStep, Lag};
+pub use fetch_state::{FetchOptions, FetchState, FollowerStep, Lag, Setback};
 pub use isr_reporter::{IsrBatch, IsrReporter, isr_changes};
 pub use leader_sessions::{LeaderSessions, OlderIncarnation, OpenFetch, Reads, Started};
 pub use leaders::Leaders;
-pub use log_reports::LogReports;
+pub use log_reports::{LogReports, directory_trouble};
 pub use lost_replicas::{lost_replicas, replicas_on_former_disks};
 pub use messages::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced, SyncedEnd,

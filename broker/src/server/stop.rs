@@ -7,9 +7,8 @@ use std::time::Duration;
 use thalweg_protocol::LeaderEpoch;
 
 use super::start::{Broker, Membership};
-use crate::base::parallel_for_each;
 use crate::cluster::{ControllerRequest, hand_over_control};
-use crate::partition::{Directory, Partition, Table};
+use crate::partition::{Partition, Table};
 
 /// The time for dropped tasks to end. Nothing of value depends on them.
 const ABANDON: Duration = Duration::from_millis(500);
@@ -158,31 +157,9 @@ impl Broker {
         let mut clean = true;
         for directory in self.table.directories() {
             // Close every directory, even after another one failed.
-            clean &= self.close_directory(directory);
+            clean &= self.table.close(directory, CLOSERS_MAX);
         }
         clean
-    }
-
-    fn close_directory(&self, directory: &Directory) -> bool {
-        let dir = directory.dir();
-        self.table.note_appends(directory);
-        let held = self.table.held_by(dir.directory_id());
-        let closed = parallel_for_each(&held, CLOSERS_MAX, |partition| {
-            let closed = partition.close();
-            if let Err(error) = &closed {
-                tracing::warn!(%partition, %error, "not closed well");
-            }
-            closed.is_ok()
-        });
-        self.table.checkpoint(directory);
-        if closed.contains(&false) {
-            return false;
-        }
-        if let Err(error) = dir.close_clean() {
-            tracing::warn!(dir = %dir.path().display(), %error, "no clean mark; the next start recovers");
-            return false;
-        }
-        true
     }
 }
 

@@ -13,6 +13,7 @@
 //! - The record read at an offset never changes, and a consumer gets no error for an offset that exists.
 //! - Each broker's metadata is a prefix of the controller's, and lacks nothing older than a second while the broker may serve
 //!   reads that must be current.
+//! - A leader refuses writes with `acks=1` once another broker has led for a second.
 //!
 //! Exception: records of `replicated` topics above the start offset of an uncleanly elected leader's epoch: they are lost,
 //! and no replica may return them any more.
@@ -24,7 +25,7 @@ use std::time::Duration;
 use thalweg_broker::base::Monotonic;
 use thalweg_broker::cluster::{EntryId, Image, LEASE_MAX, MetadataIndex};
 use thalweg_broker::partition::{Durability, Partition};
-use thalweg_protocol::{Offset, Sequence, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, Sequence, TopicPartition};
 
 use crate::broker::Process;
 use crate::consumer::Consumer;
@@ -51,6 +52,8 @@ pub struct Invariants {
     image: Arc<Image>,
     /// When the controller had applied each entry.
     applied: Vec<(Duration, MetadataIndex)>,
+    /// For each partition and epoch, the machine that led and since when.
+    led: BTreeMap<(TopicPartition, LeaderEpoch), (usize, Duration)>,
 }
 
 impl Invariants {
@@ -73,6 +76,9 @@ impl Invariants {
             for partition in replicas.table.online() {
                 let image = process.core.image();
                 self.check_replica(index, process.address, &partition, &image)
+                    .and_then(|()| {
+                        self.check_replaced(index, process, &partition, (now, time_of_process))
+                    })
                     .map_err(|wrong| format!("{} on broker {}: {wrong}", partition, index + 1))?;
             }
         }
@@ -98,8 +104,8 @@ impl Invariants {
             self.image = image;
         }
         let last = process.core.last();
-        if let Some(diverged) = process.diverged() {
-            return Err(format!("{:?} would stop: {diverged}", process.address));
+        if let Some(failure) = &process.membership.failure {
+            return Err(format!("{:?} would stop: {failure}", process.address));
         }
         let known = self.entries.get(&last.index);
         ensure(last == EntryId::NONE || known == Some(&last), || {
@@ -127,6 +133,25 @@ impl Invariants {
                 "{:?} may serve current reads with the metadata up to {last}, and lacks {needed}",
                 process.address
             )
+        })
+    }
+
+    /// Checks that a leader refuses writes with `acks=1` if another broker has led a later epoch for a second.
+    fn check_replaced(
+        &mut self,
+        index: usize,
+        process: &Process,
+        partition: &Partition,
+        (now, time_of_process): (Duration, Monotonic),
+    ) -> CheckResult {
+        let (at, Some((epoch, _))) = (partition.at(), partition.electable_followers()) else {
+            return Ok(());
+        };
+        self.led.entry((at, epoch)).or_insert((index, now));
+        let mut later = self.led.range((at, epoch)..).take_while(|((other, _), _)| *other == at);
+        let next = later.find(|(_, (leader, since))| *leader != index && *since + LEASE_MAX <= now);
+        ensure(next.is_none() || !process.may_write_alone(at, time_of_process), || {
+            format!("accepts writes with acks=1 in epoch {epoch}, long after {next:?}")
         })
     }
 

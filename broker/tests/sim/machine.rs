@@ -82,6 +82,9 @@ pub struct Machine {
     /// The broker that runs the controller, as this one knows; unused once a quorum keeps the metadata.
     pub controller: BrokerId,
     pub quorum: QuorumHandle,
+    /// Whether the broker registers an address, by which it can get its id back after the loss of its disk. Only with a
+    /// quorum: other clusters may be recovered, and a broker from before a recovery has no successor.
+    pub has_address: bool,
     /// Time of the scheduled event for the next sync.
     pub sync_event_at: Duration,
     /// When the process was started.
@@ -129,6 +132,7 @@ impl Machine {
             driver_defect,
             controller: broker_of(0),
             quorum,
+            has_address: false,
             sync_event_at: Duration::ZERO,
             started: Duration::ZERO,
         }
@@ -210,12 +214,14 @@ impl Machine {
         Some(self.started + due.get())
     }
 
-    /// Whether a disk has failed, so that the broker must be restarted.
+    /// Whether a disk has failed or the start is stranded, so that the broker must be restarted.
     pub fn has_failed(&self) -> bool {
         self.process.as_ref().is_some_and(|process| {
             let is_offline =
                 |it: &Replicas| matches!(it.directory_state(), DirState::Offline { .. });
-            process.core.failure().is_some() || process.replicas.as_ref().is_some_and(is_offline)
+            process.core.failure().is_some()
+                || process.is_stranded()
+                || process.replicas.as_ref().is_some_and(is_offline)
         })
     }
 

@@ -122,7 +122,9 @@ impl World {
         let (config, speed) = (theme.config(&mut rng), theme.disk_speed());
         let machine = |index| {
             let quorum = QuorumHandle { broker: index, quorum: Arc::clone(&quorum) };
-            Machine::new(index, &config, speed, quorum, driver_defect, &mut rng)
+            let mut machine = Machine::new(index, &config, speed, quorum, driver_defect, &mut rng);
+            machine.has_address = has_quorum;
+            machine
         };
         let machines = (0..count).map(machine).collect();
         let is_asked = std::env::var("DURABILITY").is_ok_and(|it| it == "replicated");
@@ -335,6 +337,7 @@ impl World {
                     blocked_for: machine
                         .blocked(self.now)
                         .map(|(began, _)| self.now.saturating_sub(began)),
+                    has_duplicates: self.network.duplicated > 0,
                     driver_defect: machine.driver_defect,
                     history: &mut self.history,
                     outbox: &mut outbox,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId};
 use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::{LastStop, LogDir};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
@@ -50,6 +51,12 @@ impl RegisteredDirectory {
     /// An intact directory without marks.
     pub const fn new(id: DirectoryId) -> Self {
         Self { id, marks: Vec::new(), is_intact: true }
+    }
+
+    /// Describes a log directory to the controller.
+    pub fn of(dir: &LogDir) -> Self {
+        let is_intact = dir.last_stop() != LastStop::Unclean;
+        Self { id: dir.directory_id(), marks: dir.marks(), is_intact }
     }
 }
 

@@ -4,6 +4,7 @@
 mod health;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use thalweg_protocol::ClusterId;
 
@@ -12,6 +13,8 @@ use crate::controller::{RegisteredDirectory, Registration, Rules};
 use crate::metadata::entry_id::{MetadataIndex, Term};
 use crate::metadata::image::Endpoint;
 use crate::metadata::record::METADATA_VERSION;
+use crate::peers::{ClusterReply, HeartbeatReply};
+use crate::replies::Replies;
 
 const OPTIONS: LivenessOptions =
     LivenessOptions { session_max: Duration::from_secs(2), quarantine: Duration::from_secs(30) };
@@ -80,7 +83,13 @@ impl World {
     }
 
     fn beat(&mut self, broker: i32, incarnation: u64) -> HeartbeatReply {
-        self.liveness.heartbeat(&self.image, heartbeat(broker, incarnation))
+        let heartbeat = heartbeat(broker, incarnation);
+        self.liveness.heartbeat(&self.image, &heartbeat);
+        let replies = Replies { broker: id(1), image: Arc::new(self.image.clone()) };
+        match replies.heartbeat(&heartbeat, true) {
+            ClusterReply::Heartbeat(reply) => reply,
+            other => panic!("{other:?}"),
+        }
     }
 
     fn judge(&mut self, broker: i32, incarnation: u64, found: &[Probed]) -> Verdict {
@@ -197,11 +206,11 @@ fn directory_trouble_is_reported_once() {
         ControllerRequest::ReportDirectories { broker: id(2), broker_epoch, offline, troubled }
     };
     let full = Heartbeat { troubled: vec![directory(id(2))], ..heartbeat(2, 2) };
-    world.liveness.heartbeat(&world.image, full.clone());
+    world.liveness.heartbeat(&world.image, &full);
     let expected = report(&world, &[], &[directory(id(2))]);
     assert_eq!(world.tick(0), std::slice::from_ref(&expected));
     world.execute(&expected);
-    world.liveness.heartbeat(&world.image, full);
+    world.liveness.heartbeat(&world.image, &full);
     assert_eq!(world.tick(1_500), []);
     world.beat(2, 2);
     assert_eq!(world.tick(0), [report(&world, &[], &[])]);

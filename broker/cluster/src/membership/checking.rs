@@ -12,7 +12,7 @@ use super::service::ControllerService;
 use crate::check::{CheckResult, Contact, check, is_well};
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::voters::VoterId;
-use crate::peers::{Probe, Probed};
+use crate::peers::Probed;
 
 /// The time for another broker to answer, and for the controller to confirm the metadata.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -25,7 +25,6 @@ const CHECKS_MAX: usize = 4;
 pub struct ClusterChecker {
     service: Arc<ControllerService>,
     heartbeats: Arc<Heartbeats>,
-    probe: Arc<dyn Probe>,
     running: Semaphore,
 }
 
@@ -37,12 +36,8 @@ struct Answer {
 }
 
 impl ClusterChecker {
-    pub const fn new(
-        service: Arc<ControllerService>,
-        heartbeats: Arc<Heartbeats>,
-        probe: Arc<dyn Probe>,
-    ) -> Self {
-        Self { service, heartbeats, probe, running: Semaphore::const_new(CHECKS_MAX) }
+    pub const fn new(service: Arc<ControllerService>, heartbeats: Arc<Heartbeats>) -> Self {
+        Self { service, heartbeats, running: Semaphore::const_new(CHECKS_MAX) }
     }
 
     /// Checks that `stop` may be stopped, or without a broker, that nothing is wrong at all. Asks each broker that the check
@@ -83,15 +78,13 @@ impl ClusterChecker {
         if broker.id == self.service.broker() {
             return Some(Answer { incarnation, voter: self.service.quorum().voter() });
         }
-        let probes = broker.endpoints.iter().map(|at| self.probe.probe(at.clone(), ANSWER_MAX));
-        let probes: Vec<_> = probes.collect();
         let voter = async {
             image.voters().of(broker.id)?;
             // A voter that has its log only names it. The controller asks the same after each start of a voter.
             let prepared = self.service.prepare_voter(broker.id);
             tokio::time::timeout(ANSWER_MAX, prepared).await.ok()?.ok()
         };
-        let (probed, voter) = join(join_all(probes), voter).await;
+        let (probed, voter) = join(self.service.probe(broker), voter).await;
         probed.contains(&Probed::Incarnation(incarnation)).then_some(Answer { incarnation, voter })
     }
 }

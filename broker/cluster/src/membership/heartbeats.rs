@@ -13,10 +13,10 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::handle::MetadataHandle;
-use crate::lease::Lease;
+use crate::lease::{BrokerStatus, Lease};
 use crate::liveness::HEARTBEAT_INTERVAL;
 use crate::metadata::entry_id::MetadataIndex;
-use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat, HeartbeatReply};
+use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Heartbeat};
 
 /// The timeout of a heartbeat. Its response needs two round trips, and may wait for a change to be committed. A connection
 /// to a silent controller ends sooner.
@@ -36,19 +36,6 @@ pub struct HeartbeatsOptions {
     /// The index of the last image that was applied to this broker's replicas.
     pub image_applied: watch::Receiver<u64>,
     pub clock: Arc<dyn Clock>,
-}
-
-/// The state of this broker according to the controller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum BrokerStatus {
-    /// The last heartbeat was not answered.
-    NoResponse,
-    /// This start is registered and not fenced.
-    Live,
-    /// This start is registered and fenced.
-    Fenced,
-    /// Another start of this broker is registered, or the broker was removed.
-    Replaced,
 }
 
 /// Sends heartbeats and records the responses.
@@ -120,10 +107,8 @@ impl Heartbeats {
         if image.brokers().len() == 1 && image.broker(self.options.broker).is_some() {
             return true;
         }
-        // Replicas to which the image was not applied yet may still act as leaders.
         let image_applied = MetadataIndex::new(*self.options.image_applied.borrow());
-        let until = self.lease().until(image.index().min(image_applied));
-        until.is_some_and(|until| self.options.clock.now() < until)
+        self.lease().is_current(image.index(), image_applied, self.options.clock.now())
     }
 
     /// The latest time at which this broker's image is known to have been complete.
@@ -151,23 +136,13 @@ impl Heartbeats {
         let sent = options.clock.now();
         let call = ClusterCall::Heartbeat(heartbeat);
         let status = match options.controller.call(call, ANSWER_TIMEOUT).await {
-            Ok(ClusterReply::Heartbeat(reply)) => self.answered(sent, reply),
+            Ok(ClusterReply::Heartbeat(reply)) => self.lease().replied(sent, reply),
             _ if self.lease().newest().is_some_and(|(answered, _)| answered > sent) => return,
             _ => BrokerStatus::NoResponse,
         };
         let before = self.status.send_replace(status);
         if before != status {
             report(before, status);
-        }
-    }
-
-    fn answered(&self, sent: Monotonic, reply: HeartbeatReply) -> BrokerStatus {
-        match reply {
-            HeartbeatReply { registered: false, .. } => BrokerStatus::Replaced,
-            HeartbeatReply { fenced, last, .. } => {
-                self.lease().answered(sent, last);
-                if fenced { BrokerStatus::Fenced } else { BrokerStatus::Live }
-            }
         }
     }
 

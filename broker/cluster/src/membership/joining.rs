@@ -5,22 +5,16 @@ use std::time::Duration;
 
 use thalweg_base::transport::PeerError;
 use thalweg_base::{Clock, Monotonic, Readiness};
-use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, Retry};
+use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId};
 
 use crate::controller::Registration;
 use crate::handle::MetadataHandle;
 use crate::log::metadata_log::{MetadataLog, MetadataLogError};
 use crate::log::observer::{Observer, ObserverStep};
+use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::image::Image;
-use crate::metadata::request_id::RequestId;
-use crate::peers::{ClusterCall, ClusterReply, ControllerLink, Failure};
-use crate::request::{ControllerRequest, ControllerResponse};
-
-/// The timeout of one registration. The controller may have to probe the former start first.
-const REGISTER_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The pause between two attempts.
-const PAUSE: Duration = Duration::from_millis(200);
+use crate::peers::{ClusterReply, ControllerLink, Failure};
+use crate::registering::{Registering, RegisteringStep};
 
 /// The interval in which a persistent problem is logged.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
@@ -89,8 +83,8 @@ pub async fn join_cluster(
         return Err(JoinError::OtherCluster { own, found });
     }
     let incarnation = registration.incarnation;
-    let version = image.metadata_version();
-    let (broker, epoch) = register(registration, version, options, &mut attempts).await?;
+    let registering = Registering::new(registration, &image);
+    let (broker, epoch) = register(registering, options, &mut attempts).await?;
     let includes = |log: &dyn MetadataLog, _| {
         log.image().broker(broker).is_some_and(|known| known.incarnation == incarnation)
     };
@@ -105,9 +99,9 @@ pub async fn register_voter(
     registration: Registration,
     options: &JoinOptions<'_>,
 ) -> Result<(BrokerId, BrokerEpoch), JoinError> {
-    let (version, incarnation) = (metadata.image().metadata_version(), registration.incarnation);
-    let (broker, epoch) =
-        register(registration, version, options, &mut Attempts::new(options)).await?;
+    let incarnation = registration.incarnation;
+    let registering = Registering::new(registration, &metadata.image());
+    let (broker, epoch) = register(registering, options, &mut Attempts::new(options)).await?;
     let is_registered = |image: &Arc<Image>| {
         image.broker(broker).is_some_and(|known| known.incarnation == incarnation)
     };
@@ -121,7 +115,7 @@ async fn copy_until(
     log: &mut dyn MetadataLog,
     options: &JoinOptions<'_>,
     attempts: &mut Attempts<'_>,
-    is_enough: impl Fn(&dyn MetadataLog, crate::MetadataIndex) -> bool,
+    is_enough: impl Fn(&dyn MetadataLog, MetadataIndex) -> bool,
 ) -> Result<(), JoinError> {
     let mut observer = Observer::new(log.position());
     loop {
@@ -130,80 +124,46 @@ async fn copy_until(
         if let Err(error) = &answer {
             refuse_final(error)?;
         }
-        let last = match &answer {
-            Ok(ClusterReply::Metadata { last, .. }) => Some(*last),
-            _ => None,
-        };
-        match (observer.answered(answer), last) {
-            (ObserverStep::TakeOver(part), Some(last)) => {
+        let last = answer.as_ref().ok().and_then(ClusterReply::last_entry);
+        match observer.answered(answer) {
+            ObserverStep::TakeOver(part) => {
                 log.take_over(part)?;
                 observer.took_over(log.position());
                 attempts.succeeded();
-                if is_enough(log, last) {
+                if last.is_some_and(|last| is_enough(log, last)) {
                     return Ok(());
                 }
             }
-            (ObserverStep::Retry { after, problem }, _) => {
+            ObserverStep::Retry { after, problem } => {
                 attempts.failed(problem)?;
                 tokio::time::sleep(after).await;
             }
-            (ObserverStep::TakeOver(_), None) => {}
         }
     }
 }
 
-/// Registers, and repeats the request as long as the controller reports a temporary problem. A repeated request keeps
-/// its id.
+/// Calls the controller until the broker is registered or rejected.
 async fn register(
-    registration: Registration,
-    version: u16,
+    mut registering: Registering,
     options: &JoinOptions<'_>,
     attempts: &mut Attempts<'_>,
 ) -> Result<(BrokerId, BrokerEpoch), JoinError> {
-    let (broker, incarnation) = (registration.broker, registration.incarnation);
-    let id = RequestId { broker, incarnation, sequence: 0 };
-    let mut request = ControllerRequest::Register { registration: registration.clone() };
     loop {
-        let call = ClusterCall::Submit { id, request: request.encode(version) };
-        let problem = match options.controller.call(call, REGISTER_TIMEOUT).await {
-            Ok(ClusterReply::Submitted { result: Ok(response), .. }) => {
-                return registered(response);
-            }
-            Ok(
-                ClusterReply::Submitted { result: Err(failure), .. }
-                | ClusterReply::Failed(failure),
-            ) => {
-                if failure.code.retry() == Retry::Never {
-                    return Err(JoinError::Rejected(failure));
-                }
-                failure.message
-            }
-            Ok(ClusterReply::ConfirmOlderCopy(former)) => {
-                let registration = registration.clone();
-                request = ControllerRequest::RegisterOlderCopy { registration, former };
+        let (call, timeout) = registering.call();
+        match options.controller.call(call, timeout).await.map(|it| registering.answered(it)) {
+            Ok(RegisteringStep::Registered(broker, epoch)) => return Ok((broker, epoch)),
+            Ok(RegisteringStep::Rejected(failure)) => return Err(JoinError::Rejected(failure)),
+            Ok(RegisteringStep::Confirm) => {
                 tracing::warn!("a disk of this broker is an older copy; registering it as such");
                 attempts.succeeded();
-                tokio::time::sleep(PAUSE).await;
-                continue;
             }
-            Ok(_) => "none of the brokers that responded is the controller".to_owned(),
+            Ok(RegisteringStep::Retry(problem)) => attempts.failed(Some(problem))?,
             Err(error) => {
                 refuse_final(&error)?;
-                error.to_string()
+                attempts.failed(Some(error.to_string()))?;
             }
-        };
-        attempts.failed(Some(problem))?;
-        tokio::time::sleep(PAUSE).await;
-    }
-}
-
-fn registered(response: bytes::Bytes) -> Result<(BrokerId, BrokerEpoch), JoinError> {
-    match ControllerResponse::decode(response) {
-        Ok(ControllerResponse::Registered { broker, epoch }) => Ok((broker, epoch)),
-        other => {
-            let message = format!("unexpected response to the registration: {other:?}");
-            Err(JoinError::Rejected(Failure { code: ErrorCode::UnsupportedVersion, message }))
         }
+        tokio::time::sleep(Registering::PAUSE).await;
     }
 }
 

@@ -1,10 +1,9 @@
-//! Runs the pure `liveness`, `lease` and `observer` with real clocks and connections.
+//! Runs pure decisions such as `liveness`, `admission`, `registering` and `lease` with real clocks and connections.
 //!
 //! The controller answers the calls of other brokers and monitors their sessions. Every other broker copies the
 //! metadata and sends heartbeats. All tasks run on the control runtime and never touch a partition's log.
 
 mod checking;
-mod cold_start;
 mod copying;
 mod downtime;
 mod heartbeats;
@@ -20,7 +19,7 @@ mod watching;
 pub use checking::ClusterChecker;
 pub use copying::copy_metadata;
 pub use downtime::Downtimes;
-pub use heartbeats::{BrokerStatus, DirectoryTrouble, Heartbeats, HeartbeatsOptions};
+pub use heartbeats::{DirectoryTrouble, Heartbeats, HeartbeatsOptions};
 pub use inquiry::{OtherController, find_other_controller, find_unreachable};
 pub use joining::{JoinError, JoinOptions, join_cluster, register_voter};
 pub use presence::{Presence, Reports};

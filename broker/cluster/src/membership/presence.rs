@@ -2,7 +2,6 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use thalweg_protocol::{BrokerEpoch, BrokerId};
 use tokio::sync::watch;
@@ -11,14 +10,7 @@ use tokio_util::sync::CancellationToken;
 use crate::controller::ReplicaReport;
 use crate::handle::MetadataHandle;
 use crate::metadata::image::Image;
-use crate::metadata_error::MetadataError;
-use crate::request::ControllerRequest;
-
-/// The timeout of one request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The pause after a request that failed.
-const PAUSE: Duration = Duration::from_millis(250);
+use crate::unfencing::Unfencing;
 
 /// Returns the logs of this broker that the controller must know before it elects a leader. `true` includes records
 /// that were missing when the logs were opened; it is passed until the controller has accepted a first report.
@@ -45,8 +37,7 @@ impl Presence {
     async fn keep_unfenced(&self) {
         let (mut newest, mut image_applied) =
             (self.metadata.subscribe(), self.image_applied.clone());
-        // A single broker was never fenced, but the metadata may be older than its logs, so report them once anyway.
-        let mut is_first = true;
+        let mut unfencing = Unfencing::default();
         loop {
             let image = Arc::clone(&newest.borrow_and_update());
             // A removed broker retires.
@@ -59,27 +50,21 @@ impl Presence {
             if image_applied.wait_for(|index| *index >= image.index().get()).await.is_err() {
                 return;
             }
-            let is_fenced = known.fenced && !known.stopping;
-            let replicas =
-                if is_first || is_fenced { (self.reports)(&image, is_first) } else { Vec::new() };
-            if is_fenced || !replicas.is_empty() {
-                if let Err(error) = self.unfence(replicas).await {
-                    tracing::warn!(%error, "this broker is still fenced; retrying");
-                    tokio::time::sleep(PAUSE).await;
-                    continue;
+            let Some(request) = unfencing.due(known, |is_first| (self.reports)(&image, is_first))
+            else {
+                if newest.changed().await.is_err() {
+                    return;
                 }
-            } else if newest.changed().await.is_err() {
-                return;
+                continue;
+            };
+            match self.metadata.submit(request, Unfencing::TIMEOUT).await {
+                Ok(_) => unfencing.accepted(),
+                Err(error) => {
+                    tracing::warn!(%error, "this broker is still fenced; retrying");
+                    tokio::time::sleep(Unfencing::PAUSE).await;
+                }
             }
-            is_first = false;
         }
-    }
-
-    async fn unfence(&self, replicas: Vec<ReplicaReport>) -> Result<(), MetadataError> {
-        let (broker, broker_epoch) = (self.broker, self.epoch);
-        let request =
-            ControllerRequest::ChangeFence { broker, broker_epoch, fenced: false, replicas };
-        self.metadata.submit(request, REQUEST_TIMEOUT).await.map(drop)
     }
 }
 

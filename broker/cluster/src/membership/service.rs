@@ -6,28 +6,28 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, OptionFuture, join_all};
 use thalweg_base::transport::PeerError;
 use thalweg_base::{Clock, Monotonic};
-use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
+use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::sync::watch;
 
-use super::cold_start::fence_crashed;
-use super::heartbeats::BrokerStatus;
-use crate::controller::{Refusal, Registration, is_older_copy, predecessor};
+use crate::admission::Admission;
+use crate::cold_start::ColdStart;
+use crate::controller::{Refusal, is_older_copy};
 use crate::handle::MetadataHandle;
-use crate::identity::IdentityError;
+use crate::lease::BrokerStatus;
 use crate::liveness::{Liveness, LivenessOptions, Verdict};
-use crate::log::metadata_log::{MetadataPart, MetadataPosition};
+use crate::log::metadata_log::MetadataPosition;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
-use crate::metadata_error::MetadataError;
 use crate::peers::{
-    BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
-    Probe, Probed,
+    BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Probe,
+    Probed, probe_broker,
 };
 use crate::raft::Quorum;
+use crate::replies::Replies;
 use crate::request::ControllerRequest;
 
 /// The time for a response to a probe, which needs three round trips.
@@ -120,8 +120,7 @@ impl ControllerService {
 
     /// Asks which start answers at each address of a broker.
     pub(super) async fn probe(&self, broker: &Broker) -> Vec<Probed> {
-        let probe = |endpoint| self.options.probe.probe(endpoint, PROBE_TIMEOUT);
-        join_all(broker.endpoints.iter().cloned().map(probe)).await
+        probe_broker(self.options.probe.as_ref(), broker, PROBE_TIMEOUT).await
     }
 
     /// Probes a broker whose connection was lost, until the verdict is clear or a short timeout ends.
@@ -232,11 +231,11 @@ impl ControllerService {
             }
             ClusterCall::Raft { to, message } => match self.quorum().receive(to, message).await {
                 Ok(answer) => ClusterReply::Raft(answer),
-                Err(message) => failed(ErrorCode::InvalidRequest, message),
+                Err(message) => ClusterReply::failed(ErrorCode::InvalidRequest, message),
             },
             ClusterCall::PrepareVoter => match self.quorum().prepare().await {
                 Ok(voter) => ClusterReply::Voter(voter),
-                Err(error) => failed(ErrorCode::StorageOffline, error.to_string()),
+                Err(error) => ClusterReply::failed(ErrorCode::StorageOffline, error.to_string()),
             },
             ClusterCall::SupportElection { to, last } => {
                 ClusterReply::Election(self.quorum().supports_election(to, last))
@@ -246,19 +245,12 @@ impl ControllerService {
                 ClusterReply::Noted
             }
             call if self.is_controller() => self.control(call, timeout).await,
-            _ => self.refer(),
+            _ => self.replies().referral(),
         }
     }
 
-    /// Names the controller to a caller who took this broker for it.
-    fn refer(&self) -> ClusterReply {
-        let image = self.image();
-        // This broker was the controller, and does not know the next one yet.
-        let known = image.broker(image.controller()).filter(|it| it.id != self.options.broker);
-        ClusterReply::NotController {
-            controller: known.map(|broker| broker.id),
-            endpoints: known.map(|broker| broker.endpoints.clone()).unwrap_or_default(),
-        }
+    fn replies(&self) -> Replies {
+        Replies { broker: self.options.broker, image: self.image() }
     }
 
     /// Answers a call to the controller.
@@ -266,12 +258,9 @@ impl ControllerService {
         match call {
             ClusterCall::Heartbeat(heartbeat) => {
                 // The session continues in any case: the caller is alive.
-                self.liveness().heartbeat(&self.image(), heartbeat.clone());
-                // The reply lets the caller serve reads that must be current, so no other controller may exist by now.
-                match self.quorum().confirm().await {
-                    Ok(()) => ClusterReply::Heartbeat(heartbeat.reply(&self.image())),
-                    Err(_) => self.refer(),
-                }
+                self.liveness().heartbeat(&self.image(), &heartbeat);
+                let is_confirmed = self.quorum().confirm().await.is_ok();
+                self.replies().heartbeat(&heartbeat, is_confirmed)
             }
             ClusterCall::ReportUsage(usage) => {
                 self.liveness().reported(&usage);
@@ -281,7 +270,7 @@ impl ControllerService {
             ClusterCall::FetchMetadata { position, wait_max, bytes_max } => {
                 self.read(position, wait_max, bytes_max, timeout).await
             }
-            _ => self.refer(),
+            _ => self.replies().referral(),
         }
     }
 
@@ -292,31 +281,14 @@ impl ControllerService {
                 let message = format!(
                     "cannot decode the request, which a later release may have sent: {error}"
                 );
-                return failed(ErrorCode::UnsupportedVersion, message);
+                return ClusterReply::failed(ErrorCode::UnsupportedVersion, message);
             }
         };
+        let image = self.image();
+        if let Some(admission) = Admission::of(&request, &image, self.metadata().incarnation()) {
+            return self.register(admission, id, request.clone(), timeout).await;
+        }
         let result = match &request {
-            ControllerRequest::Register { registration }
-            | ControllerRequest::RegisterOlderCopy { registration, .. } => {
-                let _registering = match self.admit(registration).await {
-                    Ok(registering) => registering,
-                    Err(failure) => {
-                        tracing::warn!(%failure, "refused the registration of a broker");
-                        return ClusterReply::Failed(failure);
-                    }
-                };
-                if let Some(former) = self.to_confirm(&request) {
-                    return ClusterReply::ConfirmOlderCopy(former);
-                }
-                let examine = |broker: Broker| async move { self.examine(&broker).await };
-                fence_crashed(self.metadata(), examine).await;
-                let result = self.options.metadata.submit_as(id, request, timeout).await;
-                // A quarantine has to apply to the new start before that is unfenced.
-                self.submit_all(self.due()).await;
-                result.inspect_err(|error| {
-                    tracing::warn!(%error, "refused the registration of a broker");
-                })
-            }
             ControllerRequest::ChangeFence { broker, fenced: false, .. } => {
                 let broker = *broker;
                 let result = self.options.metadata.submit_as(id, request, timeout).await;
@@ -332,89 +304,45 @@ impl ControllerService {
             }
             _ => self.options.metadata.submit_as(id, request, timeout).await,
         };
-        match &result {
-            // The caller sends the same request to the next controller.
-            Err(error) if error.code() == ErrorCode::OutcomeUnknown => {
-                return ClusterReply::Failed(failure(error));
-            }
-            Err(error) if error.is_lost_lead() => return self.refer(),
-            _ => {}
-        }
-        let image = self.image();
-        let result = result.map(|response| response.encode(image.metadata_version()));
-        ClusterReply::Submitted {
-            result: result.map_err(|error| failure(&error)),
-            index: image.index(),
-        }
+        self.replies().submitted(result)
     }
 
-    /// Allows a new start of a broker to register once the former one has ended.
-    async fn admit(
+    /// Registers a new start of a broker once the former one has ended.
+    async fn register(
         &self,
-        registration: &Registration,
-    ) -> Result<tokio::sync::MutexGuard<'_, ()>, Failure> {
-        let image = self.image();
-        // A probe proves nothing here: if two brokers share their addresses, it may reach either of them.
-        if let Some(other) = predecessor(&image, registration).filter(|other| !other.fenced) {
-            let (broker, addresses) = (other.id, other.addresses());
-            let message = format!(
-                "broker {broker} has the same addresses, {addresses}, and its session has not ended; if it still runs, give \
-                 each broker addresses of its own in `listeners`"
-            );
-            return Err(Failure { code: ErrorCode::TimedOut, message });
+        admission: Admission<'_>,
+        id: RequestId,
+        request: ControllerRequest,
+        timeout: Duration,
+    ) -> ClusterReply {
+        let examined = OptionFuture::from(admission.to_examine().map(|it| self.examine(it)));
+        if let Some(refusal) = admission.refusal(examined.await) {
+            return not_admitted(refusal);
         }
-        let former = former_start(&image, registration);
-        // This broker has checked its own former start before it took part in the election.
-        let is_own = registration.incarnation == self.options.metadata.incarnation();
-        if let Some(former) = former.filter(|_| !is_own) {
-            let broker = former.id;
-            let refusal = match self.examine(former).await {
-                Verdict::Dead => None,
-                Verdict::Alive => {
-                    Some((ErrorCode::InstanceInUse, IdentityError::running(former).to_string()))
-                }
-                Verdict::Unknown => Some((
-                    ErrorCode::TimedOut,
-                    format!(
-                        "the former start of broker {broker} may still run: {} does not respond; retrying until its \
-                     session ends",
-                        former.addresses()
-                    ),
-                )),
-            };
-            if let Some((code, message)) = refusal {
-                return Err(Failure { code, message });
-            }
+        let _registering = self.registering.lock().await;
+        if let Some(objection) = admission.objection(&self.image()) {
+            return not_admitted(objection);
         }
-        let registering = self.registering.lock().await;
-        let image_now = self.image();
-        if let Some(other) = former_start(&image_now, registration)
-            && Some(other.epoch) != former.map(|former| former.epoch)
-        {
-            // It may be a start that has died since it sent its request. The caller's next attempt examines it.
-            let message = "another process has just registered with the same id; retrying in case it has ended".to_owned();
-            return Err(Failure { code: ErrorCode::TimedOut, message });
+        self.fence_crashed().await;
+        let result = self.options.metadata.submit_as(id, request, timeout).await;
+        // A quarantine has to apply to the new start before that is unfenced.
+        self.submit_all(self.due()).await;
+        if let Err(error) = &result {
+            tracing::warn!(%error, "refused the registration of a broker");
         }
-        Ok(registering)
+        self.replies().submitted(result)
     }
 
-    /// The epoch that a registration with an older copy of a disk must name, unless it does so already.
-    ///
-    /// A dead start's registration may arrive after its successor's. It lacks the successor's mark, so intact disks would
-    /// count as older copies. Only a process that still runs can repeat the successor's epoch. A successor whose
-    /// registration has timed out and is committed later is not seen here.
-    fn to_confirm(&self, request: &ControllerRequest) -> Option<BrokerEpoch> {
-        let (registration, named) = match request {
-            ControllerRequest::Register { registration } => (registration, None),
-            ControllerRequest::RegisterOlderCopy { registration, former } => {
-                (registration, Some(*former))
-            }
-            _ => return None,
-        };
+    /// Fences the brokers that ended together with the controller.
+    async fn fence_crashed(&self) {
         let image = self.image();
-        let former = former_start(&image, registration)?;
-        let is_older = registration.directories.iter().any(|it| is_older_copy(former, it));
-        (is_older && named != Some(former.epoch)).then_some(former.epoch)
+        let Some(start) = ColdStart::of(&image, self.metadata().incarnation()) else { return };
+        let examined: Vec<_> = start.to_examine.iter().map(|it| self.examine(it)).collect();
+        let Some(request) = start.request(join_all(examined).await) else { return };
+        if let Err(error) = self.metadata().submit(request, REQUEST_TIMEOUT).await {
+            // They are then fenced one by one, and elections may have to wait for more replicas.
+            tracing::warn!(%error, "cannot fence the brokers that have crashed");
+        }
     }
 
     /// Refuses to remove a broker that answers. It may be fenced only because it is starting. One that has just died is fenced
@@ -442,23 +370,23 @@ impl ControllerService {
         bytes_max: usize,
         timeout: Duration,
     ) -> ClusterReply {
-        if let MetadataPosition::After { last } = position {
-            let mut newest = self.options.metadata.subscribe();
-            let newer = newest.wait_for(|image| image.index() != last.index);
-            // Without a newer entry the reply is empty, which still shows that the controller is alive.
-            drop(tokio::time::timeout(wait_max.min(timeout), newer).await);
-        }
-        let mut part = self.options.metadata.read_after(position, bytes_max, timeout).await;
-        if let Ok(MetadataPart::Unknown { .. }) = part {
-            // The caller may have got later entries from the next controller.
-            if self.quorum().confirm().await.is_err() {
-                return self.refer();
+        let mut newest = self.options.metadata.subscribe();
+        let newer = newest.wait_for(|image| !Replies::waits(image, position));
+        // Without a newer entry the reply is empty, which still shows that the controller is alive.
+        drop(tokio::time::timeout(wait_max.min(timeout), newer).await);
+        let mut is_confirmed = false;
+        loop {
+            let reply = match self.options.metadata.read_after(position, bytes_max, timeout).await {
+                Ok(part) => self.replies().metadata(part, is_confirmed),
+                Err(error) => Some(ClusterReply::failed(error.code(), error.to_string())),
+            };
+            if let Some(reply) = reply {
+                return reply;
             }
-            part = self.options.metadata.read_after(position, bytes_max, timeout).await;
-        }
-        match part {
-            Ok(part) => ClusterReply::Metadata { part, last: self.image().index() },
-            Err(error) => ClusterReply::Failed(failure(&error)),
+            is_confirmed = self.quorum().confirm().await.is_ok();
+            if !is_confirmed {
+                return self.replies().referral();
+            }
         }
     }
 
@@ -522,21 +450,9 @@ impl fmt::Debug for ControllerService {
     }
 }
 
-/// The registered start that `registration` would replace.
-fn former_start<'a>(image: &'a Image, registration: &Registration) -> Option<&'a Arc<Broker>> {
-    let holds = |broker: &&Arc<Broker>| {
-        let mut directories = registration.directories.iter();
-        broker.id == registration.broker
-            || directories.any(|one| broker.directories.contains(&one.id))
-    };
-    let mut others = image.brokers().filter(|known| known.incarnation != registration.incarnation);
-    others.find(holds).or_else(|| predecessor(image, registration))
-}
-
-fn failed(code: ErrorCode, message: String) -> ClusterReply {
-    ClusterReply::Failed(Failure { code, message })
-}
-
-fn failure(error: &MetadataError) -> Failure {
-    Failure { code: error.code(), message: error.to_string() }
+fn not_admitted(reply: ClusterReply) -> ClusterReply {
+    if let ClusterReply::Failed(failure) = &reply {
+        tracing::warn!(%failure, "refused the registration of a broker");
+    }
+    reply
 }

@@ -1,5 +1,6 @@
-//! Writes the checkpoints of each directory, from which a restart recovers its logs.
+//! Writes the checkpoints of each directory, from which a restart recovers its logs: periodically, and at a clean stop.
 
+use thalweg_base::parallel_for_each;
 use thalweg_storage::DirState;
 use thalweg_storage::checkpoint::CheckpointError;
 
@@ -38,6 +39,30 @@ impl Table {
         let living = held.iter().filter(|partition| !partition.is_deleted());
         let appends = living.map(|partition| (partition.at(), partition.segment_appends()));
         report(directory, "times of last appends", dir.write_last_appends(appends));
+    }
+
+    /// Closes the logs in `directory` on up to `threads_max` threads. Returns whether all were closed and the directory is
+    /// marked as cleanly stopped.
+    pub fn close(&self, directory: &Directory, threads_max: usize) -> bool {
+        let dir = directory.dir();
+        self.note_appends(directory);
+        let held = self.held_by(dir.directory_id());
+        let closed = parallel_for_each(&held, threads_max, |partition| {
+            let closed = partition.close();
+            if let Err(error) = &closed {
+                tracing::warn!(%partition, %error, "not closed well");
+            }
+            closed.is_ok()
+        });
+        self.checkpoint(directory);
+        if closed.contains(&false) {
+            return false;
+        }
+        if let Err(error) = dir.close_clean() {
+            tracing::warn!(dir = %dir.path().display(), %error, "no clean mark; the next start recovers");
+            return false;
+        }
+        true
     }
 }
 

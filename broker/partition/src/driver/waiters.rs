@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use thalweg_protocol::Offset;
+use thalweg_protocol::{ErrorCode, Offset};
 use tokio::sync::{Notify, oneshot};
 
 use super::growth::GrowthListener;
@@ -21,6 +21,23 @@ pub enum Outcome {
     NotEnoughReplicas,
     /// This replica no longer leads, or its disk failed: they may or may not survive.
     Unknown,
+}
+
+impl Outcome {
+    /// The error for the producer, and its reason; `None` if the records are acknowledged.
+    pub const fn failure(self) -> Option<(ErrorCode, &'static str)> {
+        match self {
+            Self::Committed => None,
+            Self::NotEnoughReplicas => Some((
+                ErrorCode::NotEnoughReplicasAfterAppend,
+                "fewer replicas are in sync than min.insync.replicas asks for",
+            )),
+            Self::Unknown => Some((
+                ErrorCode::OutcomeUnknown,
+                "this broker stopped leading before it was committed",
+            )),
+        }
+    }
 }
 
 /// Completes when the records of one produce request are committed, or fail.

@@ -8,6 +8,12 @@ use crate::base::Monotonic;
 use crate::cluster::LEASE_MAX;
 
 impl LeaderSessions {
+    /// Whether a leader may accept a write that no other replica confirms, as with `acks=1`. Without current metadata it may
+    /// not have learned of another leader: the controller does not respond, or the disk blocks the metadata.
+    pub fn may_write_alone(&self, at: TopicPartition, is_current: bool, now: Monotonic) -> bool {
+        is_current || !self.may_be_superseded(at, now)
+    }
+
     /// Whether a partition led by this broker may have had another leader for more than a second. This is excluded if
     /// every electable replica has fetched from here within that time.
     pub fn may_be_superseded(&self, at: TopicPartition, now: Monotonic) -> bool {

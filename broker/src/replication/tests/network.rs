@@ -21,9 +21,7 @@ pub(super) struct Network {
 impl Network {
     /// Sends the follower's next fetch, if one is allowed.
     pub(super) fn send(&mut self, follower: &mut Broker) {
-        if (self.unanswered.is_empty() || follower.fetches.is_urgent())
-            && let Some(fetch) = follower.fetches.next(follower.now())
-        {
+        if let Some(fetch) = follower.fetches.due(self.unanswered.len(), follower.now()) {
             self.unanswered.push(fetch.id());
             self.fetches.push(fetch);
         }

@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use thalweg_protocol::{DirectoryId, TopicPartition};
-use thalweg_storage::DirState;
+use thalweg_protocol::TopicPartition;
 use tokio::sync::watch;
 
 use super::diagnosis::{Ailment, Diagnosis, Doubt, Symptoms};
@@ -17,7 +16,7 @@ use crate::cluster::{
 };
 use crate::metrics::HealthMetrics;
 use crate::partition::{Doubted, Table};
-use crate::replication::LeaderSessions;
+use crate::replication::{LeaderSessions, directory_trouble};
 use crate::server::client_gate::ClientGate;
 
 /// The interval between two checks on a broker that is alone, and between two inquiries about the controller.
@@ -47,23 +46,10 @@ impl Vitals {
         Self { table, data: Pulse::new(data, clock), is_stuck: AtomicBool::new(false) }
     }
 
-    /// Returns the registered log directories that are missing or offline, and those that are full or hang. All of them
-    /// count as hanging if no thread serves clients, or if the broker cannot follow the metadata.
+    /// All directories count as hanging if no thread serves clients, or if the broker cannot follow the metadata.
     pub(in crate::server) fn directory_trouble(&self, known: &Broker) -> DirectoryTrouble {
         let all_hang = self.data.is_blocked() || self.is_stuck.load(Ordering::Relaxed);
-        let find = |id: &DirectoryId| {
-            self.table.directories().iter().find(|directory| directory.dir().directory_id() == *id)
-        };
-        let (mut offline, mut troubled) = (Vec::new(), Vec::new());
-        for id in &known.directories {
-            match find(id).map(|directory| (directory.dir().state(), all_hang || directory.hangs()))
-            {
-                None | Some((DirState::Offline { .. }, _)) => offline.push(*id),
-                Some((DirState::ReadOnly { .. }, _) | (_, true)) => troubled.push(*id),
-                Some(_) => {}
-            }
-        }
-        (offline, troubled)
+        directory_trouble(&self.table, known, all_hang)
     }
 
     /// A directory that hangs, and for how long.

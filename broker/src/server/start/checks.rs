@@ -2,14 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use thalweg_protocol::BrokerId;
 
 use super::error::StartError;
-use super::join::{Joining, registered};
+use super::join::Joining;
 use crate::cluster::{
-    ClusterCall, ClusterReply, ControllerView, Endpoint, IdentityError, Image, MetadataIndex,
-    Probe, Probed, forget_vote,
+    ClusterCall, ClusterReply, ControllerView, IdentityError, Image, MetadataIndex, Probed,
+    RegisteredDirectory, forget_vote, probe_broker,
 };
 use crate::server::peers::{REACH_MAX, ask_one, ask_others};
 
@@ -66,7 +65,7 @@ impl Joining<'_> {
         let Some((dir, other)) = self.directories.first().zip(image.broker(by)) else {
             return false;
         };
-        let call = ClusterCall::CheckDirectory { broker, directory: registered(dir) };
+        let call = ClusterCall::CheckDirectory { broker, directory: RegisteredDirectory::of(dir) };
         let secret = self.listening.brokers.secret();
         let asked = ask_one(secret, image, broker, other, call, ANSWER_TIMEOUT);
         matches!(self.listening.control.block_on(asked), Ok(ClusterReply::OlderCopy(true)))
@@ -95,8 +94,8 @@ impl Joining<'_> {
     /// Checks that the registered start of this broker has ended. It may run if this data is a copy of its data.
     fn check_former_start(&self, image: &Image, broker: BrokerId) -> Result<(), StartError> {
         let Some(former) = image.broker(broker) else { return Ok(()) };
-        let probe = |endpoint: &Endpoint| self.links.probe(endpoint.clone(), REACH_MAX);
-        let found = self.listening.control.block_on(join_all(former.endpoints.iter().map(probe)));
+        let probed = probe_broker(self.links.as_ref(), former, REACH_MAX);
+        let found = self.listening.control.block_on(probed);
         if found.contains(&Probed::Incarnation(former.incarnation)) {
             return Err(IdentityError::running(former).into());
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId};
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{LastStop, LogDir, Owner};
+use thalweg_storage::{LogDir, Owner};
 use tokio::sync::watch;
 
 use super::error::StartError;
@@ -353,7 +353,7 @@ impl Joining<'_> {
             rack: self.listening.config.rack.clone(),
             release: release.unwrap_or(env!("CARGO_PKG_VERSION")).to_owned(),
             metadata_version_max: METADATA_VERSION,
-            directories: self.online().map(|dir| registered(dir)).collect(),
+            directories: self.online().map(|dir| RegisteredDirectory::of(dir)).collect(),
         }
     }
 }
@@ -368,14 +368,5 @@ impl Running {
     ) -> Membership {
         let Self { metadata, service, controller, .. } = self;
         Membership { metadata, service, controller, cluster, broker, epoch, depends_on_others }
-    }
-}
-
-/// Describes a log directory to the controller.
-pub(super) fn registered(dir: &LogDir) -> RegisteredDirectory {
-    RegisteredDirectory {
-        id: dir.directory_id(),
-        marks: dir.marks(),
-        is_intact: dir.last_stop() != LastStop::Unclean,
     }
 }

@@ -130,8 +130,7 @@ impl Parts {
     }
 
     pub(super) fn checker(&self, lease: &Arc<Heartbeats>) -> Arc<ClusterChecker> {
-        let (service, probe) = (Arc::clone(&self.membership.service), Arc::clone(&self.links));
-        Arc::new(ClusterChecker::new(service, Arc::clone(lease), probe))
+        Arc::new(ClusterChecker::new(Arc::clone(&self.membership.service), Arc::clone(lease)))
     }
 
     /// Notes from now on since when brokers are fenced.

@@ -6,6 +6,7 @@ use thalweg_broker::base::Clock;
 use thalweg_broker::cluster::{ControllerCore, ControllerRequest};
 use thalweg_protocol::BrokerId;
 
+use super::calls::Ending;
 use super::controller::Controller;
 use super::process::Process;
 use super::submissions::Purpose;
@@ -51,17 +52,7 @@ impl Process {
         let mut others = (1..=brokers).map(|distance| broker_of((asked + distance) % brokers));
         let next = others.find(|other| *other != self.broker);
         self.controller_id = named.or(next).unwrap_or(self.broker);
-        self.lose_controller();
-    }
-
-    /// Handles a broken connection to the controller.
-    pub(super) fn lose_controller(&mut self) {
-        let now = self.clock.now();
-        self.submissions.disconnected(now);
-        self.heartbeats.disconnected();
-        if let Some(copy) = &mut self.copy {
-            copy.fail(now);
-        }
+        self.end_calls(Ending::Disconnected);
     }
 
     /// Reserves producer ids in clusters with a quorum. Unlike others, this request does harm if it is executed twice.
@@ -70,7 +61,7 @@ impl Process {
         if now >= self.next_reservation && self.quorum.is_formed() {
             self.next_reservation = now.plus(RESERVATION_INTERVAL);
             let request = ControllerRequest::ReserveProducerIds { broker };
-            self.submissions.submit(Purpose::ReserveProducerIds, &request, now);
+            self.submit(Purpose::ReserveProducerIds, &request);
         }
     }
 }

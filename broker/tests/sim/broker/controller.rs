@@ -1,20 +1,28 @@
 //! The controller's tasks: answer calls of brokers, and fence dead brokers.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::{
-    Broker, ClusterCall, ClusterReply, ControllerCore, ControllerRequest, EntryId, Failure,
-    HEARTBEAT_INTERVAL, Image, Liveness, LivenessOptions, MetadataError, MetadataPart,
-    MetadataPosition, Probed, Registration, RequestId, RequestResult, Verdict,
+    Admission, Broker, ClusterCall, ClusterReply, ColdStart, ControllerCore, ControllerRequest,
+    EntryId, HEARTBEAT_INTERVAL, Image, Liveness, LivenessOptions, MetadataPosition, Probed,
+    Replies, RequestId, RequestResult, Verdict,
 };
-use thalweg_protocol::{BrokerId, ErrorCode};
 
 use super::process::ProcessContext;
+use super::submissions::Submissions;
 use crate::machine::broker_of;
 use crate::messages::{Address, Message, Outgoing};
 use crate::quorum::QuorumHandle;
+
+/// The parts of the process on which the controller works.
+pub struct Host<'a> {
+    pub core: &'a mut ControllerCore,
+    pub clock: &'a ManualClock,
+    /// Numbers the controller's own requests.
+    pub submissions: &'a mut Submissions,
+    pub incarnation: u64,
+}
 
 /// The default of `broker.session.timeout.ms`.
 const SESSION_MAX: Duration = Duration::from_secs(2);
@@ -69,185 +77,130 @@ impl Controller {
         std::mem::take(&mut self.committed)
     }
 
-    /// Executes a request that changes the metadata.
+    /// Executes a request of this broker, or that with `id` of another one.
     pub fn execute(
         &mut self,
-        core: &mut ControllerCore,
-        id: RequestId,
+        host: &mut Host<'_>,
+        id: Option<RequestId>,
         request: &ControllerRequest,
-        clock: &ManualClock,
     ) -> RequestResult {
-        let result = core.execute(id, request, clock.wall());
-        self.committed.push(core.last());
+        let id = id.unwrap_or_else(|| host.submissions.next_id());
+        let result = host.core.execute(id, request, host.clock.wall());
+        self.committed.push(host.core.last());
         result
+    }
+
+    fn replies(&self, host: &Host<'_>) -> Replies {
+        Replies { broker: broker_of(self.quorum.broker), image: host.core.image() }
     }
 
     /// Answers a call: metadata fetches once there is a newer entry, all others at once.
     pub fn call(
         &mut self,
-        core: &mut ControllerCore,
-        from: Address,
-        number: u64,
+        host: &mut Host<'_>,
+        (from, number): (Address, u64),
         call: ClusterCall,
-        clock: &ManualClock,
         context: &mut ProcessContext<'_>,
     ) {
         let reply = match call {
             ClusterCall::Heartbeat(heartbeat) => {
-                // The reply lets the broker serve reads that must be current, so no later controller may exist.
-                let is_confirmed = self.quorum.confirm(core);
-                let reply = self.liveness.heartbeat(&core.image(), heartbeat);
-                if is_confirmed {
-                    ClusterReply::Heartbeat(reply)
-                } else {
-                    refer(&self.quorum, core)
-                }
+                self.liveness.heartbeat(&host.core.image(), &heartbeat);
+                let is_confirmed = self.quorum.confirm(host.core);
+                self.replies(host).heartbeat(&heartbeat, is_confirmed)
             }
             ClusterCall::Submit { id, request } => {
-                let request = ControllerRequest::decode(request).unwrap();
-                self.submit(core, id, &request, clock, context)
+                self.submit(host, id, &ControllerRequest::decode(request).unwrap(), context)
             }
             ClusterCall::FetchMetadata { position, wait_max, bytes_max } => {
-                let until = clock.now().plus(wait_max);
+                let until = host.clock.now().plus(wait_max);
                 self.reads.push(WaitingRead { from, call: number, position, bytes_max, until });
                 return;
             }
-            // No simulated broker sends these calls.
-            ClusterCall::DescribeController
-            | ClusterCall::Raft { .. }
-            | ClusterCall::PrepareVoter
-            | ClusterCall::Resigned
-            | ClusterCall::Announce { .. }
-            | ClusterCall::ReportUsage(_)
-            | ClusterCall::CheckDirectory { .. }
-            | ClusterCall::SupportElection { .. } => return,
+            other => panic!("no simulated broker sends {other:?}"),
         };
         context.send(Outgoing::Response(from, Message::Reply(number, reply)));
     }
 
     fn submit(
         &mut self,
-        core: &mut ControllerCore,
+        host: &mut Host<'_>,
         id: RequestId,
         request: &ControllerRequest,
-        clock: &ManualClock,
         context: &ProcessContext<'_>,
     ) -> ClusterReply {
-        let image = core.image();
-        if let ControllerRequest::Register { registration } = request
-            && let Some(former) = former_start(&image, registration)
-            && self.probe(&image, former, context) != Verdict::Dead
-        {
-            let message = "the previous process of this broker may still be running".to_owned();
-            return ClusterReply::Failed(Failure { code: ErrorCode::TimedOut, message });
-        }
-        if matches!(request, ControllerRequest::Register { .. }) {
-            // The request needs an id of its own.
-            self.fence_crashed(core, RequestId { sequence: !id.sequence, ..id }, clock, context);
-        }
-        let result = self.execute(core, id, request, clock);
-        let image = core.image();
-        let result = result.map(|response| response.encode(image.metadata_version()));
-        let result = match result {
-            // The broker sends the same request again, to the next controller.
-            Err(error) if error.code() == ErrorCode::OutcomeUnknown => {
-                return ClusterReply::Failed(failure(&error));
-            }
-            Err(error) if error.is_lost_lead() => return refer(&self.quorum, core),
-            result => result.map_err(|error| failure(&error)),
+        let image = host.core.image();
+        let Some(admission) = Admission::of(request, &image, host.incarnation) else {
+            let result = self.execute(host, Some(id), request);
+            return self.replies(host).submitted(result);
         };
-        ClusterReply::Submitted { result, index: image.index() }
+        let verdict = admission.to_examine().map(|former| self.examine(&image, former, context));
+        if let Some(reply) = admission.refusal(verdict).or_else(|| admission.objection(&image)) {
+            return reply;
+        }
+        if let Some(start) = ColdStart::of(&image, host.incarnation) {
+            let verdicts = start.to_examine.iter().map(|it| self.examine(&image, it, context));
+            let verdicts = verdicts.collect();
+            drop(start.request(verdicts).map(|fence| self.execute(host, None, &fence)));
+        }
+        let result = self.execute(host, Some(id), request);
+        self.submit_due(host, context);
+        self.replies(host).submitted(result)
     }
 
-    /// Fences the brokers that ended together with the controller, while its own start is not registered.
-    fn fence_crashed(
-        &mut self,
-        core: &mut ControllerCore,
-        id: RequestId,
-        clock: &ManualClock,
-        context: &ProcessContext<'_>,
-    ) {
-        let image = core.image();
-        let has_ended = |broker: &Broker| {
-            let found = context.probe(broker.id);
-            found != Probed::Silent && found != Probed::Incarnation(broker.incarnation)
-        };
-        let ended = image.live_brokers().filter(|broker| has_ended(broker));
-        let starts: Vec<_> = ended.map(|broker| (broker.id, broker.epoch)).collect();
-        if starts.len() > 1 && image.broker(image.controller()).is_some_and(|own| has_ended(own)) {
-            drop(self.execute(core, id, &ControllerRequest::FenceTogether { starts }, clock));
-        }
-    }
-
-    fn probe(&mut self, image: &Image, broker: &Broker, context: &ProcessContext<'_>) -> Verdict {
-        let found: Probed = context.probe(broker.id);
-        self.liveness.judge(image, broker.id, broker.incarnation, &[found])
+    fn examine(&mut self, image: &Image, broker: &Broker, context: &ProcessContext<'_>) -> Verdict {
+        self.liveness.judge(image, broker.id, broker.incarnation, &[context.probe(broker.id)])
     }
 
     /// Handles the loss of all connections from one start of a broker.
-    pub fn disconnected(
-        &mut self,
-        core: &mut ControllerCore,
-        incarnation: u64,
-        context: &ProcessContext<'_>,
-    ) {
-        let image = core.image();
+    pub fn disconnected(&mut self, image: &Image, incarnation: u64, context: &ProcessContext<'_>) {
         if let Some(lost) = image.brokers().find(|broker| broker.incarnation == incarnation) {
-            self.probe(&image, lost, context);
+            self.examine(image, lost, context);
             self.next_session_check = Monotonic::ZERO;
         }
     }
 
-    /// Checks the sessions when that is due, and answers waiting observers.
-    pub fn run(
-        &mut self,
-        core: &mut ControllerCore,
-        next_id: impl FnMut() -> RequestId,
-        clock: &ManualClock,
-        context: &mut ProcessContext<'_>,
-    ) {
-        if clock.now() >= self.next_session_check {
-            self.check_sessions(core, next_id, clock, context);
+    /// Checks the sessions when that is due. As in the product, this begins once the controller's own start is registered.
+    pub fn check_sessions(&mut self, host: &mut Host<'_>, context: &ProcessContext<'_>) {
+        let (now, image) = (host.clock.now(), host.core.image());
+        if now < self.next_session_check || ColdStart::of(&image, host.incarnation).is_some() {
+            return;
         }
-        let (now, last) = (clock.now(), core.last());
-        for read in std::mem::take(&mut self.reads) {
-            if read.position == (MetadataPosition::After { last }) && now < read.until {
-                self.reads.push(read);
-                continue;
+        self.next_session_check = now.plus(HEARTBEAT_INTERVAL);
+        if !std::mem::replace(&mut self.has_probed_all, true) {
+            // Brokers may have died while no controller was running.
+            for broker in image.live_brokers().filter(|broker| broker.id != image.controller()) {
+                self.examine(&image, broker, context);
             }
-            let part = core.read_after(read.position, read.bytes_max);
-            // An observer may be ahead of a controller that was cut off: only the present one can tell that the histories differ.
-            let is_ahead = matches!(part, MetadataPart::Unknown { .. });
-            let reply = if is_ahead && !self.quorum.confirm(core) {
-                refer(&self.quorum, core)
-            } else {
-                ClusterReply::Metadata { part, last: last.index }
-            };
-            context.send(Outgoing::Response(read.from, Message::Reply(read.call, reply)));
+        }
+        self.submit_due(host, context);
+    }
+
+    fn submit_due(&mut self, host: &mut Host<'_>, context: &ProcessContext<'_>) {
+        let (now, image) = (host.clock.now(), host.core.image());
+        for request in self.liveness.tick(&image, now) {
+            self.check_fencing(&request, &image, now, context);
+            // A failed request is due again a second later.
+            drop(self.execute(host, None, &request));
         }
     }
 
-    fn check_sessions(
-        &mut self,
-        core: &mut ControllerCore,
-        mut next_id: impl FnMut() -> RequestId,
-        clock: &ManualClock,
-        context: &ProcessContext<'_>,
-    ) {
-        self.next_session_check = clock.now().plus(HEARTBEAT_INTERVAL);
-        self.fence_crashed(core, next_id(), clock, context);
-        let image = core.image();
-        if !std::mem::replace(&mut self.has_probed_all, true) {
-            // Brokers may have died while no controller was running.
-            let others = image.live_brokers().filter(|broker| broker.id != image.controller());
-            for broker in others.cloned().collect::<Vec<Arc<Broker>>>() {
-                self.probe(&image, &broker, context);
+    /// Answers the observers whose wait has ended.
+    pub fn answer_reads(&mut self, host: &mut Host<'_>, context: &mut ProcessContext<'_>) {
+        for read in std::mem::take(&mut self.reads) {
+            if Replies::waits(&host.core.image(), read.position) && host.clock.now() < read.until {
+                self.reads.push(read);
+                continue;
             }
-        }
-        for request in self.liveness.tick(&image, clock.now()) {
-            self.check_fencing(&request, &image, clock.now(), context);
-            // A failed request is due again a second later.
-            drop(self.execute(core, next_id(), &request, clock));
+            let answer = |host: &mut Host<'_>, is_confirmed| {
+                let part = host.core.read_after(read.position, read.bytes_max);
+                self.replies(host).metadata(part, is_confirmed)
+            };
+            let mut reply = answer(host, false);
+            if reply.is_none() && self.quorum.confirm(host.core) {
+                reply = answer(host, true);
+            }
+            let reply = reply.unwrap_or_else(|| self.replies(host).referral());
+            context.send(Outgoing::Response(read.from, Message::Reply(read.call, reply)));
         }
     }
 
@@ -270,23 +223,4 @@ impl Controller {
             self.quorum.lock().commits.report(text);
         }
     }
-}
-
-/// Names the controller to a broker that took this one for it.
-pub fn refer(quorum: &QuorumHandle, core: &ControllerCore) -> ClusterReply {
-    let controller = core.image().controller();
-    // This broker was the controller, and does not know the next one yet.
-    let own = broker_of(quorum.broker);
-    let controller = Some(controller).filter(|it| ![own, BrokerId::NONE].contains(it));
-    ClusterReply::NotController { controller, endpoints: Vec::new() }
-}
-
-fn failure(error: &MetadataError) -> Failure {
-    Failure { code: error.code(), message: error.to_string() }
-}
-
-/// The registered incarnation that `registration` would replace.
-fn former_start<'a>(image: &'a Image, registration: &Registration) -> Option<&'a Arc<Broker>> {
-    let others = image.brokers().filter(|known| known.incarnation != registration.incarnation);
-    others.into_iter().find(|known| known.id == registration.broker)
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::partition::{Follower, Table};
 use thalweg_broker::replication::{
-    FetchId, FetchOptions, FetchState, ReplicaFetched, ReplicaSynced, SyncedEnd,
+    FetchId, FetchOptions, FetchState, FollowerStep, ReplicaFetched, ReplicaSynced, SyncedEnd,
 };
 use thalweg_protocol::{BrokerId, TopicPartition};
 
@@ -51,7 +51,7 @@ impl Fetchers {
                 continue;
             }
             if let Ok(partition) = self.table.get(at) {
-                self.fetcher(leader).state.follow(at, partition.position());
+                self.fetcher(leader).state.track(at, Some(&partition));
                 self.followed.insert(at, leader);
             }
         }
@@ -82,9 +82,7 @@ impl Fetchers {
                 let (id, _) = fetcher.fetches.remove(position);
                 fetcher.state.fetch_failed(id, now);
             }
-            if (fetcher.fetches.is_empty() || fetcher.state.is_urgent())
-                && let Some(fetch) = fetcher.state.next(now)
-            {
+            if let Some(fetch) = fetcher.state.due(fetcher.fetches.len(), now) {
                 fetcher.fetches.push((fetch.id(), now.plus(fetch.wait_max + ANSWER_TIMEOUT)));
                 context.send(Outgoing::Request(node_of(*leader), Message::Fetch(fetch)));
             }
@@ -116,27 +114,11 @@ impl Fetchers {
                 fetcher.state.forget(at);
                 continue;
             };
-            let executed = step.execute(&partition, wall);
-            context.log(|| format!("{partition}: {} from {leader}", outcome(&executed)));
-            match executed {
-                Ok(position) => fetcher.state.moved(at, position, now),
-                Err(_) => fetcher.state.failed(at, partition.position(), now),
-            }
+            let step = fetcher.state.resolve(&partition, step);
+            let halts = matches!(step, FollowerStep::Halt(_));
+            let done = step.execute(&partition, wall);
+            context.log(|| format!("{partition}: {done:?} from {leader}"));
+            fetcher.state.executed(&partition, halts, done, now);
         }
-    }
-}
-
-fn outcome(
-    executed: &Result<
-        thalweg_broker::partition::ReplicaPosition,
-        thalweg_broker::partition::PartitionError,
-    >,
-) -> String {
-    match executed {
-        Ok(it) => format!(
-            "log {}..{}, synced {}, last epoch {}",
-            it.log_start, it.log_end, it.synced_end, it.last_epoch
-        ),
-        Err(error) => error.to_string(),
     }
 }

@@ -1,150 +1,98 @@
-//! A broker's connection to the controller: copies the metadata and sends heartbeats.
+//! A broker's connection to the controller: registers, copies the metadata and sends heartbeats.
 
 use std::time::Duration;
 
-use thalweg_broker::PeerError;
 use thalweg_broker::base::Monotonic;
 use thalweg_broker::cluster::{
-    ClusterCall, ClusterReply, ControllerCore, HEARTBEAT_INTERVAL, Heartbeat, MetadataIndex,
-    Observer, ObserverStep,
+    ClusterCall, ClusterReply, ControllerCore, HEARTBEAT_INTERVAL, Heartbeat, Lease, Observer,
+    ObserverStep, Registering, RegisteringStep,
 };
-use thalweg_protocol::{BrokerId, DirectoryId};
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+use super::calls::{Caller, Calls, Ending};
+
+const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The time for which the controller may hold a fetch of the metadata.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-type Call = (u64, Monotonic);
-
-/// Replicates the controller's metadata log.
-#[derive(Debug)]
-pub struct MetadataCopy {
-    observer: Observer,
-    /// The number of the call in flight, and its deadline.
-    call: Option<Call>,
-    retry_at: Monotonic,
+#[derive(Debug, Default)]
+pub struct Membership {
+    /// The registration while it is under way.
+    pub registering: Option<Registering>,
+    registrar: Caller,
+    /// Only on brokers that started neither as the controller nor as a voter.
+    observer: Option<Observer>,
+    copier: Caller,
     /// The copy has been complete once since the start.
-    has_caught_up: bool,
-    /// The error after which the broker stops, because the controller has another history.
-    diverged: Option<String>,
+    pub has_caught_up: bool,
+    pub lease: Lease,
+    beater: Caller,
+    heartbeat_sent: Monotonic,
+    /// The error after which the broker would stop.
+    pub failure: Option<String>,
 }
 
-impl MetadataCopy {
-    pub fn new(core: &mut ControllerCore) -> Self {
-        let observer = Observer::new(core.take_over(None).unwrap());
-        let (call, diverged) = (None, None);
-        Self { observer, call, retry_at: Monotonic::ZERO, has_caught_up: false, diverged }
+impl Membership {
+    pub fn new(observer: Option<Observer>) -> Self {
+        Self { observer, ..Self::default() }
     }
 
-    pub fn diverged(&self) -> Option<&String> {
-        self.diverged.as_ref()
-    }
-
-    pub fn has_caught_up(&self) -> bool {
-        self.has_caught_up
-    }
-
-    pub fn due(
-        &mut self,
-        now: Monotonic,
-        number: impl FnOnce() -> u64,
-    ) -> Option<(u64, ClusterCall)> {
-        if self.call.is_some_and(|(_, until)| until <= now) {
-            self.fail(now);
-        }
-        if self.call.is_some() || now < self.retry_at {
-            return None;
-        }
-        let wait_max = if self.has_caught_up { WAIT_MAX } else { Duration::ZERO };
-        let (call, timeout) = self.observer.fetch(wait_max);
-        let number = number();
-        self.call = Some((number, now.plus(timeout)));
-        Some((number, call))
-    }
-
-    /// Handles a call that failed or timed out.
-    pub fn fail(&mut self, now: Monotonic) {
-        if self.call.take().is_some() {
-            let peer = "the controller".to_owned();
-            let step = self.observer.answered(Err(PeerError::NoAddress { peer }));
-            self.pause(&step, now);
+    pub fn register(&mut self, calls: &mut Calls, now: Monotonic) {
+        if let Some(registering) = self.registering.as_ref().filter(|_| self.registrar.is_due(now))
+        {
+            self.registrar.call(registering.call(), calls, now);
         }
     }
 
-    /// Returns false if the reply belongs to another call.
-    pub fn answered(
-        &mut self,
-        core: &mut ControllerCore,
-        number: u64,
-        reply: &ClusterReply,
-        now: Monotonic,
-    ) -> bool {
-        if self.call.is_none_or(|(call, _)| call != number) {
-            return false;
+    pub fn copy(&mut self, calls: &mut Calls, now: Monotonic) {
+        if let Some(observer) = self.observer.as_ref().filter(|_| self.copier.is_due(now)) {
+            let wait_max = if self.has_caught_up { WAIT_MAX } else { Duration::ZERO };
+            self.copier.call(observer.fetch(wait_max), calls, now);
         }
-        self.call = None;
-        let last = match reply {
-            ClusterReply::Metadata { last, .. } => *last,
-            _ => MetadataIndex::new(u64::MAX),
+    }
+
+    pub fn beat(&mut self, heartbeat: Heartbeat, calls: &mut Calls, now: Monotonic) {
+        if self.beater.is_due(now) {
+            self.beater.call((ClusterCall::Heartbeat(heartbeat), HEARTBEAT_TIMEOUT), calls, now);
+            (self.heartbeat_sent, self.beater.paused_until) = (now, now.plus(HEARTBEAT_INTERVAL));
+        }
+    }
+
+    /// Handles the calls that the event ends.
+    pub fn end_calls(&mut self, ending: Ending<'_>, core: &mut ControllerCore, now: Monotonic) {
+        if let Some(Ok(ClusterReply::Heartbeat(reply))) = self.beater.answer(ending, now) {
+            self.lease.replied(self.heartbeat_sent, reply);
+        }
+        if let Some((answer, registering)) =
+            self.registrar.answer(ending, now).zip(self.registering.as_mut())
+        {
+            match answer.map(|reply| registering.answered(reply)) {
+                Ok(RegisteringStep::Registered(..)) => self.registering = None,
+                Ok(RegisteringStep::Rejected(failure)) => self.failure = Some(failure.message),
+                _ => self.registrar.paused_until = now.plus(Registering::PAUSE),
+            }
+        }
+        let Some((answer, observer)) = self.copier.answer(ending, now).zip(self.observer.as_mut())
+        else {
+            return;
         };
-        match self.observer.answered(Ok(reply.clone())) {
-            ObserverStep::TakeOver(part) => match core.take_over(Some(part)) {
+        let last = answer.as_ref().ok().and_then(ClusterReply::last_entry);
+        let mut step = observer.answered(answer);
+        if let ObserverStep::TakeOver(part) = step {
+            match core.take_over(Some(part)) {
                 Ok(position) => {
-                    self.observer.took_over(position);
-                    self.has_caught_up |= core.last().index >= last;
+                    observer.took_over(position);
+                    self.has_caught_up |= last.is_some_and(|last| core.last().index >= last);
+                    return;
                 }
                 Err(error) => {
-                    self.diverged = error.is_diverged().then(|| error.to_string());
-                    let step = self.observer.failed(error.to_string());
-                    self.pause(&step, now);
+                    self.failure = error.is_diverged().then(|| error.to_string());
+                    step = observer.failed(error.to_string());
                 }
-            },
-            step @ ObserverStep::Retry { .. } => self.pause(&step, now),
+            }
         }
-        true
-    }
-
-    fn pause(&mut self, step: &ObserverStep, now: Monotonic) {
         if let ObserverStep::Retry { after, .. } = step {
-            self.retry_at = now.plus(*after);
+            self.copier.paused_until = now.plus(after);
         }
-    }
-}
-
-/// Sends heartbeats, one at a time.
-#[derive(Debug, Default)]
-pub struct Heartbeats {
-    /// The number of the heartbeat in flight, and the time when it was sent.
-    call: Option<Call>,
-    next: Monotonic,
-}
-
-impl Heartbeats {
-    pub fn due(
-        &mut self,
-        broker: BrokerId,
-        incarnation: u64,
-        applied: MetadataIndex,
-        (offline, troubled): (Vec<DirectoryId>, Vec<DirectoryId>),
-        now: Monotonic,
-        number: impl FnOnce() -> u64,
-    ) -> Option<(u64, ClusterCall)> {
-        if self.call.is_some_and(|(_, sent)| now < sent.plus(ANSWER_TIMEOUT)) || now < self.next {
-            return None;
-        }
-        let number = number();
-        self.call = Some((number, now));
-        self.next = now.plus(HEARTBEAT_INTERVAL);
-        let heartbeat = Heartbeat { broker, incarnation, applied, offline, troubled };
-        Some((number, ClusterCall::Heartbeat(heartbeat)))
-    }
-
-    /// Returns the time when the heartbeat with this number was sent, if it waits for the answer.
-    pub fn answered(&mut self, number: u64) -> Option<Monotonic> {
-        let (_, sent) = self.call.take_if(|(call, _)| *call == number)?;
-        Some(sent)
-    }
-
-    pub fn disconnected(&mut self) {
-        self.call = None;
     }
 }

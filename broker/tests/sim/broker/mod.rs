@@ -1,10 +1,28 @@
-//! One start of a broker: the real state machines and logs, with simulated drivers instead of threads and sockets.
+//! One start of a broker: the product's logs and decisions, with messages and simulated time instead of sockets and threads.
 //!
-//! `process` polls the parts. Each driver here replaces one of the broker: `membership` the part of `cluster/membership` that
-//! copies metadata and sends heartbeats, `submissions` the part that sends requests to the controller, `controller` the
-//! `ControllerService`, `control` the part that acts on elections, `replicas` the `AssignmentDriver`, `fetchers` the
-//! `Fetcher`, and `serving` the handlers in `api/` for clients and followers.
+//! `process` polls the parts. They carry messages, keep timers and execute what the product's types decide:
+//!
+//! | part | replaces the driver | runs |
+//! |---|---|---|
+//! | `process` | `Presence`, and the start | `Unfencing`, `AfterRestart` |
+//! | `membership` | for joining, copying metadata, and heartbeats | `Registering`, `Observer`, `Lease` |
+//! | `submissions` | that forwards requests | `Submission` |
+//! | `controller` | `ControllerService` | `Admission`, `ColdStart`, `Replies`, `Liveness`, `ControllerCore` |
+//! | `replicas` | `AssignmentDriver`, `Maintenance` | `Assignment`, `IsrReporter`, `LogReports` |
+//! | `fetchers` | `Fetcher` | `FetchState` |
+//! | `serving` | the handlers in `api/` | `Partition`, `LeaderSessions` |
+//!
+//! These are substitutes, so the histories prove nothing about the product's code for them:
+//!
+//! - The role of a starting broker, and the search for the controller (`control`), follow the model of the quorum. A start
+//!   does not check its metadata with other brokers. A probe ends at once, so no registration overtakes another.
+//! - Each broker has one heartbeat in flight, sends no usage reports, and never doubts its leaderships. A controller never
+//!   resigns, and gives its predecessor a whole session.
+//! - A damaged log is copied anew instead of repaired. The operator sends the request of a clean stop.
+//! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
+//! - No coordinator runs.
 
+mod calls;
 mod control;
 mod controller;
 mod fetchers;

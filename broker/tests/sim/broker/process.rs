@@ -7,23 +7,25 @@ use std::time::Duration;
 use fastrand::Rng;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::{
-    ClusterCall, ClusterReply, ControllerCore, ControllerRequest, ControllerResponse, EntryId,
-    FileMetadataLog, FileMetadataLogOptions, HeartbeatReply, Image, Lease, METADATA_VERSION,
-    Probed, RegisteredDirectory, Registration, Rules,
+    ClusterCall, ClusterReply, ControllerCore, ControllerRequest, ControllerResponse, Endpoint,
+    EntryId, FileMetadataLog, FileMetadataLogOptions, Heartbeat, Image, METADATA_VERSION,
+    MetadataError, MetadataIndex, Observer, Probed, RegisteredDirectory, Registering, Registration,
+    Replies, Rules, Unfencing,
 };
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
-use thalweg_broker::partition::{Follower, Member};
-use thalweg_broker::replication::{AfterRestart, isr_changes};
-use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs};
+use thalweg_broker::partition::Follower;
+use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes};
+use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicPartition};
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{LastStop, LogDir, LogDirOptions, OpenFiles, Owner};
+use thalweg_storage::{LogDir, LogDirOptions, OpenFiles, Owner};
 
-use super::controller::{Controller, refer};
-use super::membership::{Heartbeats, MetadataCopy};
+use super::calls::{Calls, Ending};
+use super::controller::{Controller, Host};
+use super::membership::Membership;
 use super::replicas::Replicas;
 use super::stale_reply::take_stale_for_refused;
-use super::submissions::{Done, Purpose, Submissions};
+use super::submissions::{Purpose, Submissions};
 use crate::defects::DriverDefect;
 use crate::history::History;
 use crate::machine::{DiskSpeed, Machine, broker_of, node_of};
@@ -36,8 +38,8 @@ const CLUSTER: ClusterId = ClusterId::from_bytes([7; 16]);
 /// Small, so that brokers that were down for a while fetch a snapshot.
 const SNAPSHOT_LOG_BYTES: u64 = 8 * 1024;
 
-/// Pause after the controller has refused to unfence this broker.
-const UNFENCE_PAUSE: Duration = Duration::from_millis(250);
+/// A write that takes longer than this counts as a problem of the disk.
+const HANGS_AFTER: Duration = Duration::from_secs(2);
 
 /// The resources of a process while it handles one event.
 pub struct ProcessContext<'a> {
@@ -48,6 +50,8 @@ pub struct ProcessContext<'a> {
     pub disk: DiskSpeed,
     /// For how long the disk has blocked all writes; `None` if it does not.
     pub blocked_for: Option<Duration>,
+    /// Whether the network has delivered a message twice, which no real connection does.
+    pub has_duplicates: bool,
     pub driver_defect: Option<DriverDefect>,
     pub history: &'a mut History,
     pub outbox: &'a mut Vec<Outgoing>,
@@ -78,12 +82,13 @@ pub struct Process {
     dir: Arc<LogDir>,
     /// Identifies this start in the log directory and to the controller.
     pub mark: u64,
-    /// The log directory as it is registered.
-    directory: RegisteredDirectory,
+    /// `None` once it was handed to `membership`.
+    registration: Option<Registration>,
+    registered_before_recovery: bool,
     pub(super) driver_defect: Option<DriverDefect>,
     config: Arc<BrokerConfig>,
     metrics: Arc<Metrics>,
-    calls: u64,
+    calls: Calls,
     pub(super) quorum: QuorumHandle,
     /// The broker to which calls to the controller are sent.
     pub(super) controller_id: BrokerId,
@@ -91,14 +96,10 @@ pub struct Process {
     pub(super) controller: Option<Controller>,
     /// The controller of the last time, if a planted defect uses its sessions again.
     pub(super) former: Option<Controller>,
-    /// Only on brokers that neither run the controller nor vote.
-    pub(super) copy: Option<MetadataCopy>,
+    pub membership: Membership,
     pub(super) submissions: Submissions,
-    pub(super) heartbeats: Heartbeats,
-    lease: Lease,
     pub(super) next_reservation: Monotonic,
-    /// The controller has unfenced this start once.
-    was_unfenced: bool,
+    unfencing: Unfencing,
     unfence_at: Monotonic,
     /// The metadata that this start found on the disk.
     stored: Arc<Image>,
@@ -120,16 +121,6 @@ impl Process {
         let dir = LogDir::open(Arc::clone(&fs), Path::new("/data"), &owner, options)
             .map_err(|error| error.to_string())?;
         let mark = dir.add_mark(rng.u64(..)).map_err(|error| error.to_string())?;
-        let driver_defect = machine.driver_defect;
-        let mut directory = RegisteredDirectory {
-            id: dir.directory_id(),
-            marks: dir.marks(),
-            is_intact: dir.last_stop() != LastStop::Unclean
-                || driver_defect == Some(DriverDefect::HidePowerLoss),
-        };
-        if driver_defect == Some(DriverDefect::TrustOldDisk) {
-            directory.marks.splice(0..0, machine.last_mark);
-        }
         let folder = PathBuf::from("/data/metadata");
         let options = FileMetadataLogOptions { folder, snapshot_log_bytes: SNAPSHOT_LOG_BYTES };
         let log = FileMetadataLog::open(fs, options).map_err(|error| error.to_string())?;
@@ -144,13 +135,16 @@ impl Process {
         let new_controller = || Controller::new(quorum.clone(), core.last(), clock.now());
         let controller = is_controller.then(new_controller);
         let known_controller = Some(core.image().controller()).filter(|it| *it != BrokerId::NONE);
+        let observer = is_observer.then(|| Observer::new(core.take_over(None).unwrap()));
         let mut process = Self {
             address,
-            copy: is_observer.then(|| MetadataCopy::new(&mut core)),
+            membership: Membership::new(observer),
+            registration: Some(registration(machine, &dir)),
             controller,
             former: None,
             stored: core.image(),
             after_restart: None,
+            registered_before_recovery: false,
             quorum,
             core,
             replicas: None,
@@ -159,36 +153,38 @@ impl Process {
             incarnation,
             dir,
             mark,
-            directory,
-            driver_defect,
+            driver_defect: machine.driver_defect,
             config: Arc::clone(&machine.config),
             metrics: Arc::clone(&machine.metrics),
-            calls: 0,
+            calls: Calls::default(),
             controller_id: known_controller.filter(|_| is_formed).unwrap_or(machine.controller),
             submissions: Submissions::new(broker, incarnation),
-            heartbeats: Heartbeats::default(),
-            lease: Lease::default(),
             next_reservation: Monotonic::ZERO,
-            was_unfenced: false,
+            unfencing: Unfencing::default(),
             unfence_at: Monotonic::ZERO,
         };
-        if is_controller {
-            process.change(&process.registration())?;
+        if let Some(registration) = process.registration.take_if(|_| is_controller) {
+            process.change(&ControllerRequest::Register { registration })?;
         }
         Ok(process)
     }
 
     /// Changes the metadata; only on the broker that runs the controller.
     pub fn change(&mut self, request: &ControllerRequest) -> Result<ControllerResponse, String> {
-        let controller = self.controller.as_mut().ok_or("not the controller")?;
-        let id = self.submissions.next_id();
-        let changed = controller.execute(&mut self.core, id, request, &self.clock);
-        changed.map_err(|error| error.to_string())
+        let (controller, mut host) = self.controller().ok_or("not the controller")?;
+        controller.execute(&mut host, None, request).map_err(|error| error.to_string())
+    }
+
+    fn controller(&mut self) -> Option<(&mut Controller, Host<'_>)> {
+        let Self { controller, core, clock, submissions, incarnation, .. } = self;
+        Some((controller.as_mut()?, Host { core, clock, submissions, incarnation: *incarnation }))
     }
 
     /// Sends calls to another controller from now on, because the cluster was recovered.
     pub fn refer_to(&mut self, controller: BrokerId) {
         self.controller_id = controller;
+        self.registered_before_recovery =
+            self.registration.is_none() && self.membership.registering.is_none();
     }
 
     /// The metadata entries committed by this start, or by the quorum, since the last call.
@@ -204,12 +200,22 @@ impl Process {
 
     /// Whether the metadata here is current enough for reads that must not be outdated.
     pub fn has_current_metadata(&self, now: Monotonic) -> bool {
-        self.lease.until(self.core.last().index).is_some_and(|until| now < until)
+        let Some(replicas) = &self.replicas else { return false };
+        let applied = MetadataIndex::new(*replicas.table.watch_image_applied().borrow());
+        self.membership.lease.is_current(self.core.last().index, applied, now)
     }
 
-    /// The reason for which the broker would stop: the controller has another history.
-    pub fn diverged(&self) -> Option<&String> {
-        self.copy.as_ref().and_then(MetadataCopy::diverged)
+    /// Whether the leader here would accept a write with `acks=1`.
+    pub fn may_write_alone(&self, at: TopicPartition, now: Monotonic) -> bool {
+        let is_current = self.has_current_metadata(now);
+        let replicas = self.replicas.as_ref();
+        replicas.is_some_and(|it| it.serving.sessions.may_write_alone(at, is_current, now))
+    }
+
+    /// Whether this start stays fenced, because another start has replaced it or a recovery has lost its registration.
+    pub fn is_stranded(&self) -> bool {
+        let has_registered = self.replicas.is_some() || self.registered_before_recovery;
+        has_registered && self.registered(&self.core.image()).is_none()
     }
 
     /// Whether a leader on this broker waits for the controller to change an ISR.
@@ -217,30 +223,10 @@ impl Process {
         self.submissions.is_under_way(|it| matches!(it, Purpose::ChangeIsr(_)))
     }
 
-    fn registration(&self) -> ControllerRequest {
-        let registration = Registration {
-            cluster: CLUSTER,
-            broker: self.broker,
-            incarnation: self.incarnation,
-            endpoints: Vec::new(),
-            rack: None,
-            release: "0.1.0".to_owned(),
-            metadata_version_max: METADATA_VERSION,
-            directories: vec![self.directory.clone()],
-        };
-        ControllerRequest::Register { registration }
-    }
-
     /// Closes all logs, so that the next start has nothing to recover.
     pub fn close(&self) {
-        let Some(replicas) = &self.replicas else { return };
-        let closed = replicas.table.online().into_iter().all(|partition| partition.close().is_ok());
-        for directory in replicas.table.directories() {
-            replicas.table.checkpoint(directory);
-        }
-        if closed {
-            // If the clean-stop mark cannot be written, the next start recovers.
-            drop(self.dir.close_clean());
+        if let Some(Replicas { table, .. }) = &self.replicas {
+            table.close(&table.directories()[0], 1);
         }
     }
 
@@ -253,40 +239,27 @@ impl Process {
     /// Handles a message.
     pub fn receive(&mut self, from: Address, message: Message, context: &mut ProcessContext<'_>) {
         let now = self.clock.now();
-        match message {
-            Message::Call(number, call) => self.call(from, number, call, context),
-            Message::Reply(number, reply) => self.replied(from, number, &reply, context),
-            Message::Disconnected(from) => self.disconnected(from, context),
-            Message::ClientResponse(..) => {}
-            others => {
-                let image = self.core.image();
-                let Some(replicas) = &mut self.replicas else {
-                    if let Message::ClientRequest(number, _) = others {
-                        let served = ClientResponse::Failed(ErrorCode::LeaderNotAvailable);
-                        context.send(Outgoing::Response(
-                            from,
-                            Message::ClientResponse(number, served),
-                        ));
-                    }
-                    return;
-                };
-                match others {
-                    Message::Fetch(fetch) => {
-                        replicas.serving.follower_fetched(from, &fetch, now, context);
-                    }
-                    Message::Synced(report) => replicas.serving.follower_synced(&report, now),
-                    Message::Fetched(id, fetched) => {
-                        let Node::Broker(leader) = from.node else { return };
-                        let fetchers = &mut replicas.fetchers;
-                        fetchers.answered(broker_of(leader), id, fetched, &self.clock, context);
-                    }
-                    Message::ClientRequest(number, request) => {
-                        let to = (from, number);
-                        replicas.serving.client(to, request, &image, &self.clock, context);
-                    }
-                    _ => {}
-                }
+        match (message, &mut self.replicas) {
+            (Message::Call(number, call), _) => self.call(from, number, call, context),
+            (Message::Reply(number, reply), _) => self.replied(from, number, &reply, context),
+            (Message::Disconnected(from), _) => self.disconnected(from, context),
+            (Message::Fetch(fetch), Some(replicas)) => {
+                replicas.serving.follower_fetched(from, &fetch, now, context);
             }
+            (Message::Synced(report), Some(it)) => it.serving.sessions.synced(&report, now),
+            (Message::Fetched(id, fetched), Some(replicas)) => {
+                let Node::Broker(leader) = from.node else { return };
+                replicas.fetchers.answered(broker_of(leader), id, fetched, &self.clock, context);
+            }
+            (Message::ClientRequest(number, request), Some(replicas)) => {
+                let image = self.core.image();
+                replicas.serving.client((from, number), request, &image, &self.clock, context);
+            }
+            (Message::ClientRequest(number, _), None) => {
+                let served = ClientResponse::Failed(ErrorCode::LeaderNotAvailable);
+                context.send(Outgoing::Response(from, Message::ClientResponse(number, served)));
+            }
+            _ => {}
         }
     }
 
@@ -297,10 +270,10 @@ impl Process {
         call: ClusterCall,
         context: &mut ProcessContext<'_>,
     ) {
-        if let Some(controller) = &mut self.controller {
-            controller.call(&mut self.core, from, number, call, &self.clock, context);
+        if let Some((controller, mut host)) = self.controller() {
+            controller.call(&mut host, (from, number), call, context);
         } else if self.quorum.is_formed() {
-            let reply = refer(&self.quorum, &self.core);
+            let reply = Replies { broker: self.broker, image: self.core.image() }.referral();
             context.send(Outgoing::Response(from, Message::Reply(number, reply)));
         }
     }
@@ -312,22 +285,14 @@ impl Process {
         reply: &ClusterReply,
         context: &ProcessContext<'_>,
     ) {
-        let now = self.clock.now();
         if self.driver_defect == Some(DriverDefect::TakeStaleForRefused)
-            && let Some((replicas, batch)) =
-                self.replicas.as_ref().zip(self.submissions.proposals(number))
+            && let Some((replicas, Purpose::ChangeIsr(batch))) =
+                self.replicas.as_ref().zip(self.submissions.purpose_of(number))
         {
-            let image = self.core.image();
+            let (image, now) = (self.core.image(), self.clock.now());
             take_stale_for_refused(&replicas.table, batch, reply, &image, now);
         }
-        let is_copied = |copy: &mut MetadataCopy| copy.answered(&mut self.core, number, reply, now);
-        if !self.copy.as_mut().is_some_and(is_copied)
-            && !self.submissions.answered(number, reply, now)
-            && let Some(sent) = self.heartbeats.answered(number)
-            && let ClusterReply::Heartbeat(HeartbeatReply { registered: true, last, .. }) = reply
-        {
-            self.lease.answered(sent, *last);
-        }
+        self.end_calls(Ending::Reply(number, reply));
         if let ClusterReply::NotController { controller, .. } = reply
             && from.node == node_of(self.controller_id)
         {
@@ -343,40 +308,53 @@ impl Process {
         }
         if let Some(controller) = &mut self.controller {
             let incarnation = Machine::incarnation_of(index, from.start);
-            controller.disconnected(&mut self.core, incarnation, context);
+            controller.disconnected(&self.core.image(), incarnation, context);
         }
         if broker == self.controller_id {
             if self.quorum.is_formed() {
                 self.look_for_controller(None, context.ports.len());
             } else {
-                self.lose_controller();
+                self.end_calls(Ending::Disconnected);
             }
         }
+    }
+
+    pub(super) fn end_calls(&mut self, ending: Ending<'_>) {
+        let now = self.clock.now();
+        self.membership.end_calls(ending, &mut self.core, now);
+        self.submissions.end_calls(ending, now);
+    }
+
+    pub(super) fn submit(&mut self, purpose: Purpose, request: &ControllerRequest) {
+        self.submissions.submit(purpose, request, &self.core.image(), self.clock.now());
     }
 
     /// Does all work that is due.
     pub fn run(&mut self, context: &mut ProcessContext<'_>) {
         self.follow_quorum();
-        if let Some(controller) = &mut self.controller {
-            let next_id = || self.submissions.next_id();
-            controller.run(&mut self.core, next_id, &self.clock, context);
+        if let Some((controller, mut host)) = self.controller() {
+            controller.check_sessions(&mut host, context);
+            controller.answer_reads(&mut host, context);
         }
         let image = self.core.image();
-        match self.registered(&image) {
+        match self.replicas.as_ref().map(|it| it.me.epoch).or_else(|| self.registered(&image)) {
             Some(epoch) => self.take_part(epoch, &image, context),
-            None => self.register(),
+            None => self.register(&image),
         }
         self.end_submissions(context);
         self.send_calls(context);
     }
 
-    fn register(&mut self) {
-        let is_first = !self.submissions.is_under_way(|it| *it == Purpose::Register);
-        let has_caught_up = self.copy.as_ref().is_some_and(MetadataCopy::has_caught_up);
-        if is_first && (has_caught_up || self.quorum.is_voter()) {
-            let request = self.registration();
-            self.submissions.submit(Purpose::Register, &request, self.clock.now());
+    fn register(&mut self, image: &Image) {
+        let is_due = self.membership.has_caught_up || self.quorum.is_voter();
+        let Some(mut registration) = self.registration.take_if(|_| is_due) else { return };
+        let disk = registration.directories[0].id;
+        let is_blank = image.broker(self.broker).is_some_and(|it| !it.directories.contains(&disk));
+        if is_blank && !registration.endpoints.is_empty() && self.mark.is_multiple_of(2) {
+            // No `--node-id` is set, so the broker succeeds the one with its addresses.
+            registration.broker = BrokerId::NONE;
         }
+        self.membership.registering = Some(Registering::new(registration, image));
     }
 
     fn take_part(
@@ -404,7 +382,7 @@ impl Process {
         if !self.submissions.is_under_way(assigns) {
             match requests.first() {
                 Some(request) => {
-                    self.submissions.submit(Purpose::AssignDirectories, request, now);
+                    self.submissions.submit(Purpose::AssignDirectories, request, image, now)
                 }
                 None => replicas.opened(),
             }
@@ -414,15 +392,11 @@ impl Process {
         replicas.serving.run(now, context);
         let changes = replicas.proposals.with(|reporter| reporter.next(now));
         if let Some(batch) = changes {
-            let leader = Member { broker, broker_epoch: epoch };
             let changes = isr_changes(&batch);
             context.log(|| format!("proposes {changes:?}"));
-            let request = ControllerRequest::ChangeIsr {
-                leader: leader.broker,
-                broker_epoch: epoch,
-                changes,
-            };
-            self.submissions.submit(Purpose::ChangeIsr(batch), &request, now);
+            let request =
+                ControllerRequest::ChangeIsr { leader: broker, broker_epoch: epoch, changes };
+            self.submit(Purpose::ChangeIsr(batch), &request);
         }
         self.stay_unfenced(epoch, image);
         self.settle_restart(epoch, image);
@@ -430,96 +404,96 @@ impl Process {
     }
 
     /// Asks the controller to unfence this broker whenever it is fenced.
-    fn stay_unfenced(&mut self, broker_epoch: BrokerEpoch, image: &Image) {
-        let (now, broker) = (self.clock.now(), self.broker);
-        let Some(known) = image.broker(broker) else { return };
-        let is_fenced = known.fenced && !known.stopping;
-        if now < self.unfence_at
-            || !is_fenced && self.was_unfenced
-            || self.submissions.is_under_way(|it| *it == Purpose::Unfence)
-        {
-            return;
-        }
-        let is_first = !self.was_unfenced;
-        let reports = self.replicas.as_ref().and_then(|replicas| replicas.reports(image, is_first));
-        let Some(mut replicas) = reports else { return };
-        if self.driver_defect == Some(DriverDefect::HideLostRecords) {
-            replicas.clear();
-        }
-        if is_fenced || !replicas.is_empty() {
-            let request =
-                ControllerRequest::ChangeFence { broker, broker_epoch, fenced: false, replicas };
-            self.submissions.submit(Purpose::Unfence, &request, now);
-        } else {
-            self.was_unfenced = true;
+    fn stay_unfenced(&mut self, epoch: BrokerEpoch, image: &Image) {
+        let is_waiting = self.clock.now() < self.unfence_at
+            || self.submissions.is_under_way(|it| *it == Purpose::Unfence);
+        let known = image.broker(self.broker).filter(|it| it.epoch == epoch && !is_waiting);
+        let logs = self.replicas.as_ref().and_then(|replicas| replicas.reports(image));
+        let Some((known, logs)) = known.zip(logs) else { return };
+        let hides = self.driver_defect == Some(DriverDefect::HideLostRecords);
+        let reports = |is_first| if hides { Vec::new() } else { logs.reports(image, is_first) };
+        if let Some(request) = self.unfencing.due(known, reports) {
+            self.submit(Purpose::Unfence, &request);
         }
     }
 
     /// Asks the controller for what the replicas need after a restart.
     fn settle_restart(&mut self, epoch: BrokerEpoch, image: &Image) {
-        let Some(replicas) = self.replicas.as_ref().filter(|_| self.was_unfenced) else { return };
+        let Some(replicas) = self.replicas.as_ref().filter(|_| self.unfencing.has_reported) else {
+            return;
+        };
         let (now, table, stored) = (self.clock.now(), &replicas.table, &self.stored);
         let new = || AfterRestart::new(epoch, Arc::clone(table), Arc::clone(stored), now);
         if !self.submissions.is_under_way(|it| *it == Purpose::AfterRestart) {
             for request in self.after_restart.get_or_insert_with(new).due(image, now) {
-                self.submissions.submit(Purpose::AfterRestart, &request, now);
+                self.submit(Purpose::AfterRestart, &request);
             }
         }
     }
 
     fn end_submissions(&mut self, context: &mut ProcessContext<'_>) {
         let now = self.clock.now();
-        for (purpose, response) in self.submissions.take_done(self.core.last().index, now) {
-            context.log(|| format!("{purpose:?}: {response:?}"));
-            self.done((purpose, response));
-        }
-    }
-
-    fn done(&mut self, (purpose, response): Done) {
-        let now = self.clock.now();
-        match purpose {
-            Purpose::Unfence if response.is_none() => self.unfence_at = now.plus(UNFENCE_PAUSE),
-            Purpose::Unfence => self.was_unfenced = true,
-            Purpose::AfterRestart if response.is_none() => {
-                self.after_restart.iter_mut().for_each(AfterRestart::failed);
+        for (purpose, id, result) in self.submissions.take_done(&self.core.image(), now) {
+            context.log(|| format!("{purpose:?}: {result:?}"));
+            if matches!(result, Err(MetadataError::TimedOut { .. })) && !context.has_duplicates {
+                self.quorum.lock().commits.deny(id);
             }
-            Purpose::ChangeIsr(batch) => {
-                let Some(replicas) = &self.replicas else { return };
-                replicas.proposals.with(|reporter| match response {
-                    Some(_) => reporter.completed(),
-                    None => reporter.failed(batch, now),
-                });
+            match (purpose, result.is_ok(), &self.replicas) {
+                (Purpose::Unfence, true, _) => self.unfencing.accepted(),
+                (Purpose::Unfence, false, _) => self.unfence_at = now.plus(Unfencing::PAUSE),
+                (Purpose::AfterRestart, false, _) => {
+                    self.after_restart.iter_mut().for_each(AfterRestart::failed);
+                }
+                (Purpose::ChangeIsr(batch), is_ok, Some(replicas)) => {
+                    replicas
+                        .proposals
+                        .with(|it| if is_ok { it.completed() } else { it.failed(batch, now) });
+                }
+                _ => {}
             }
-            _ => {}
         }
     }
 
     fn send_calls(&mut self, context: &mut ProcessContext<'_>) {
-        let (now, calls) = (self.clock.now(), &mut self.calls);
-        let mut number = || {
-            *calls += 1;
-            *calls
-        };
-        let mut due = self.submissions.due(now, &mut number);
-        let copy = self.copy.as_mut().filter(|_| !self.quorum.is_voter());
-        due.extend(copy.and_then(|copy| copy.due(now, &mut number)));
-        if let Some(replicas) = &self.replicas {
-            let (applied, image) = (self.core.last().index, self.core.image());
-            let (broker, incarnation) = (self.broker, self.incarnation);
-            let known = image.broker(broker).map_or(&[][..], |known| &known.directories);
-            let trouble = replicas.trouble(known, context.blocked_for);
-            due.extend(self.heartbeats.due(
-                broker,
-                incarnation,
-                applied,
-                trouble,
-                now,
-                &mut number,
-            ));
+        self.end_calls(Ending::Time);
+        let (now, image, calls) = (self.clock.now(), self.core.image(), &mut self.calls);
+        self.membership.register(calls, now);
+        self.submissions.call(&image, calls, now);
+        if !self.quorum.is_voter() {
+            self.membership.copy(calls, now);
         }
-        for (number, call) in due {
+        if let Some((replicas, known)) = self.replicas.as_ref().zip(image.broker(self.broker)) {
+            let all_hang = context.blocked_for.is_some_and(|time| time >= HANGS_AFTER);
+            let (offline, troubled) = directory_trouble(&replicas.table, known, all_hang);
+            let (broker, incarnation, applied) = (self.broker, self.incarnation, image.index());
+            let heartbeat = Heartbeat { broker, incarnation, applied, offline, troubled };
+            self.membership.beat(heartbeat, calls, now);
+        }
+        for (number, call) in calls.unsent.drain(..) {
             context
                 .send(Outgoing::Request(node_of(self.controller_id), Message::Call(number, call)));
         }
+    }
+}
+
+/// The registration of the process that starts on the machine.
+fn registration(machine: &Machine, dir: &LogDir) -> Registration {
+    let mut directory = RegisteredDirectory::of(dir);
+    match machine.driver_defect {
+        Some(DriverDefect::HidePowerLoss) => directory.is_intact = true,
+        Some(DriverDefect::TrustOldDisk) => drop(directory.marks.splice(0..0, machine.last_mark)),
+        _ => {}
+    }
+    let host = format!("machine-{}", machine.index);
+    let endpoint = Endpoint { listener: String::new(), host, port: 1 };
+    Registration {
+        cluster: CLUSTER,
+        broker: broker_of(machine.index),
+        incarnation: machine.incarnation(),
+        endpoints: Vec::from_iter(machine.has_address.then_some(endpoint)),
+        rack: None,
+        release: "0.1.0".to_owned(),
+        metadata_version_max: METADATA_VERSION,
+        directories: vec![directory],
     }
 }

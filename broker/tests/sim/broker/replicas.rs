@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
-use thalweg_broker::cluster::{ControllerRequest, Image, MetadataIndex, ReplicaReport};
+use thalweg_broker::cluster::{ControllerRequest, Image, MetadataIndex};
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{
@@ -16,7 +16,7 @@ use thalweg_broker::partition::{
 use thalweg_broker::replication::{
     Assignment, AssignmentOptions, IsrReporter, LogReports, SyncedEnd,
 };
-use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::{DirState, LogDir};
 
 use super::fetchers::Fetchers;
@@ -25,8 +25,6 @@ use crate::machine::DiskSpeed;
 
 const TICK: Duration = Duration::from_millis(100);
 const CHECKPOINT: Duration = Duration::from_secs(1);
-/// A write that takes longer than this counts as a problem of the disk.
-const HANGS_AFTER: Duration = Duration::from_secs(2);
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Without throttling.
@@ -160,6 +158,7 @@ impl Replicas {
         // Repairs in place are not simulated: a damaged log is copied anew.
         for damaged in self.table.online().iter().filter(|it| it.is_damaged()) {
             damaged.request_copy();
+            damaged.stop_awaiting_repair();
         }
         self.fetchers.follow(self.assignment.take_followed());
         while self.assignment.remove_deleted() {}
@@ -176,30 +175,8 @@ impl Replicas {
 
     /// The reports that the controller needs before it unfences this broker; `None` until all logs are open and follow the
     /// image.
-    pub fn reports(&self, image: &Image, is_first: bool) -> Option<Vec<ReplicaReport>> {
-        let reports = self.reports.as_ref().filter(|_| self.applied == Some(image.index()))?;
-        Some(reports.reports(image, is_first))
-    }
-
-    /// Registered log directories that are missing or cannot be used, and those that are full or hang.
-    pub fn trouble(
-        &self,
-        known: &[DirectoryId],
-        blocked_for: Option<Duration>,
-    ) -> (Vec<DirectoryId>, Vec<DirectoryId>) {
-        let is_blocked = blocked_for.is_some_and(|time| time >= HANGS_AFTER);
-        let (mut offline, mut troubled) = (Vec::new(), Vec::new());
-        for id in known {
-            let mut directories = self.table.directories().iter();
-            let found = directories.find(|directory| directory.dir().directory_id() == *id);
-            match found.map(|directory| (directory.dir().state(), is_blocked || directory.hangs()))
-            {
-                None | Some((DirState::Offline { .. }, _)) => offline.push(*id),
-                Some((DirState::ReadOnly { .. }, _) | (_, true)) => troubled.push(*id),
-                Some(_) => {}
-            }
-        }
-        (offline, troubled)
+    pub fn reports(&self, image: &Image) -> Option<&LogReports> {
+        self.reports.as_ref().filter(|_| self.applied == Some(image.index()))
     }
 
     /// The state of this broker's log directory.

@@ -8,7 +8,7 @@ use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::Image;
 use thalweg_broker::partition::{Commit, Outcome, PartitionError, ReadRequest, Table};
 use thalweg_broker::replication::{
-    FetchId, LeaderSessions, OpenFetch, Reads, ReplicaFetch, ReplicaSynced, Started,
+    FetchId, LeaderSessions, OpenFetch, Reads, ReplicaFetch, Started,
 };
 use thalweg_protocol::batch::Scratch;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
@@ -29,15 +29,13 @@ const CONSUMED_BYTES_MAX: usize = 64 * 1024;
 #[derive(Debug)]
 struct Uncommitted {
     to: (Address, u64),
-    at: TopicPartition,
-    base_offset: Offset,
+    appended: Appended,
     commit: Commit,
     until: Monotonic,
 }
 
-/// A batch that was acknowledged to its producer.
-#[derive(Clone, Debug)]
-pub struct Acknowledged {
+#[derive(Debug)]
+pub struct Appended {
     pub at: TopicPartition,
     pub batch: Bytes,
     pub base_offset: Offset,
@@ -46,11 +44,11 @@ pub struct Acknowledged {
 #[derive(Debug)]
 pub struct Serving {
     table: Arc<Table>,
-    sessions: LeaderSessions,
+    pub sessions: LeaderSessions,
     /// Fetches of followers that wait for records, each with its deadline.
     fetches: Vec<(Address, FetchId, OpenFetch, Monotonic)>,
-    uncommitted: Vec<(Uncommitted, Bytes)>,
-    acknowledged: Vec<Acknowledged>,
+    uncommitted: Vec<Uncommitted>,
+    acknowledged: Vec<Appended>,
     scratch: Scratch,
 }
 
@@ -72,7 +70,7 @@ impl Serving {
     }
 
     /// The batches acknowledged since the last call.
-    pub fn take_acknowledged(&mut self) -> Vec<Acknowledged> {
+    pub fn take_acknowledged(&mut self) -> Vec<Appended> {
         std::mem::take(&mut self.acknowledged)
     }
 
@@ -94,10 +92,6 @@ impl Serving {
                 self.fetches.push((from, fetch.id(), open, until));
             }
         }
-    }
-
-    pub fn follower_synced(&self, report: &ReplicaSynced, now: Monotonic) {
-        self.sessions.synced(report, now);
     }
 
     pub fn client(
@@ -149,37 +143,32 @@ impl Serving {
         let header = partition.check(&batch, clock.wall(), &mut self.scratch)?;
         let checked = CheckedBatch::new(header, batch.clone());
         let accepted = partition.append(&checked, epoch, true, clock.wall())?;
-        let base_offset = accepted.base_offset;
+        let appended = Appended { at, batch, base_offset: accepted.base_offset };
         let Some(commit) = accepted.commit else {
-            self.acknowledged.push(Acknowledged { at, batch, base_offset });
+            self.acknowledged.push(appended);
             return Ok(Some(ClientResponse::Produced));
         };
         let until = clock.now().plus(PRODUCE_MAX);
-        self.uncommitted.push((Uncommitted { to, at, base_offset, commit, until }, batch));
+        self.uncommitted.push(Uncommitted { to, appended, commit, until });
         Ok(None)
     }
 
     /// Answers the waiting requests that are complete or past their deadline.
     pub fn run(&mut self, now: Monotonic, context: &mut ProcessContext<'_>) {
-        for (mut waiting, batch) in std::mem::take(&mut self.uncommitted) {
+        for mut waiting in std::mem::take(&mut self.uncommitted) {
             let outcome = match waiting.commit.try_recv() {
                 Err(TryRecvError::Empty) if now < waiting.until => None,
                 outcome => Some(outcome.unwrap_or(Outcome::Unknown)),
             };
-            let served = match reported_outcome(outcome, context.driver_defect) {
-                Some(Outcome::Committed) => {
-                    let Uncommitted { at, base_offset, .. } = waiting;
-                    self.acknowledged.push(Acknowledged { at, batch, base_offset });
-                    ClientResponse::Produced
-                }
-                Some(Outcome::NotEnoughReplicas) => {
-                    ClientResponse::Failed(ErrorCode::NotEnoughReplicasAfterAppend)
-                }
-                Some(Outcome::Unknown) => ClientResponse::Failed(ErrorCode::OutcomeUnknown),
-                None => {
-                    self.uncommitted.push((waiting, batch));
-                    continue;
-                }
+            let Some(outcome) = reported_outcome(outcome, context.driver_defect) else {
+                self.uncommitted.push(waiting);
+                continue;
+            };
+            let served = if let Some((code, _)) = outcome.failure() {
+                ClientResponse::Failed(code)
+            } else {
+                self.acknowledged.push(waiting.appended);
+                ClientResponse::Produced
             };
             let (to, number) = waiting.to;
             context.send(Outgoing::Response(to, Message::ClientResponse(number, served)));

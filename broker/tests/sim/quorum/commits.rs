@@ -38,6 +38,8 @@ pub struct Commits {
     taken: usize,
     /// The entry in which each request took effect.
     executed: BTreeMap<RequestId, MetadataIndex>,
+    /// The requests that must never take effect.
+    denied: Vec<RequestId>,
     /// The proposals without a result.
     unconfirmed: Vec<EntryId>,
     /// The first violated guarantee.
@@ -52,6 +54,7 @@ impl Commits {
             committed: Vec::new(),
             taken: 0,
             executed: BTreeMap::new(),
+            denied: Vec::new(),
             unconfirmed: Vec::new(),
             wrong: None,
         }
@@ -61,6 +64,18 @@ impl Commits {
     pub fn unconfirmed(&mut self, id: EntryId) {
         self.figures.unconfirmed += 1;
         self.unconfirmed.push(id);
+    }
+
+    /// Notes that a request has ended with "nothing was changed", and checks that this is and stays true.
+    pub fn deny(&mut self, id: RequestId) {
+        self.denied.push(id);
+        self.check_denied(id);
+    }
+
+    fn check_denied(&mut self, id: RequestId) {
+        if let Some(index) = self.executed.get(&id).filter(|_| self.denied.contains(&id)).copied() {
+            self.report(format!("{id:?} took effect in entry {index}, but its sender denies that"));
+        }
     }
 
     /// Checks that a committed entry never changes, and that no request takes effect twice.
@@ -85,6 +100,7 @@ impl Commits {
             if let Some(before) = self.executed.insert(*id, index) {
                 self.report(format!("{id:?} took effect in entry {before}, and again in {index}"));
             }
+            self.check_denied(*id);
         }
     }
 

@@ -84,7 +84,7 @@ impl World {
             for broker in brokers {
                 let beat = heartbeat(*broker, self.known(*broker).incarnation);
                 let hangs = Heartbeat { troubled: vec![directory(id(*broker))], ..beat };
-                self.liveness.heartbeat(&self.image, hangs);
+                self.liveness.heartbeat(&self.image, &hangs);
             }
             self.pass(1, &others);
             self.pass(10, &ALL);

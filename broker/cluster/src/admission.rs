@@ -1,0 +1,108 @@
+//! Decides on the controller whether a new start of a broker may register.
+//!
+//! Pure. The driver probes the start that [`Admission::to_examine`] names and asks for a [`refusal`](Admission::refusal).
+//! Then it asks for an [`objection`](Admission::objection) and registers the start, with no other registration in between.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerEpoch, ErrorCode};
+
+use crate::controller::{Registration, is_older_copy, predecessor};
+use crate::identity::IdentityError;
+use crate::liveness::Verdict;
+use crate::metadata::image::{Broker, Image};
+use crate::peers::ClusterReply;
+use crate::request::ControllerRequest;
+
+/// One attempt to register.
+#[derive(Clone, Copy, Debug)]
+pub struct Admission<'a> {
+    registration: &'a Registration,
+    /// The epoch of the former start, if the broker has confirmed that a disk is an older copy.
+    confirmed: Option<BrokerEpoch>,
+    /// The start that the registration would replace.
+    former: Option<&'a Broker>,
+    /// A broker with the same addresses whose session has not ended.
+    rival: Option<&'a Broker>,
+    is_own: bool,
+}
+
+impl<'a> Admission<'a> {
+    /// `None` if the request is no registration. `incarnation` is that of the controller's own start.
+    pub fn of(request: &'a ControllerRequest, image: &'a Image, incarnation: u64) -> Option<Self> {
+        let (registration, confirmed) = match request {
+            ControllerRequest::Register { registration } => (registration, None),
+            ControllerRequest::RegisterOlderCopy { registration, former } => {
+                (registration, Some(*former))
+            }
+            _ => return None,
+        };
+        let former = former_start(image, registration);
+        let rival = predecessor(image, registration).map(Arc::as_ref).filter(|it| !it.fenced);
+        let is_own = registration.incarnation == incarnation;
+        Some(Self { registration, confirmed, former, rival, is_own })
+    }
+
+    /// The start that must be dead. The controller has checked its own former start before it took part in the election. If
+    /// two brokers share their addresses, a probe proves nothing, because it may reach either of them.
+    pub fn to_examine(&self) -> Option<&'a Broker> {
+        self.former.filter(|_| !self.is_own && self.rival.is_none())
+    }
+
+    /// The reply if the former start may still run. `verdict` is that on [`Self::to_examine`].
+    pub fn refusal(&self, verdict: Option<Verdict>) -> Option<ClusterReply> {
+        if let Some(rival) = self.rival {
+            let (broker, addresses) = (rival.id, rival.addresses());
+            let message = format!(
+                "broker {broker} has the same addresses, {addresses}, and its session has not ended; if it still runs, give \
+                 each broker addresses of its own in `listeners`"
+            );
+            return Some(ClusterReply::failed(ErrorCode::TimedOut, message));
+        }
+        let former = self.to_examine()?;
+        let (code, message) = match verdict {
+            Some(Verdict::Dead) => return None,
+            Some(Verdict::Alive) => {
+                (ErrorCode::InstanceInUse, IdentityError::running(former).to_string())
+            }
+            Some(Verdict::Unknown) | None => {
+                let (broker, addresses) = (former.id, former.addresses());
+                let message = format!(
+                    "the former start of broker {broker} may still run: {addresses} does not respond; retrying until its \
+                     session ends"
+                );
+                (ErrorCode::TimedOut, message)
+            }
+        };
+        Some(ClusterReply::failed(code, message))
+    }
+
+    /// The reply if another start has registered since the probe, or if the broker must confirm an older copy of a disk.
+    /// `image` is the newest image.
+    ///
+    /// A dead start's registration may arrive after its successor's. It lacks the successor's mark, so intact disks would
+    /// count as older copies. Only a process that still runs can repeat the successor's epoch. A successor whose
+    /// registration has timed out and is committed later is not seen here.
+    pub fn objection(&self, image: &Image) -> Option<ClusterReply> {
+        let former = former_start(image, self.registration)?;
+        if Some(former.epoch) != self.former.map(|examined| examined.epoch) {
+            // It may be a start that has died since it sent its request. The caller's next attempt examines it.
+            let message = "another process has just registered with the same id; retrying in case it has ended";
+            return Some(ClusterReply::failed(ErrorCode::TimedOut, message.to_owned()));
+        }
+        let is_older = self.registration.directories.iter().any(|it| is_older_copy(former, it));
+        (is_older && self.confirmed != Some(former.epoch))
+            .then_some(ClusterReply::ConfirmOlderCopy(former.epoch))
+    }
+}
+
+/// The registered start that `registration` would replace.
+fn former_start<'a>(image: &'a Image, registration: &Registration) -> Option<&'a Broker> {
+    let holds = |broker: &&Arc<Broker>| {
+        let mut directories = registration.directories.iter();
+        broker.id == registration.broker
+            || directories.any(|one| broker.directories.contains(&one.id))
+    };
+    let mut others = image.brokers().filter(|known| known.incarnation != registration.incarnation);
+    others.find(holds).or_else(|| predecessor(image, registration)).map(Arc::as_ref)
+}

@@ -1,0 +1,80 @@
+//! The decisions of a follower that depend on the state of its logs. They read that state, and change no log.
+
+use std::sync::Arc;
+
+use thalweg_protocol::TopicPartition;
+
+use super::{FetchState, FollowerStep};
+use crate::base::Monotonic;
+use crate::partition::{Partition, PartitionError, ReplicaPosition};
+
+/// Why a follower does not go on at once after a step.
+#[derive(Debug)]
+pub enum Setback {
+    /// The replica has stopped for the rest of the epoch, for this reason.
+    Halted(String),
+    /// The partition is fetched again after a pause.
+    Failed(PartitionError),
+}
+
+impl FetchState {
+    /// Follows or forgets a partition after its leader, its epoch or the state of its repair has changed. `partition` is `None`
+    /// if it is offline or no longer follows this leader.
+    pub fn track(&mut self, at: TopicPartition, partition: Option<&Partition>) {
+        let Some(partition) = partition.filter(|it| !it.awaits_repair()) else {
+            return self.forget(at);
+        };
+        let position = partition.position();
+        if position.is_damaged {
+            // Send the request for a new copy even if the leader knows the rest of the position.
+            self.forget(at);
+        }
+        self.follow(at, position);
+    }
+
+    /// The step to execute for a step of [`FetchState::answered`]: a replica that an unclean election has overruled truncates
+    /// its log instead of halting.
+    pub fn resolve(&mut self, partition: &Arc<Partition>, step: FollowerStep) -> FollowerStep {
+        if let FollowerStep::Halt(epoch) = step
+            && let Some(divergence) = partition.overruled(epoch)
+        {
+            self.follow(partition.at(), partition.position());
+            return FollowerStep::Truncate(epoch, divergence.leaders);
+        }
+        step
+    }
+
+    /// Handles the result of a step. `halts` tells whether the step was [`FollowerStep::Halt`].
+    pub fn executed(
+        &mut self,
+        partition: &Partition,
+        halts: bool,
+        done: Result<ReplicaPosition, PartitionError>,
+        now: Monotonic,
+    ) -> Option<Setback> {
+        let at = partition.at();
+        let reason = match done {
+            Ok(_) if halts => {
+                "this replica and its leader have different bytes at the same offsets".to_owned()
+            }
+            Err(PartitionError::Halted { high_watermark, .. }) => {
+                format!("the leader lacks committed records below offset {high_watermark}")
+            }
+            Ok(position) => {
+                self.moved(at, position, now);
+                return None;
+            }
+            Err(PartitionError::Repairing { .. }) if halts => {
+                // The difference was damage of this replica, so the histories are compared again.
+                self.follow(at, partition.position());
+                return None;
+            }
+            Err(error) => {
+                self.failed(at, partition.position(), now);
+                return Some(Setback::Failed(error));
+            }
+        };
+        self.forget(at);
+        Some(Setback::Halted(reason))
+    }
+}
