@@ -256,12 +256,13 @@ fn restart(
     let Some(found) = asked.directories.iter().find(|one| Some(one.id) == directory) else {
         return draft.fence(broker);
     };
+    let mut awaits_sync = draft.entry().awaits_sync;
+    if planted(Defect::TrustUnsyncedReplica) {
+        awaits_sync = false;
+    }
     if known.is_some_and(|known| is_older_copy(known, found)) {
         draft.lost_records(broker);
-    } else if found.is_intact
-        || configs::waits_for_syncs(topic, rules)
-            && (!draft.entry().awaits_sync || planted(Defect::TrustUnsyncedReplica))
-    {
+    } else if found.is_intact || configs::waits_for_syncs(topic, rules) && !awaits_sync {
         draft.fence(broker);
         draft.keep_from_commits(broker);
     } else {
