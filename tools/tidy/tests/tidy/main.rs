@@ -6,6 +6,7 @@
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "tests fail by panicking")]
 
 mod cycles;
+mod defects;
 mod imports;
 mod manifests;
 mod modules;
@@ -72,4 +73,9 @@ fn unsafe_code_is_only_in_its_file() {
 #[test]
 fn no_text_names_a_machine_or_a_registry() {
     demand_none(&words::places(&source::texts()));
+}
+
+#[test]
+fn planted_defects_stand_alone() {
+    demand_none(&defects::misplaced(&source::all()));
 }
