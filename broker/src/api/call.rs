@@ -1,4 +1,4 @@
-//! What each request declares about itself: the type of its response, what it waits for, and its handler.
+//! The declaration of each request: the type of its response, what it waits for, and its handler.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub(crate) trait Call: Sized + Send + 'static {
 pub(super) const NO_CLIENTS: &str =
     "a connection between brokers serves no clients; open one for data or control";
 
-/// What a request `C` may wait for, besides its own work.
+/// The reason for which a request `C` may wait, besides its own work.
 pub(crate) enum Wait<C> {
     /// Nothing else.
     Ordinary,
