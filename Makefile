@@ -1,6 +1,10 @@
 # The entry point for building, testing and measuring. `make help` lists the targets.
 .DEFAULT_GOAL := help
 CARGO ?= cargo
+# All targets build all packages with the same features, so that no package is compiled twice. Cargo uses the features of the
+# tests only if a test is among the things to build, so BUILD names the smallest test program.
+TEST = $(CARGO) test --workspace --all-features
+BUILD = $(CARGO) build --workspace --all-features --bin thalweg --test tidy
 # How many times as much the random tests do, and from which seed on; see docs/testing.md.
 ifdef N
 export N
@@ -12,74 +16,78 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
+.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
 demo: ## build, then see real events flow through a broker that is killed and restarted, and through a group
-	@$(CARGO) build --quiet --package thalweg
+	@$(BUILD)
 	@target/debug/thalweg demo
 
 # With DEFECT=ack-before-followers the brokers lose acknowledged events on purpose, and the demo has to end with 1.
 demo-cluster: ## three brokers replicate real events while their leaders are killed, paused and cut off
-	@$(CARGO) build --quiet --package thalweg $(if $(DEFECT),--features defects)
+	@$(BUILD)
 	@$(if $(DEFECT),THALWEG_DEFECT=$(DEFECT)) target/debug/thalweg demo --brokers 3
 
 run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
-	@$(CARGO) build --quiet --package thalweg
+	@$(BUILD)
 	@target/debug/thalweg serve
 
-test: ## all tests, the real processes and the power cut included
-	$(CARGO) test --workspace --all-features
+test: ## the quick tests, with a short form of each proof: kill, cluster, simulator, Kafka's protocol
+	$(TEST)
 
-verify: test lint ## what CI runs: tests, format, lints, docs; it only reads
+test-slow: ## the other tests: long proofs, and those that need root or another program; TESTS='power_cut chaos' selects some
+	@CARGO="$(CARGO)" scripts/slow-tests.sh $(TESTS)
+
+verify: test test-slow lint ## what CI runs: all tests, format, lints, docs; it only reads
 
 lint: ## format, lints and docs, without the tests
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-features --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
+	scripts/lint.sh
 
 fix: ## format, and apply what the lints can mend themselves
 	$(CARGO) fmt --all
 	$(CARGO) clippy --workspace --all-features --all-targets --fix --allow-dirty --allow-staged
 
 sim: ## the simulated crashes: make sim N=1000000 SEED=7
-	$(CARGO) test --package thalweg-storage --all-features --test storage -- --nocapture crash:: model::
+	$(TEST) --test storage -- --include-ignored --nocapture crash:: model::
 
 # N chooses the number of faults instead of the time.
 chaos: ## every kind of fault on three brokers, and a checker for all that their clients see: make chaos MINUTES=5 SEED=7
-	$(CARGO) test --package thalweg --all-features --test cluster -- --nocapture chaos::
+	$(TEST) --test cluster -- --include-ignored --nocapture chaos::
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
-	$(CARGO) test --package thalweg --all-features --test cluster -- --nocapture failover
+	$(TEST) --test cluster -- --include-ignored --nocapture writes_stop_briefly
 
 # With N below 20 the bounded lists of past changes are not full yet, so the test has to allow growth.
 memory: ## the heap of three brokers must stop growing while 4,000 topics are created and deleted
-	N=$(or $(N),20) $(CARGO) test --package thalweg-broker --all-features --test memory -- --nocapture
+	N=$(or $(N),20) $(TEST) --test memory -- --include-ignored --nocapture
 
 # OLD_THALWEG names a binary of the earlier release; without it, the first run builds that release from the history.
 upgrade-test: ## brokers of the earlier release and of this build in one cluster: upgrade and downgrade under load
 	old=$$(scripts/earlier-release.sh) && \
-		OLD_THALWEG=$$old $(CARGO) test --workspace --all-features --test cluster -- --include-ignored --nocapture upgrade::
+		OLD_THALWEG=$$old $(TEST) --test cluster -- --include-ignored --nocapture upgrade::
 
 # From a thousand histories on an optimised build, which takes longer, pays.
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
 sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7
-	$(CARGO) test $(OPTIMISED) --package thalweg-broker --all-features --test sim random_histories -- --nocapture
+	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture random_histories
 
 sim-quorum: ## the real quorum of three brokers in a simulated network: make sim-quorum N=1000 SEED=7
-	$(CARGO) test --package thalweg-broker --all-features --test components voters_agree -- --nocapture
+	$(TEST) --test metadata -- --include-ignored --nocapture voters_agree
 
 isr-model: ## every schedule of the rules on replication, N million states each: make isr-model N=20, or RULE=Joining
-	RULE=$(RULE) $(CARGO) test --package thalweg-broker --all-features --test components -- --nocapture isr_model::
+	RULE=$(RULE) $(TEST) --test components -- --include-ignored --nocapture isr_model::
 
 # Half of it for the decoders, half for the live port.
 SECONDS ?= 60
 fuzz: ## every decoder and the live port under hostile bytes: make fuzz SECONDS=60 SEED=7
-	FUZZ_SECONDS=$$(( $(SECONDS) / 2 )) $(CARGO) test --package thalweg --all-features --test fuzz --test hostile -- --nocapture
+	FUZZ_SECONDS=$$(( $(SECONDS) / 2 )) $(TEST) --test fuzz --test hostile -- --include-ignored --nocapture
 	@scripts/fuzz-guided.sh $(SECONDS) --if-built
 
 fuzz-guided: ## decoders under libFuzzer, guided by coverage; needs a C++ compiler: make fuzz-guided SECONDS=600
@@ -87,7 +95,7 @@ fuzz-guided: ## decoders under libFuzzer, guided by coverage; needs a C++ compil
 
 metrics-check: ## a real Prometheus over a broker under load, every alert, every query of the dashboard
 	@scripts/debian-package.sh prometheus prometheus promtool
-	PROMETHEUS=required $(CARGO) test --package thalweg --all-features --test prometheus -- --nocapture
+	$(TEST) --test prometheus -- --include-ignored --nocapture
 
 release: ## the optimised binary, in target/release
 	$(CARGO) build --release --package thalweg
@@ -98,7 +106,7 @@ bench: release ## what this machine can do, and what a broker makes of it
 		echo; target/release/thalweg bench $$workload --embedded --record-size 1024 --duration 10s || exit 1; \
 	done
 
-bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and ten minutes
+bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and twenty minutes
 	@scripts/bench-peers.sh
 
 bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; seven minutes

@@ -1,0 +1,63 @@
+#!/usr/bin/env bash
+# Runs the tests that `make test` shows as ignored, and says which of them this machine cannot run. In CI, all must run.
+#
+# The reason in `#[ignore = "…"]` decides: it is either "slow: …", or one of the needs in `lacks` below. Arguments select tests
+# by their names, as for `cargo test`.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+PATH=$PATH:/usr/sbin:/sbin
+
+tests() { "${CARGO:-cargo}" test --workspace --all-features "$@"; }
+
+# Root in a container often lacks these rights.
+has_rights_of_root() {
+    [ "$(id -u)" = 0 ] && command -v mkfs.ext4 && losetup --find && unshare --mount --pid --fork true && [ -w /sys/fs/cgroup ]
+} >/dev/null 2>&1
+
+# Gets what a reason asks for. Prints what to do if that is impossible, and nothing otherwise.
+lacks() {
+    case $1 in
+        slow:*) ;;
+        "needs root") has_rights_of_root || echo "run as root, with loop devices, mkfs.ext4 and control groups" ;;
+        "needs Prometheus") scripts/debian-package.sh prometheus prometheus promtool >&2 || echo "put prometheus and promtool on PATH" ;;
+        "needs kcat") scripts/debian-package.sh kcat kcat >&2 || echo "put kcat on PATH" ;;
+        "needs the earlier release") [ -n "$OLD_THALWEG" ] || echo "run 'git fetch --unshallow', or name its binary in OLD_THALWEG" ;;
+        *) echo "unknown reason; use one that $0 lists" ;;
+    esac
+}
+
+# Builds the examples, too, which some tests run.
+tests --no-run
+mapfile -t names < <(tests --quiet --tests -- --list --ignored "$@" | sed -n 's/: test$//p')
+if [ ${#names[@]} = 0 ]; then
+    echo "no ignored test has a name that contains: $*" >&2
+    exit 2
+fi
+# Without `--ignored`, the tests only print their reasons.
+reasons=$(tests --tests -- --exact "${names[@]}" 2>/dev/null | sed -n 's/^test \([^ ]*\) .* ignored, \(.*\)/\2\t\1/p')
+if grep -q '^needs the earlier release' <<<"$reasons"; then
+    OLD_THALWEG=$(scripts/earlier-release.sh --if-available)
+    export OLD_THALWEG
+fi
+
+skips=()
+left_out=
+while read -r reason; do
+    remedy=$(lacks "$reason" </dev/null)
+    [ -n "$remedy" ] || continue
+    left_out+="$reason: $remedy"$'\n'
+    while read -r name; do
+        skips+=(--skip "$name")
+        left_out+="    $name"$'\n'
+    done < <(awk -F '\t' -v reason="$reason" '$1 == reason { print $2 }' <<<"$reasons")
+done < <(cut -f 1 <<<"$reasons" | sort -u)
+
+status=0
+tests --tests --no-fail-fast -- --ignored --exact "${skips[@]}" "${names[@]}" || status=$?
+if [ -z "$left_out" ]; then
+    echo "No test was left out."
+else
+    printf '%s tests were left out.\n%s' "$((${#skips[@]} / 2))" "$left_out"
+    [ -z "${CI:-}" ] || status=1
+fi
+exit "$status"
