@@ -57,7 +57,7 @@ sim: ## the simulated crashes: make sim N=1000000 SEED=7
 
 # N chooses the number of faults instead of the time.
 chaos: ## every kind of fault on three brokers, and a checker for all that their clients see: make chaos MINUTES=5 SEED=7
-	$(TEST) --test cluster -- --include-ignored --nocapture chaos::
+	ROOT=$$([ $$(id -u) = 0 ] || echo no) $(TEST) --test cluster -- --include-ignored --nocapture chaos::
 
 failover: ## how long writes stop when a leader is killed, paused or cut off: make failover N=50
 	$(TEST) --test cluster -- --include-ignored --nocapture writes_stop_briefly

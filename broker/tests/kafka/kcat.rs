@@ -1,7 +1,6 @@
 //! The unmodified kcat, with the old librdkafka 2.0 of Debian 12.
 //!
-//! `scripts/debian-package.sh kcat kcat` provides it. Without it, these tests print that they did not run; with `KCAT=required`
-//! they fail.
+//! `scripts/debian-package.sh kcat kcat` provides it.
 
 use std::ffi::OsString;
 use std::io::Write;
@@ -23,27 +22,19 @@ struct Kcat {
 }
 
 impl Kcat {
-    /// # Panics
-    /// If there is no kcat and `KCAT=required`.
-    fn for_broker(fixture: &Fixture) -> Option<Self> {
+    fn for_broker(fixture: &Fixture) -> Self {
         let unpacked = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/kcat/usr");
         let path = std::env::var_os("PATH").unwrap_or_default();
         let mut folders = std::env::split_paths(&path).chain([unpacked.join("bin")]);
         let found = folders.find(|folder| folder.join("kcat").is_file());
-        let Some(folder) = found else {
-            let line = "KCAT DID NOT RUN: `scripts/debian-package.sh kcat kcat` gets it\n";
-            // Bypasses the capture of test output.
-            std::io::stderr().write_all(line.as_bytes()).unwrap();
-            assert_ne!(std::env::var("KCAT").as_deref(), Ok("required"), "there is no kcat");
-            return None;
-        };
+        let folder = found.expect("kcat is missing; `scripts/debian-package.sh kcat kcat` gets it");
         let libraries = std::fs::read_dir(unpacked.join("lib")).into_iter().flatten();
         let libraries = libraries.map(|entry| entry.unwrap().path());
-        Some(Self {
+        Self {
             program: folder.join("kcat"),
             libraries: std::env::join_paths(libraries).unwrap(),
             broker: fixture.address(),
-        })
+        }
     }
 
     /// Runs kcat to its end, and returns what it writes.
@@ -71,9 +62,10 @@ impl Kcat {
 }
 
 #[tokio::test]
+#[ignore = "needs kcat"]
 async fn produces_to_a_new_topic_and_reads_it() {
     let fixture = Fixture::start();
-    let Some(kcat) = Kcat::for_broker(&fixture) else { return };
+    let kcat = Kcat::for_broker(&fixture);
     kcat.run("-P -t new", "hi\n").await;
     assert_eq!(kcat.run("-C -t new -o beginning -e", "").await, "hi\n");
     let listed = kcat.run("-L", "").await;
@@ -83,9 +75,10 @@ async fn produces_to_a_new_topic_and_reads_it() {
 }
 
 #[tokio::test]
+#[ignore = "needs kcat"]
 async fn reads_records_of_the_native_client() {
     let fixture = Fixture::start();
-    let Some(kcat) = Kcat::for_broker(&fixture) else { return };
+    let kcat = Kcat::for_broker(&fixture);
     let native = fixture.client();
     create(&native, "events", 1, &[]).await;
     publish(&native.producer().build().await.unwrap(), "events", 0, &numbered("v", 1_000)).await;
@@ -96,9 +89,10 @@ async fn reads_records_of_the_native_client() {
 
 /// It tried again until its timeout, and did not say why.
 #[tokio::test]
+#[ignore = "needs kcat"]
 async fn transactional_producer_gives_up_with_a_reason() {
     let fixture = Fixture::start();
-    let Some(kcat) = Kcat::for_broker(&fixture) else { return };
+    let kcat = Kcat::for_broker(&fixture);
     let output = kcat.output("-P -t new -X transactional.id=payments", "").await;
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && errors.contains("serves no transactions"), "{errors}");
@@ -106,9 +100,10 @@ async fn transactional_producer_gives_up_with_a_reason() {
 
 /// Up to release 2.11, librdkafka compresses only if certain versions are listed, and says nothing otherwise.
 #[tokio::test]
+#[ignore = "needs kcat"]
 async fn old_librdkafka_compresses() {
     let fixture = Fixture::start();
-    let Some(kcat) = Kcat::for_broker(&fixture) else { return };
+    let kcat = Kcat::for_broker(&fixture);
     let value = "compressible ".repeat(100);
     for (name, codec) in [
         ("gzip", Compression::Gzip),
@@ -129,9 +124,10 @@ async fn old_librdkafka_compresses() {
 
 /// The codec of the producer does not matter.
 #[tokio::test]
+#[ignore = "needs kcat"]
 async fn reads_records_in_the_codec_of_their_topic() {
     let fixture = Fixture::start();
-    let Some(kcat) = Kcat::for_broker(&fixture) else { return };
+    let kcat = Kcat::for_broker(&fixture);
     for (name, codec) in [
         ("uncompressed", Compression::None),
         ("gzip", Compression::Gzip),
@@ -155,18 +151,20 @@ async fn reads_records_in_the_codec_of_their_topic() {
 }
 
 #[tokio::test]
+#[ignore = "needs kcat"]
 async fn idempotent_producer_keeps_keys_and_headers() {
     let fixture = Fixture::start();
-    let Some(kcat) = Kcat::for_broker(&fixture) else { return };
+    let kcat = Kcat::for_broker(&fixture);
     kcat.run("-P -t keyed -K: -H a=1 -H a=2 -X enable.idempotence=true", "k:v\n").await;
     let read = kcat.run("-C -t keyed -o beginning -e -q -f %k=%s,%h", "").await;
     assert_eq!(read, "k=v,a=1,a=2");
 }
 
 #[tokio::test]
+#[ignore = "needs kcat"]
 async fn group_continues_where_it_stopped() {
     let fixture = Fixture::start_with(|config| config.groups.initial_delay_ms = Millis::new(0));
-    let Some(kcat) = Kcat::for_broker(&fixture) else { return };
+    let kcat = Kcat::for_broker(&fixture);
     kcat.run("-P -t events", "a\nb\n").await;
     let consume = "-q -e -X auto.offset.reset=earliest -G workers events";
     assert_eq!(kcat.run(consume, "").await, "a\nb\n");

@@ -90,6 +90,10 @@ impl Shown {
 
 #[tokio::test]
 async fn records_and_requests_are_counted_exactly() {
+    count_records_and_requests().await;
+}
+
+async fn count_records_and_requests() -> Shown {
     let fixture = Fixture::start();
     let client = fixture.client();
     create(&client, "counted", 2, &[]).await;
@@ -142,7 +146,7 @@ async fn records_and_requests_are_counted_exactly() {
     assert_eq!(shown.sum("thalweg_malformed_requests_total"), 0.0);
 
     figures_are_consistent(&shown);
-    check_with_promtool(&shown.0);
+    shown
 }
 
 fn figures_are_consistent(shown: &Shown) {
@@ -169,21 +173,19 @@ fn figures_are_consistent(shown: &Shown) {
     assert_eq!(shown.sum("thalweg_sync_failures_total"), 0.0);
 }
 
-/// Checks the text with Prometheus' own tool, if it is installed.
-fn check_with_promtool(text: &str) {
+#[tokio::test]
+#[ignore = "needs Prometheus"]
+async fn promtool_accepts_the_metrics() {
+    let text = count_records_and_requests().await.0;
     let unpacked = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/prometheus/usr/bin/promtool");
     let tool = if Path::new(unpacked).is_file() { unpacked } else { "promtool" };
-    let tool = Command::new(tool)
+    let mut tool = Command::new(tool)
         .args(["check", "metrics"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
-        .spawn();
-    let Ok(mut tool) = tool else {
-        return eprintln!(
-            "there is no promtool, `make metrics-check` gets it: the text was NOT checked by it"
-        );
-    };
+        .spawn()
+        .expect("promtool is missing; `make metrics-check` gets it");
     tool.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
     let output = tool.wait_with_output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

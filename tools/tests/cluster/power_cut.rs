@@ -8,20 +8,6 @@ use crate::brokers::{BROKERS, Cluster, in_sync, voters};
 use crate::load::{COMPACTED, Load, TOPICS, create_topics};
 use crate::stored::check;
 
-/// Creates a file system image for each broker. If this machine does not allow that, prints the reason and returns `None`;
-/// with `POWER_CUT=required` it fails.
-fn images() -> Option<Vec<Image>> {
-    match (0..BROKERS).map(|_| Image::create()).collect() {
-        Ok(images) => Some(images),
-        Err(reason) => {
-            say(&format!("POWER CUT DID NOT RUN: {reason}"));
-            let required = std::env::var("POWER_CUT").is_ok_and(|value| value == "required");
-            assert!(!required, "POWER_CUT=required, but: {reason}");
-            None
-        }
-    }
-}
-
 impl Cluster {
     /// Cuts the power of these brokers at the same time, with a batch in flight, and starts them again.
     async fn cut_power(&mut self, images: &mut [Image], places: &[usize]) {
@@ -41,7 +27,7 @@ impl Cluster {
 
 /// Cuts the power of each of these groups of brokers, one after the other, under load on these topics.
 async fn run(cuts: &[&[usize]], topics: &[&'static str]) {
-    let Some(mut images) = images() else { return };
+    let mut images: Vec<_> = (0..BROKERS).map(|_| Image::create().unwrap()).collect();
     let files = images.iter().map(|it| (it.mount_point().join("data"), it.beside("broker")));
     let mut cluster = Cluster::start_on(files.collect(), &[]);
     let client = cluster.client();
@@ -62,12 +48,14 @@ async fn run(cuts: &[&[usize]], topics: &[&'static str]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn power_cut_of_one_broker_loses_nothing() {
     run(&[&[1], &[2]], &TOPICS).await;
 }
 
 /// Leaves out the `replicated` topic, whose records may be in memory only.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn power_cut_of_all_brokers_loses_nothing_synced() {
     run(&[&[0, 1, 2], &[0, 1, 2]], &["synced", COMPACTED]).await;
 }

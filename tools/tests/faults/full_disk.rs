@@ -11,7 +11,6 @@ use thalweg_harness::process::{self, ANY_PORT};
 use thalweg_harness::{Broker, runtime, say, thalweg};
 use thalweg_shutdown::Image;
 
-use crate::did_not_run;
 use crate::traffic::{Ledger, client, create, holds, impatient, publish, publish_many, read};
 
 /// A topic that must lose nothing and is read all the time.
@@ -86,11 +85,9 @@ async fn resumes(client: &Client, ledger: &mut Ledger) -> Duration {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn full_disk_serves_reads_and_recovers() {
-    let image = match Image::create() {
-        Ok(image) => image,
-        Err(reason) => return did_not_run("full disk", &reason),
-    };
+    let image = Image::create().unwrap();
     let log = image.beside("broker");
     let mut broker = serve(&image.mount_point().join("data"), &log);
     let (runtime, mut ledger) = (runtime(), Ledger::new());

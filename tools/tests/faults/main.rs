@@ -2,8 +2,8 @@
 //! too few file descriptors and too little memory. No acknowledged record may be lost, unaffected functions must keep
 //! working, and the broker must report what is wrong.
 //!
-//! Each test checks that its fault really happened, and otherwise fails as vacuous. If this machine does not support a fault,
-//! the test prints that it did not run; with `FAULTS=required` it fails. `N` and `SEED` apply to the flipped bits.
+//! Each test checks that its fault really happened, and otherwise fails as vacuous.
+//! `N` and `SEED` apply to the flipped bits.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -23,10 +23,3 @@ mod full_disk;
 mod memory;
 mod paused;
 mod traffic;
-
-/// Reports that this machine does not support a fault.
-fn did_not_run(what: &str, reason: &str) {
-    thalweg_harness::say(&format!("FAULTS DID NOT RUN: {what}: {reason}"));
-    let required = std::env::var("FAULTS").is_ok_and(|value| value == "required");
-    assert!(!required, "FAULTS=required, but {what}: {reason}");
-}

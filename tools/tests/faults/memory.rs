@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use thalweg_harness::{Broker, runtime, say};
 
-use crate::did_not_run;
 use crate::traffic::{Ledger, client, create, holds, publish_many, read};
 
 const TOPIC: &str = "tight";
@@ -54,17 +53,13 @@ impl Drop for Group {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn broker_works_with_little_memory() {
-    let group = match Group::make() {
-        Ok(group) => group,
-        Err(error) => return did_not_run("little memory", &format!("no control group: {error}")),
-    };
+    let group = Group::make().expect("root can create a control group");
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");
     let mut broker = Broker::start(&data);
-    if let Err(error) = group.admit(broker.pid()) {
-        return did_not_run("little memory", &format!("no process joins the group: {error}"));
-    }
+    group.admit(broker.pid()).unwrap();
     let (runtime, mut ledger) = (runtime(), Ledger::new());
     let client = client(&broker);
     runtime.block_on(create(&client, TOPIC, 1, &[]));

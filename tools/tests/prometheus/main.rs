@@ -4,8 +4,7 @@
 //! alert. Queries of the dashboard and of the alerts may only use existing metrics and labels. The table in `docs/metrics.md`
 //! and that of the alerts in `docs/operating/alerts.md` must be complete; `BLESS=1` rewrites the table of metrics.
 //!
-//! `scripts/debian-package.sh` provides Prometheus. Without it, the tests that need it print that they did not run; with
-//! `PROMETHEUS=required` they fail.
+//! `scripts/debian-package.sh` provides Prometheus.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -34,20 +33,12 @@ fn project() -> &'static Path {
 }
 
 /// One of the Prometheus programs, from `PATH` or from where `scripts/debian-package.sh` unpacks it.
-///
-/// # Panics
-/// If it does not exist and `PROMETHEUS=required`.
-fn program(name: &str) -> Option<PathBuf> {
+fn program(name: &str) -> PathBuf {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let unpacked = project().join("target/prometheus/usr/bin");
     let found = std::env::split_paths(&path)
         .chain([unpacked])
         .map(|folder| folder.join(name))
         .find(|program| program.is_file());
-    if found.is_none() {
-        say(&format!("PROMETHEUS DID NOT RUN: there is no {name}; `make metrics-check` gets it"));
-        let required = std::env::var("PROMETHEUS").is_ok_and(|value| value == "required");
-        assert!(!required, "PROMETHEUS=required, but there is no {name}");
-    }
-    found
+    found.unwrap_or_else(|| panic!("{name} is missing; `make metrics-check` gets it"))
 }

@@ -10,23 +10,23 @@ use crate::queries::of_alerts;
 use crate::{program, project};
 
 /// Runs `promtool` in a folder; returns its exit code and output.
-fn promtool(folder: &Path, args: &[&str]) -> Option<(i32, String)> {
-    let tool = program("promtool")?;
+fn promtool(folder: &Path, args: &[&str]) -> (i32, String) {
+    let tool = program("promtool");
     let ran = run(Command::new(tool).args(args).current_dir(folder), b"");
-    Some((ran.code, format!("{}{}", ran.stdout, ran.stderr)))
+    (ran.code, format!("{}{}", ran.stdout, ran.stderr))
 }
 
 #[test]
+#[ignore = "needs Prometheus"]
 fn scrape_file_and_alerts_are_valid() {
     let folder = project().join("config/prometheus");
-    let Some((code, said)) = promtool(&folder, &["check", "config", "prometheus.yml"]) else {
-        return;
-    };
+    let (code, said) = promtool(&folder, &["check", "config", "prometheus.yml"]);
     assert_eq!(code, 0, "{said}");
     assert!(said.contains(&format!("{} rules found", of_alerts().len())), "{said}");
 }
 
 #[test]
+#[ignore = "needs Prometheus"]
 fn every_alert_is_tested() {
     let folder = project().join("config/prometheus");
     let tests = fs::read_to_string(folder.join("alerts.test.yml")).unwrap();
@@ -38,14 +38,13 @@ fn every_alert_is_tested() {
             );
         }
     }
-    let Some((code, said)) = promtool(&folder, &["test", "rules", "alerts.test.yml"]) else {
-        return;
-    };
+    let (code, said) = promtool(&folder, &["test", "rules", "alerts.test.yml"]);
     assert_eq!(code, 0, "{said}");
 }
 
 /// Shows that the tests of alerts can fail.
 #[test]
+#[ignore = "needs Prometheus"]
 fn late_alert_fails_its_test() {
     let folder = tempfile::tempdir().unwrap();
     for file in ["alerts.yml", "alerts.test.yml"] {
@@ -53,9 +52,7 @@ fn late_alert_fails_its_test() {
         let text = text.replace("thalweg_task_panics_total > 0", "thalweg_task_panics_total > 1");
         fs::write(folder.path().join(file), text).unwrap();
     }
-    let Some((code, said)) = promtool(folder.path(), &["test", "rules", "alerts.test.yml"]) else {
-        return;
-    };
+    let (code, said) = promtool(folder.path(), &["test", "rules", "alerts.test.yml"]);
     assert_ne!(code, 0, "{said}");
     assert!(said.contains("ThalwegTaskPanicked rings"), "{said}");
 }

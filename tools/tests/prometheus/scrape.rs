@@ -16,12 +16,13 @@ use crate::{program, say};
 const SCRAPES_MIN: f64 = 20.0;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Prometheus"]
 async fn prometheus_agrees_with_clients() {
     let folder = tempfile::tempdir().unwrap();
     let often = ["groups.lag_interval_ms=200ms", "storage.compaction_check_interval_ms=200ms"];
     let mut broker = Broker::start_set(&folder.path().join("data"), &often, &[]);
     let target = broker.http.trim_start_matches("http://").to_owned();
-    let Some(prometheus) = Prometheus::start(&target).await else { return };
+    let prometheus = Prometheus::start(&target).await;
     // A separate client, whose connections close before the others.
     create(&connect(&broker), "load").await;
     let client = connect(&broker);
@@ -97,7 +98,7 @@ async fn every_query_of_the_dashboard_is_answered(prometheus: &Prometheus) {
 }
 
 fn promtool_accepts(text: &str) {
-    let Some(promtool) = program("promtool") else { return };
+    let promtool = program("promtool");
     assert!(text.contains("thalweg_produced_records_total{topic=\"load\"}"), "{text}");
     let ran = run(Command::new(promtool).args(["check", "metrics"]), text.as_bytes());
     // `promtool` reports some errors as warnings, with exit code 0. A valid text has no output.

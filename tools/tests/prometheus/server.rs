@@ -19,9 +19,9 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// Scrapes `target` five times a second. `None` if Prometheus is not installed.
-    pub async fn start(target: &str) -> Option<Self> {
-        let program = program("prometheus")?;
+    /// Scrapes `target` five times a second.
+    pub async fn start(target: &str) -> Self {
+        let program = program("prometheus");
         let folder = tempfile::tempdir().unwrap();
         // Replace only the address and the interval in our files.
         for file in ["prometheus.yml", "alerts.yml"] {
@@ -40,7 +40,7 @@ impl Prometheus {
             response.is_ok_and(|(status, _)| status == 200).then_some(()).ok_or(log)
         })
         .await;
-        Some(started)
+        started
     }
 
     fn spawn(program: &Path, folder: &TempDir, address: &str) -> Process {

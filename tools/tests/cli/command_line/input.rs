@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 use thalweg_harness::{
-    Broker, ClosedPort, DEADLINE, ignores_hangup, run, say, thalweg, until_blocking, wait,
+    Broker, ClosedPort, DEADLINE, ignores_hangup, run, thalweg, until_blocking, wait,
 };
 
 use super::broker;
@@ -283,6 +283,7 @@ fn child_of(parent: &mut Child) -> Option<Pid> {
 
 /// The kernel ignores signals for the first process of a container unless the process handles them.
 #[test]
+#[ignore = "needs root"]
 fn first_process_of_a_container_obeys_signals() {
     let (_folder, broker) = broker();
     broker.run(&["topic", "create", "events"]).good();
@@ -300,10 +301,7 @@ fn first_process_of_a_container_obeys_signals() {
         contained.arg(command.get_program()).args(args).env("THALWEG_BROKER", &broker.address);
         contained.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
         let mut contained = contained.spawn().unwrap();
-        let Some(first) = child_of(&mut contained) else {
-            say("no process of its own namespace can be started here: signals were not tried");
-            return;
-        };
+        let first = child_of(&mut contained).expect("this machine allows new namespaces");
         // Repeat the signal, because the command may not watch for signals yet.
         let (_ends, tick) = mpsc::channel::<()>();
         while contained.try_wait().unwrap().is_none() {

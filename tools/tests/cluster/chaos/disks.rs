@@ -35,18 +35,13 @@ impl Drop for Frozen {
 }
 
 impl Disks {
-    /// Creates the disks. If this machine does not allow that, prints the reason and returns `None`; with `FAULTS=required` it
-    /// fails.
+    /// Creates the disks, unless `ROOT=no` asks for a run without their faults.
     pub fn create() -> Option<Self> {
-        match (0..BROKERS).map(|_| Image::with_bytes(BYTES)).collect() {
-            Ok(images) => Some(Self(images)),
-            Err(reason) => {
-                say(&format!("FULL AND FROZEN DISKS DID NOT RUN: {reason}"));
-                let required = std::env::var("FAULTS").is_ok_and(|value| value == "required");
-                assert!(!required, "FAULTS=required, but: {reason}");
-                None
-            }
+        if std::env::var("ROOT").is_ok_and(|value| value == "no") {
+            say("Full and frozen disks are left out: they need root.");
+            return None;
         }
+        Some(Self((0..BROKERS).map(|_| Image::with_bytes(BYTES).unwrap()).collect()))
     }
 
     /// The data folder of each broker.

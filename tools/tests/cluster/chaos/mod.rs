@@ -80,6 +80,7 @@ async fn run(chaos: &mut Chaos<'_>, journal: &Journal, random: &mut Rng) -> Tall
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn clients_see_no_anomaly() {
     let seed = number("SEED").unwrap_or(1);
     let mut random = Rng::with_seed(seed);

@@ -128,7 +128,7 @@ impl Rollout<'_> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the earlier release: make upgrade-test"]
+#[ignore = "needs the earlier release"]
 async fn upgrade_and_downgrade_under_load() {
     let old = old_program();
     let mut cluster = Cluster::start_release(&old);

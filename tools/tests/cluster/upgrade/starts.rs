@@ -25,7 +25,7 @@ fn old(data: &Path, options: &[&str]) -> Command {
 }
 
 #[test]
-#[ignore = "needs the earlier release: make upgrade-test"]
+#[ignore = "needs the earlier release"]
 fn single_broker_is_downgraded_until_the_version_rises() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
@@ -54,7 +54,7 @@ fn single_broker_is_downgraded_until_the_version_rises() {
 }
 
 #[test]
-#[ignore = "needs the earlier release: make upgrade-test"]
+#[ignore = "needs the earlier release"]
 fn old_broker_joins_only_a_cluster_of_its_version() {
     let folder = tempfile::tempdir().unwrap();
     let data = |name: &str| folder.path().join(name);
@@ -71,7 +71,7 @@ fn old_broker_joins_only_a_cluster_of_its_version() {
 
 /// Chance decides which broker of a shared list forms the cluster.
 #[tokio::test]
-#[ignore = "needs the earlier release: make upgrade-test"]
+#[ignore = "needs the earlier release"]
 async fn both_releases_form_a_cluster_from_one_list() {
     for _ in 0..ATTEMPTS_MAX {
         let folder = tempfile::tempdir().unwrap();

@@ -7,8 +7,7 @@
 //! before must be at its offset, once and in order. A second topic acknowledges records before they are synced. It must lose
 //! some of them; otherwise the power was not really cut.
 //!
-//! `N` is the number of cycles (default 10), `SEED` the first seed. The test needs root. Without it, the test prints that it
-//! did not run; with `POWER_CUT=required` it fails.
+//! `N` is the number of cycles (default 10), `SEED` the first seed.
 
 mod cycle;
 mod load;
@@ -23,31 +22,14 @@ fn cycles() -> u64 {
     number("N").unwrap_or(10)
 }
 
-/// Creates an image. If this machine does not support it, prints the reason and returns `None`; with `POWER_CUT=required` it
-/// panics.
-fn image() -> Option<Image> {
-    match Image::create() {
-        Ok(image) => Some(image),
-        Err(reason) => {
-            did_not_run(&reason);
-            None
-        }
-    }
-}
-
-fn did_not_run(reason: &str) {
-    say(&format!("POWER CUT DID NOT RUN: {reason}"));
-    let required = std::env::var("POWER_CUT").is_ok_and(|value| value == "required");
-    assert!(!required, "POWER_CUT=required, but: {reason}");
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn power_cut_loses_no_acknowledged_record() {
     let _turn = Turn::take();
     let mut tally = Tally::default();
     let first = number("SEED").unwrap_or(1);
     for seed in first..first + cycles() {
-        let Some(image) = image() else { return };
+        let image = Image::create().unwrap();
         let one = cycle::run(image, seed, None).await;
         eprintln!("seed {seed}: {one}");
         tally += one;
@@ -67,18 +49,13 @@ async fn power_cut_loses_no_acknowledged_record() {
 
 #[cfg(feature = "defects")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
 async fn acknowledging_before_the_sync_loses_records() {
     let _turn = Turn::take();
-    let Some(image) = image() else { return };
+    let image = Image::create().unwrap();
     let planted =
         server::Planted { defect: "ack-before-sync", shim: thalweg_harness::shim::Shim::build() };
     let tally = cycle::run(image, 1, Some(&planted)).await;
     assert!(tally.lost > 0, "vacuous: acknowledging before the sync lost nothing: {tally}");
     say(&format!("POWER CUT: ack-before-sync is caught: {tally}"));
-}
-
-#[cfg(not(feature = "defects"))]
-#[test]
-fn acknowledging_before_the_sync_loses_records() {
-    did_not_run("the planted defect needs --all-features");
 }
