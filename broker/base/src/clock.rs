@@ -4,11 +4,12 @@
 //! decides the order of records, epochs or leaders.
 
 use std::fmt::{self, Debug};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::time::{ClockId, clock_gettime};
 use thalweg_protocol::TimestampMs;
+use thalweg_storage::MutexExt;
 
 /// A monotonic time, counted from a start that differs between processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -99,6 +100,7 @@ impl Clock for SystemClock {
 /// A clock that only moves when it is set, for tests and the simulator.
 #[derive(Debug)]
 pub struct ManualClock {
+    /// The numbers are consistent even after a panic, because they are replaced together.
     time: Mutex<(Monotonic, TimestampMs)>,
 }
 
@@ -110,29 +112,24 @@ impl ManualClock {
 
     /// Advances both clocks.
     pub fn advance(&self, duration: Duration) {
-        let mut time = self.lock();
+        let mut time = self.time.locked();
         let ms = i64::try_from(duration.as_millis()).unwrap_or(i64::MAX);
         *time = (time.0.plus(duration), time.1.plus(ms));
     }
 
     /// Sets only the wall clock, forwards or backwards, like an operator or a time server.
     pub fn set_wall(&self, wall: TimestampMs) {
-        self.lock().1 = wall;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, (Monotonic, TimestampMs)> {
-        // The numbers are consistent even after a panic, because they are replaced together.
-        self.time.lock().unwrap_or_else(PoisonError::into_inner)
+        self.time.locked().1 = wall;
     }
 }
 
 impl Clock for ManualClock {
     fn now(&self) -> Monotonic {
-        self.lock().0
+        self.time.locked().0
     }
 
     fn wall(&self) -> TimestampMs {
-        self.lock().1
+        self.time.locked().1
     }
 }
 

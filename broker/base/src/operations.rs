@@ -4,9 +4,11 @@
 //! Operations are counted in two groups, an older and a newer one. When the older group is empty, the next measurement begins
 //! a new group. So every operation in the older group began before the newer group did.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+
+use thalweg_storage::MutexExt;
 
 use crate::clock::Monotonic;
 
@@ -38,7 +40,7 @@ impl Operations {
     /// The least time for which the oldest operation has been running; zero if all may have begun since the last call. Call
     /// this regularly.
     pub fn running_for(&self, now: Monotonic) -> Duration {
-        let mut began = self.began.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut began = self.began.locked();
         let is_odd = self.is_odd.load(Ordering::Acquire);
         if self.group(!is_odd).load(Ordering::Acquire) > 0 {
             return now.since(*began);

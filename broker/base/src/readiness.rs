@@ -1,12 +1,15 @@
 //! The reasons why the broker is not ready, reported by its parts.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+
+use thalweg_storage::MutexExt;
 
 /// The state behind `/readyz`. Each part sets and removes its own reason. Cheap to clone; clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct Readiness {
     /// For each part, whether the broker is ready despite the problem, and the reason.
+    /// The map is consistent even after a panic, because every change is a single call.
     reasons: Arc<Mutex<BTreeMap<String, (bool, String)>>>,
 }
 
@@ -17,22 +20,22 @@ impl Readiness {
 
     /// Reports that `part` is not ready. Replaces its previous reason.
     pub fn not_ready(&self, part: impl Into<String>, reason: impl Into<String>) {
-        self.lock().insert(part.into(), (false, reason.into()));
+        self.reasons.locked().insert(part.into(), (false, reason.into()));
     }
 
     /// Reports that `part` is ready but has a problem. Replaces its previous reason.
     pub fn limited(&self, part: impl Into<String>, problem: impl Into<String>) {
-        self.lock().insert(part.into(), (true, problem.into()));
+        self.reasons.locked().insert(part.into(), (true, problem.into()));
     }
 
     /// Reports that `part` is ready.
     pub fn ready(&self, part: &str) {
-        self.lock().remove(part);
+        self.reasons.locked().remove(part);
     }
 
     /// Whether all parts are ready.
     pub fn is_ready(&self) -> bool {
-        self.lock().values().all(|(is_ready, _)| *is_ready)
+        self.reasons.locked().values().all(|(is_ready, _)| *is_ready)
     }
 
     /// The parts that are not ready with their reasons, ordered by name.
@@ -46,14 +49,9 @@ impl Readiness {
     }
 
     fn parts(&self, ready: bool) -> Vec<(String, String)> {
-        let parts = self.lock();
+        let parts = self.reasons.locked();
         let chosen = parts.iter().filter(|(_, (is_ready, _))| *is_ready == ready);
         chosen.map(|(part, (_, reason))| (part.clone(), reason.clone())).collect()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (bool, String)>> {
-        // The map is consistent even after a panic, because every change is a single call.
-        self.reasons.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

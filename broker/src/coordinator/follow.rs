@@ -1,7 +1,7 @@
 //! Starts and stops the workers of the shards that are led here, according to the metadata.
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use thalweg_protocol::{BrokerId, LeaderEpoch, PartitionIndex, TopicPartition};
 use tokio::runtime::Handle;
@@ -15,6 +15,7 @@ use super::shard::Shard;
 use super::shard_options::ShardOptions;
 use crate::cluster::{Image, OFFSETS_TOPIC};
 use thalweg_groups::Request;
+use thalweg_storage::RwLockExt;
 
 /// The shards that are led here, and what their workers need.
 #[derive(Debug)]
@@ -62,7 +63,7 @@ impl Shared {
         &self,
         look: impl FnOnce(&HashMap<PartitionIndex, ShardHandle>) -> T,
     ) -> T {
-        look(&self.shards.read().unwrap_or_else(PoisonError::into_inner))
+        look(&self.shards.read_locked())
     }
 
     /// The shards that are led here according to the image.
@@ -83,7 +84,7 @@ impl Shared {
 
     /// Starts and stops workers, so that each shard that is led here has one.
     pub(super) fn update_workers(&self) {
-        let mut shards = self.shards.write().unwrap_or_else(PoisonError::into_inner);
+        let mut shards = self.shards.write_locked();
         // Get the image under the lock. Otherwise an older one could undo the changes of a newer one.
         let led = self.led(&self.image());
         shards.retain(|number, shard| {

@@ -5,7 +5,7 @@
 //! of which this broker has no in-sync replica.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -20,6 +20,7 @@ use crate::cluster::MetadataHandle;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
 use crate::partition::{Partition, Table};
 use thalweg_groups::{DescribedGroup, GroupFigures, GroupState};
+use thalweg_storage::MutexExt;
 
 /// The number of bytes read from a partition at a time.
 const READ_BYTES: usize = 64 * 1024;
@@ -157,7 +158,7 @@ impl Lag {
 
     fn time_of(&self, partition: &Partition, offset: Offset) -> Option<TimestampMs> {
         let key = (partition.at(), offset);
-        let times = || self.times.lock().unwrap_or_else(PoisonError::into_inner);
+        let times = || self.times.locked();
         if let Some(time) = times().get(&key) {
             return Some(*time);
         }
@@ -221,7 +222,7 @@ impl Lag {
         }
         showing.end(is_whole);
         // Drop the times of offsets that are no longer committed.
-        let mut times = self.times.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut times = self.times.locked();
         if times.len() > 2 * groups.iter().map(|group| group.offsets.len()).sum::<usize>() + 1_000 {
             times.clear();
         }

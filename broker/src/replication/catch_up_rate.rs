@@ -7,8 +7,10 @@
 //!     free again:               1 MiB / rate later          1 MiB / rate later
 //! ```
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
+
+use thalweg_storage::MutexExt;
 
 use crate::base::Monotonic;
 
@@ -39,7 +41,7 @@ impl CatchUpRate {
 
     /// The time from which the next part may be requested.
     pub(crate) fn resumes_at(&self) -> Monotonic {
-        *self.free_from.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.free_from.locked()
     }
 
     /// Records that `bytes` bytes were copied.
@@ -49,7 +51,7 @@ impl CatchUpRate {
         }
         let micros = u128::from(bytes) * 1_000_000 / u128::from(self.bytes_per_second_max);
         let takes = Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX));
-        let mut free_from = self.free_from.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut free_from = self.free_from.locked();
         let saved_from = Monotonic::new(now.get().saturating_sub(SAVED_MAX));
         *free_from = free_from.max(saved_from).plus(takes);
     }

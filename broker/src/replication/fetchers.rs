@@ -2,9 +2,10 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use thalweg_storage::RwLockExt;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -24,7 +25,7 @@ pub(crate) struct FollowerReports {
 impl FollowerReports {
     /// Has the fetcher of a followed partition look at the state of its repair again.
     pub(super) fn repair_changed(&self, partition: TopicPartition) {
-        let inboxes = self.inboxes.read().unwrap_or_else(PoisonError::into_inner);
+        let inboxes = self.inboxes.read_locked();
         if let Some(inbox) = inboxes.get(&partition) {
             inbox.update(|updates| _ = updates.followed.insert(partition, true));
         }
@@ -33,7 +34,7 @@ impl FollowerReports {
 
 impl FollowerEvents for FollowerReports {
     fn synced(&self, partition: TopicPartition, epoch: LeaderEpoch, synced_end: Offset) {
-        let inboxes = self.inboxes.read().unwrap_or_else(PoisonError::into_inner);
+        let inboxes = self.inboxes.read_locked();
         if let Some(inbox) = inboxes.get(&partition) {
             let end = SyncedEnd { leader_epoch: epoch, offset: synced_end };
             inbox.update(|updates| _ = updates.synced.insert(partition, end));
@@ -73,7 +74,7 @@ impl Fetchers {
     pub(crate) fn follow(&mut self, followed: Vec<(TopicPartition, BrokerId)>) {
         for (at, leader) in followed {
             let inbox = (leader != BrokerId::NONE).then(|| self.inbox(leader));
-            let mut inboxes = self.reports.inboxes.write().unwrap_or_else(PoisonError::into_inner);
+            let mut inboxes = self.reports.inboxes.write_locked();
             let before = match &inbox {
                 Some(inbox) => inboxes.insert(at, Arc::clone(inbox)),
                 None => inboxes.remove(&at),

@@ -1,9 +1,10 @@
 //! Passes events to a fetcher from the threads that apply the metadata and sync logs.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use thalweg_protocol::TopicPartition;
+use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
 use super::messages::SyncedEnd;
@@ -26,7 +27,7 @@ pub(super) struct Updates {
 
 impl Inbox {
     pub(super) fn take(&self) -> Updates {
-        std::mem::take(&mut *self.updates.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.updates.locked())
     }
 
     pub(super) async fn changed(&self) {
@@ -34,7 +35,7 @@ impl Inbox {
     }
 
     pub(super) fn update(&self, change: impl FnOnce(&mut Updates)) {
-        change(&mut self.updates.lock().unwrap_or_else(PoisonError::into_inner));
+        change(&mut self.updates.locked());
         self.waiter.notify_one();
     }
 }

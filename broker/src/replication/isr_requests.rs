@@ -1,9 +1,10 @@
 //! Sends the requests of [`IsrReporter`] to the controller.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_protocol::TopicPartition;
+use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
 use super::isr_reporter::{IsrBatch, IsrReporter, isr_changes};
@@ -25,7 +26,7 @@ pub(super) struct IsrRequestQueue {
 
 impl IsrRequests for IsrRequestQueue {
     fn propose(&self, partition: TopicPartition, proposal: IsrProposal) {
-        self.lock().propose(partition, proposal);
+        self.reporter.locked().propose(partition, proposal);
         self.waiter.notify_one();
     }
 }
@@ -39,7 +40,7 @@ impl IsrRequestQueue {
         clock: Arc<dyn Clock>,
     ) {
         loop {
-            let batch = self.lock().next(clock.now());
+            let batch = self.reporter.locked().next(clock.now());
             let Some(batch) = batch else {
                 self.wait(&*clock).await;
                 continue;
@@ -52,7 +53,7 @@ impl IsrRequestQueue {
                     for refusal in results.into_iter().filter_map(Result::err) {
                         tracing::debug!(%refusal, "ISR not changed");
                     }
-                    self.lock().completed();
+                    self.reporter.locked().completed();
                 }
                 Err(error) => self.failed(batch, &error.to_string(), &*clock),
             }
@@ -61,12 +62,12 @@ impl IsrRequestQueue {
 
     fn failed(&self, batch: IsrBatch, error: &str, clock: &dyn Clock) {
         tracing::warn!(partitions = batch.len(), error, "cannot change the ISR; retrying");
-        self.lock().failed(batch, clock.now());
+        self.reporter.locked().failed(batch, clock.now());
     }
 
     /// Waits for a proposal, or for the end of the pause after a failure.
     async fn wait(&self, clock: &dyn Clock) {
-        let paused_until = self.lock().paused_until();
+        let paused_until = self.reporter.locked().paused_until();
         let changed = self.waiter.notified();
         match paused_until {
             Some(until) => {
@@ -74,9 +75,5 @@ impl IsrRequestQueue {
             }
             None => changed.await,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, IsrReporter> {
-        self.reporter.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -20,9 +20,10 @@ mod session;
 mod superseded;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
+use thalweg_storage::MutexExt;
 
 pub use self::open_fetch::{OpenFetch, Reads};
 use self::session::Session;
@@ -110,7 +111,7 @@ impl LeaderSessions {
         now: Monotonic,
     ) -> Result<Option<Arc<Session>>, OlderIncarnation> {
         let broker = fetch.follower.broker;
-        let mut sessions = self.lock();
+        let mut sessions = self.sessions.locked();
         if let Some(session) = sessions.get(&broker) {
             let (found, current) = (fetch.follower.epoch, session.follower().epoch);
             if found < current {
@@ -138,9 +139,5 @@ impl LeaderSessions {
             replaced.close();
         }
         Ok(Some(session))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<BrokerId, Arc<Session>>> {
-        self.sessions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

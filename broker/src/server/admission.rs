@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+
+use thalweg_storage::MutexExt;
 
 /// Counts open connections and refuses those beyond the limits.
 #[derive(Debug)]
@@ -57,12 +59,12 @@ impl Admission {
 
     /// How many connections are open.
     pub(crate) fn open_connections(&self) -> usize {
-        self.open().total
+        self.open.locked().total
     }
 
     /// Admits one more connection from `address`.
     pub(crate) fn admit(self: &Arc<Self>, address: IpAddr) -> Result<Admitted, Refused> {
-        let mut open = self.open();
+        let mut open = self.open.locked();
         if open.total >= self.connections_max {
             return Err(Refused::Total(open.total));
         }
@@ -74,15 +76,11 @@ impl Admission {
         open.total += 1;
         Ok(Admitted { admission: Arc::clone(self), address })
     }
-
-    fn open(&self) -> MutexGuard<'_, Open> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for Admitted {
     fn drop(&mut self) {
-        let mut open = self.admission.open();
+        let mut open = self.admission.open.locked();
         open.total = open.total.saturating_sub(1);
         if let Some(count) = open.by_address.get_mut(&self.address) {
             *count -= 1;

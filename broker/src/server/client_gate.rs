@@ -6,10 +6,11 @@
 use std::collections::HashMap;
 use std::net::Shutdown;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use socket2::SockRef;
+use thalweg_storage::MutexExt;
 use tokio::net::TcpStream;
 use tokio::net::tcp::OwnedWriteHalf;
 
@@ -17,6 +18,7 @@ use tokio::net::tcp::OwnedWriteHalf;
 pub(super) struct ClientGate {
     is_shut: AtomicBool,
     /// The open connections, by number.
+    /// The map is consistent even after a panic, because every change is a single call.
     sockets: Mutex<HashMap<u64, Arc<OwnedWriteHalf>>>,
     next: AtomicU64,
 }
@@ -40,13 +42,13 @@ impl ClientGate {
 
     pub(super) fn pass(self: &Arc<Self>, socket: Arc<OwnedWriteHalf>) -> Pass {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        self.sockets().insert(number, socket);
+        self.sockets.locked().insert(number, socket);
         Pass { gate: Arc::clone(self), number }
     }
 
     /// Closes all open data connections.
     pub(super) fn close_connections(&self) {
-        let sockets = std::mem::take(&mut *self.sockets());
+        let sockets = std::mem::take(&mut *self.sockets.locked());
         for socket in sockets.values() {
             let stream: &TcpStream = socket.as_ref().as_ref();
             let socket = SockRef::from(stream);
@@ -56,22 +58,17 @@ impl ClientGate {
             drop(socket.shutdown(Shutdown::Both));
         }
     }
-
-    fn sockets(&self) -> MutexGuard<'_, HashMap<u64, Arc<OwnedWriteHalf>>> {
-        // The map is consistent even after a panic, because every change is a single call.
-        self.sockets.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Pass {
     /// Whether the gate has closed the connection.
     pub(super) fn is_revoked(&self) -> bool {
-        !self.gate.sockets().contains_key(&self.number)
+        !self.gate.sockets.locked().contains_key(&self.number)
     }
 }
 
 impl Drop for Pass {
     fn drop(&mut self) {
-        self.gate.sockets().remove(&self.number);
+        self.gate.sockets.locked().remove(&self.number);
     }
 }

@@ -2,8 +2,9 @@
 //! could occupy all slots until their deadlines.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
+use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
 /// Slots for connections that have not proved useful yet, such as those before the end of their handshake.
@@ -37,7 +38,7 @@ impl ConnectionSlots {
 
     /// Adds a connection as the newest and returns its number.
     fn insert(&self, evicted: &Arc<Notify>) -> u64 {
-        let mut state = self.state();
+        let mut state = self.state.locked();
         let number = state.next;
         state.next += 1;
         state.evictable.insert(number, Arc::clone(evicted));
@@ -47,10 +48,6 @@ impl ConnectionSlots {
             oldest.notify_one();
         }
         number
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -71,8 +68,8 @@ impl Slot {
     /// Protects the slot from eviction until the guard is dropped; then it counts as the newest. Does nothing when as many
     /// slots are protected as there are.
     pub(crate) fn protect(&self) -> SlotGuard<'_> {
-        let number = *self.number.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut state = self.slots.state();
+        let number = *self.number.locked();
+        let mut state = self.slots.state.locked();
         let is_protected =
             state.protected < self.slots.max && state.evictable.remove(&number).is_some();
         state.protected += usize::from(is_protected);
@@ -82,8 +79,8 @@ impl Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        let number = *self.number.lock().unwrap_or_else(PoisonError::into_inner);
-        self.slots.state().evictable.remove(&number);
+        let number = *self.number.locked();
+        self.slots.state.locked().evictable.remove(&number);
     }
 }
 
@@ -98,8 +95,8 @@ impl Drop for SlotGuard<'_> {
     fn drop(&mut self) {
         if let Some(slot) = self.slot {
             let number = slot.slots.insert(&slot.evicted);
-            slot.slots.state().protected -= 1;
-            *slot.number.lock().unwrap_or_else(PoisonError::into_inner) = number;
+            slot.slots.state.locked().protected -= 1;
+            *slot.number.locked() = number;
         }
     }
 }

@@ -1,8 +1,10 @@
 //! Limits the log lines that clients can cause. Without a limit, anybody who reaches the port could fill the disk with them.
 //! Metrics still count every event.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
+
+use thalweg_storage::MutexExt;
 
 use crate::base::Monotonic;
 
@@ -37,7 +39,7 @@ struct State {
 impl LogRateLimiter {
     /// Whether to log a line now: the number of lines that were left out since the last one, or `None` to leave out this one.
     pub(super) fn permit(&self, now: Monotonic) -> Option<u64> {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.locked();
         if now.since(state.period_began) >= PERIOD {
             (state.period_began, state.logged) = (now, 0);
         }
@@ -51,7 +53,7 @@ impl LogRateLimiter {
 
     /// Whether `reason` was not logged recently. If so, it counts as logged now.
     pub(super) fn is_new(&self, reason: &str, now: Monotonic) -> bool {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.locked();
         state.reasons.retain(|(_, logged)| now.since(*logged) < REPEATED_AFTER);
         if state.reasons.iter().any(|(known, _)| known == reason) {
             return false;

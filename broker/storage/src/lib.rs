@@ -31,6 +31,7 @@ mod error;
 pub mod fs;
 mod index;
 pub mod invariants;
+mod locks;
 mod log;
 mod log_dir;
 mod open_files;
@@ -48,6 +49,7 @@ pub use compaction::{
 };
 pub use error::{LogError, ReadError};
 pub use index::dropped_entries;
+pub use locks::{MutexExt, RwLockExt};
 pub use log::{
     ActivePolicy, AppendError, Appended, CheckedBatch, CompactionOptions, DeletedSegments,
     ExpiryReason, Log, LogOptions, Repetition, RetentionLimits, RetentionState, SegmentAge,

@@ -14,11 +14,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 
 use self::slot::Eviction;
 pub use self::slot::Slot;
 use crate::fs::FileSystem;
+use crate::locks::MutexExt;
 
 /// Descriptors reserved for sockets, indexes, checkpoints and the process itself.
 const OTHERS_MIN: u64 = 512;
@@ -40,6 +41,7 @@ pub struct OpenFiles {
     clock: AtomicU64,
     /// Open slots, sorted by the time of one of their uses, which need not be the last. A slot that was used since is only
     /// moved when it would be evicted, so a use needs no lock.
+    /// The order contains only hints, so a panic can do no worse than delay an eviction.
     order: Mutex<BTreeMap<u64, Weak<Slot>>>,
     opened: AtomicU64,
     evicted: AtomicU64,
@@ -83,7 +85,7 @@ impl OpenFiles {
 
     pub fn counts(&self) -> OpenFileCounts {
         OpenFileCounts {
-            open: self.order().len(),
+            open: self.order.locked().len(),
             open_max: self.slots_max,
             opened_total: self.opened.load(Ordering::Relaxed),
             evicted_total: self.evicted.load(Ordering::Relaxed),
@@ -116,11 +118,6 @@ impl OpenFiles {
         Ok(slot)
     }
 
-    fn order(&self) -> MutexGuard<'_, BTreeMap<u64, Weak<Slot>>> {
-        // The order contains only hints, so a panic can do no worse than delay an eviction.
-        self.order.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn tick(&self) -> u64 {
         self.clock.fetch_add(1, Ordering::Relaxed)
     }
@@ -139,7 +136,7 @@ impl OpenFiles {
                 Some(Eviction::Kept) | None => {}
             }
         }
-        let mut order = self.order();
+        let mut order = self.order.locked();
         order.extend(busy);
         if order.len() > self.slots_max {
             self.passed.fetch_add(1, Ordering::Relaxed);
@@ -148,7 +145,7 @@ impl OpenFiles {
 
     /// The least recently used slot, if the table exceeds its limit with `taken` more slots.
     fn take_oldest(&self, taken: usize) -> Option<(u64, Weak<Slot>)> {
-        let mut order = self.order();
+        let mut order = self.order.locked();
         if order.len() + taken > self.slots_max { order.pop_first() } else { None }
     }
 }

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Stdio;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{AdminError, Client, DescribedGroup, DescribedOffset, GroupState};
+use thalweg_storage::MutexExt;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::{interval, timeout};
@@ -122,7 +123,7 @@ impl Members {
             loop {
                 ticks.tick().await;
                 let group = admin.describe_group(GROUP).await?;
-                let counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+                let counted = self.counted.locked();
                 if is_so(&group, &counted) {
                     return Ok::<_, AdminError>(group.clone());
                 }
@@ -189,7 +190,7 @@ impl Members {
             };
             partitions(group).map(owner).collect()
         };
-        let counted = self.counted.lock().unwrap_or_else(PoisonError::into_inner);
+        let counted = self.counted.locked();
         Summed {
             members: MEMBERS,
             killed: victim.pid,
@@ -235,7 +236,7 @@ impl Member {
             let mut lines = BufReader::new(out).lines();
             while let Ok(Some(line)) = lines.next_line().await {
                 if let Some(place) = place(&line) {
-                    let mut counted = counted.lock().unwrap_or_else(PoisonError::into_inner);
+                    let mut counted = counted.locked();
                     *counted.entry(place).or_default() += 1;
                 }
             }

@@ -1,12 +1,13 @@
 //! Reads events: live while they are published, and again from the beginning at the end.
 
 use std::collections::HashSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Consumer, Delivered, Offset, PartitionIndex, StartAt,
 };
+use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -109,7 +110,7 @@ impl Live {
                 match consumer.next().await {
                     Some(Ok(record)) => {
                         let one = Seen::of(&record, &events, started);
-                        let mut all = target.lock().unwrap_or_else(PoisonError::into_inner);
+                        let mut all = target.locked();
                         all.push(one);
                         counter.send_replace(all.len());
                     }
@@ -143,7 +144,7 @@ impl Live {
         // Release the guard of the count before the lock.
         let waited = timeout(READ_MAX, waited).await.map(|count| count.map(drop));
         match waited {
-            Ok(Ok(())) => Ok(self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()),
+            Ok(Ok(())) => Ok(self.seen.locked().clone()),
             Ok(Err(_)) => Err(match (&mut self.task).await {
                 Ok(error) => error.into(),
                 Err(error) => Failure::failed(format!("the live consumer has ended: {error}")),

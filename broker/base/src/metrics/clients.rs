@@ -4,9 +4,10 @@
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
+use thalweg_storage::MutexExt;
 
 use super::names;
 use super::registry::Registry;
@@ -78,7 +79,7 @@ impl ClientMetrics {
         if software.len() > NAME_BYTES_MAX {
             return OTHER.into();
         }
-        let mut names = self.names.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut names = self.names.locked();
         if let Some(known) = names.get(software) {
             return Arc::clone(known);
         }

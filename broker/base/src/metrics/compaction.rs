@@ -1,12 +1,12 @@
 //! Metrics of compaction: of all runs, and of a bounded number of logs.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
 use thalweg_protocol::{PartitionIndex, TopicName};
-use thalweg_storage::CompactionStats;
+use thalweg_storage::{CompactionStats, MutexExt};
 
 use super::histogram::Histogram;
 use super::names;
@@ -68,7 +68,7 @@ impl CompactionMetrics {
 
     /// Sets the gauges of one log.
     pub fn show(&self, topic: &TopicName, partition: PartitionIndex, dirty_ppm: u32, failed: bool) {
-        let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logs = self.logs.locked();
         let key = (topic.clone(), partition);
         if !logs.contains_key(&key) && logs.len() >= self.series_max {
             return;
@@ -87,7 +87,7 @@ impl CompactionMetrics {
 
     /// Ends the series of all other logs, and frees their places for new logs.
     pub fn keep(&self, there: &HashSet<Key>) {
-        let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logs = self.logs.locked();
         for ((topic, partition), _) in logs.extract_if(|key, _| !there.contains(key)) {
             for metric in [names::DIRTY_RATIO, names::COMPACTION_FAILED] {
                 self.registry.remove(metric, &[topic.as_str(), &partition.to_string()]);

@@ -4,11 +4,12 @@
 //! appears again. Unknown values have no series, since 0 would look like no lag.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
 use thalweg_protocol::{PartitionIndex, TopicName};
+use thalweg_storage::MutexExt;
 
 use super::names::{self, Metric};
 use super::registry::{Registry, amount};
@@ -171,7 +172,7 @@ impl GroupSeries {
     /// Starts an update. Other updates wait for its end; rendering does not.
     pub fn begin(&self) -> GroupUpdate<'_> {
         // After a panic during an update, this one ends the series that are no longer needed.
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.locked();
         current.updates += 1;
         GroupUpdate { series: self, current, count: 0, left_out: 0 }
     }

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Debug};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
+use thalweg_storage::MutexExt;
 
 use super::histogram::Histogram;
 use super::names::{self, Kind, Metric};
@@ -34,19 +35,13 @@ type Collector = Arc<dyn Fn() + Send + Sync>;
 /// A metric and its series.
 struct Family {
     metric: &'static Metric,
+    /// Each change is a single call, so a panic leaves the map consistent.
     series: Mutex<BTreeMap<Labels, Number>>,
 }
 
 impl Debug for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Registry").finish_non_exhaustive()
-    }
-}
-
-impl Family {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Labels, Number>> {
-        // Each change is a single call, so a panic leaves the map consistent.
-        self.series.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -62,20 +57,20 @@ impl Registry {
     /// Calls `collect` before each rendering, to set gauges that are not updated continuously.
     pub(super) fn before_render(&self, collect: impl Fn() + Send + Sync + 'static) {
         let collectors = &self.shared.collectors;
-        collectors.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::new(collect));
+        collectors.locked().push(Arc::new(collect));
     }
 
     /// The text for Prometheus, with metrics ordered by name and series by label.
     pub(super) fn render(&self) -> String {
         let collectors = &self.shared.collectors;
-        let collectors = collectors.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let collectors = collectors.locked().clone();
         // Without a lock: a collector may create series.
         for collect in collectors {
             collect();
         }
         let mut text = String::new();
         for family in self.shared.families.values() {
-            write_metric(&mut text, family.metric, &family.lock());
+            write_metric(&mut text, family.metric, &family.series.locked());
         }
         text
     }
@@ -114,7 +109,7 @@ impl Registry {
 
     /// Ends a series. Handles that still exist have no effect.
     pub(super) fn remove(&self, metric: &'static Metric, values: &[&str]) {
-        self.family(metric).lock().remove(&labels(metric, values));
+        self.family(metric).series.locked().remove(&labels(metric, values));
     }
 
     fn real(&self, metric: &'static Metric, values: &[&str]) -> Gauge {
@@ -130,7 +125,12 @@ impl Registry {
         values: &[&str],
         new: impl FnOnce() -> Number,
     ) -> Number {
-        self.family(metric).lock().entry(labels(metric, values)).or_insert_with(new).clone()
+        self.family(metric)
+            .series
+            .locked()
+            .entry(labels(metric, values))
+            .or_insert_with(new)
+            .clone()
     }
 
     fn family(&self, metric: &'static Metric) -> &Family {

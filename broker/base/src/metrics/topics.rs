@@ -4,10 +4,11 @@
 
 use std::collections::HashMap;
 use std::ops::Deref;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
+use thalweg_storage::MutexExt;
 
 use super::names::{self, Metric};
 use super::registry::{Registry, amount};
@@ -104,6 +105,7 @@ impl Drop for TopicSeries {
 pub(super) struct Topics {
     registry: Registry,
     series_max: usize,
+    /// A panic can only leave a count too high, which keeps a series.
     current: Arc<Mutex<CurrentTopics>>,
 }
 
@@ -122,7 +124,7 @@ impl Topics {
     }
 
     pub(super) fn get(&self, name: &TopicName) -> TopicSeries {
-        let mut current = self.lock();
+        let mut current = self.current.locked();
         if !current.topics.contains_key(name) && current.topics.len() >= self.series_max {
             let other = || Arc::new(TopicMetrics::new(&self.registry, OTHER));
             let figures = Arc::clone(current.other.get_or_insert_with(other));
@@ -135,7 +137,7 @@ impl Topics {
     }
 
     fn release(&self, name: &TopicName) {
-        let mut current = self.lock();
+        let mut current = self.current.locked();
         let Some((_, replicas)) = current.topics.get_mut(name) else { return };
         *replicas -= 1;
         if *replicas == 0 {
@@ -145,11 +147,6 @@ impl Topics {
                 self.registry.remove(metric, &[name.as_str()]);
             }
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, CurrentTopics> {
-        // A panic can only leave a count too high, which keeps a series.
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -172,7 +169,7 @@ impl Partitions {
     }
 
     pub(super) fn get(&self, topic: &TopicName, partition: PartitionIndex) -> PartitionMetrics {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.locked();
         let key = (topic.clone(), partition);
         if !current.contains_key(&key) && current.len() >= self.series_max {
             self.without_series.increment(1);
@@ -185,7 +182,7 @@ impl Partitions {
     }
 
     fn release(&self, key: &(TopicName, PartitionIndex)) {
-        let mut current = self.current.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.current.locked();
         let Some(replicas) = current.get_mut(key) else { return };
         *replicas -= 1;
         if *replicas == 0 {

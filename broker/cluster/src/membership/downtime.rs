@@ -1,11 +1,12 @@
 //! Notes since when brokers are fenced. The metadata contains no times, so each broker measures them for itself.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::BrokerId;
+use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 
 use crate::metadata::image::Image;
@@ -16,6 +17,7 @@ type FencedSince = BTreeMap<BrokerId, Option<Monotonic>>;
 /// The times for which brokers have been fenced.
 #[derive(Debug, Default)]
 pub struct Downtimes {
+    /// Each change replaces the whole map, so a panic cannot leave it half changed.
     fenced_since: Mutex<FencedSince>,
 }
 
@@ -36,18 +38,13 @@ impl Downtimes {
 
     /// The time for which the broker has been fenced; `None` if it is not, or if that time is not known.
     pub fn of(&self, broker: BrokerId, now: Monotonic) -> Option<Duration> {
-        self.lock().get(&broker).copied().flatten().map(|since| now.since(since))
+        self.fenced_since.locked().get(&broker).copied().flatten().map(|since| now.since(since))
     }
 
     fn observe(&self, fenced: impl Iterator<Item = BrokerId>, now: Option<Monotonic>) {
-        let mut known = self.lock();
+        let mut known = self.fenced_since.locked();
         let next = fenced.map(|broker| (broker, known.get(&broker).copied().unwrap_or(now)));
         *known = next.collect();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, FencedSince> {
-        // Each change replaces the whole map, so a panic cannot leave it half changed.
-        self.fenced_since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,13 +1,14 @@
 //! Sends heartbeats to the controller, and maintains the lease for current reads.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::{BrokerId, DirectoryId};
+use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
@@ -41,6 +42,7 @@ pub struct HeartbeatsOptions {
 /// Sends heartbeats and records the responses.
 pub struct Heartbeats {
     options: HeartbeatsOptions,
+    /// The lease is consistent even after a panic, because no step leaves it half changed.
     lease: Mutex<Lease>,
     status: watch::Sender<BrokerStatus>,
 }
@@ -108,19 +110,19 @@ impl Heartbeats {
             return true;
         }
         let image_applied = MetadataIndex::new(*self.options.image_applied.borrow());
-        self.lease().is_current(image.index(), image_applied, self.options.clock.now())
+        self.lease.locked().is_current(image.index(), image_applied, self.options.clock.now())
     }
 
     /// The latest time at which this broker's image is known to have been complete.
     pub fn confirmed(&self) -> Option<Monotonic> {
-        self.lease().confirmed(self.options.metadata.image().index())
+        self.lease.locked().confirmed(self.options.metadata.image().index())
     }
 
     /// Whether the controller answers, and has entries that this broker's image lacks.
     pub fn is_behind(&self) -> bool {
         let answers = *self.status.borrow() != BrokerStatus::NoResponse;
         let index = self.options.metadata.image().index();
-        answers && self.lease().newest().is_some_and(|(_, last)| last > index)
+        answers && self.lease.locked().newest().is_some_and(|(_, last)| last > index)
     }
 
     async fn beat(&self) {
@@ -136,19 +138,16 @@ impl Heartbeats {
         let sent = options.clock.now();
         let call = ClusterCall::Heartbeat(heartbeat);
         let status = match options.controller.call(call, ANSWER_TIMEOUT).await {
-            Ok(ClusterReply::Heartbeat(reply)) => self.lease().replied(sent, reply),
-            _ if self.lease().newest().is_some_and(|(answered, _)| answered > sent) => return,
+            Ok(ClusterReply::Heartbeat(reply)) => self.lease.locked().replied(sent, reply),
+            _ if self.lease.locked().newest().is_some_and(|(answered, _)| answered > sent) => {
+                return;
+            }
             _ => BrokerStatus::NoResponse,
         };
         let before = self.status.send_replace(status);
         if before != status {
             report(before, status);
         }
-    }
-
-    fn lease(&self) -> MutexGuard<'_, Lease> {
-        // The lease is consistent even after a panic, because no step leaves it half changed.
-        self.lease.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

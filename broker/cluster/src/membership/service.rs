@@ -1,7 +1,7 @@
 //! Answers the calls of other brokers: those for the controller, and those between voters.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,6 +10,7 @@ use futures_util::future::{BoxFuture, OptionFuture, join_all};
 use thalweg_base::transport::PeerError;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::{BrokerId, ErrorCode};
+use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 
 use crate::admission::Admission;
@@ -61,7 +62,8 @@ pub struct ControllerServiceOptions {
 /// calls that only the controller can answer.
 pub struct ControllerService {
     options: ControllerServiceOptions,
-    liveness: Mutex<Liveness>,
+    /// The state is consistent even after a panic, because no step leaves it half changed.
+    pub(super) liveness: Mutex<Liveness>,
     /// Locked from the last check of a broker's former start until the new one is registered, so that only one of two
     /// processes with the same id can register.
     registering: tokio::sync::Mutex<()>,
@@ -107,7 +109,7 @@ impl ControllerService {
     pub async fn examine(&self, broker: &Broker) -> Verdict {
         let found = self.probe(broker).await;
         let id = broker.id;
-        let verdict = self.liveness().judge(&self.image(), id, broker.incarnation, &found);
+        let verdict = self.liveness.locked().judge(&self.image(), id, broker.incarnation, &found);
         tracing::debug!(broker = %id, ?found, ?verdict, "probed a broker");
         if verdict == Verdict::Dead {
             if id == self.image().controller() {
@@ -136,7 +138,7 @@ impl ControllerService {
 
     /// The requests that are due now. The image still names a controller that has resigned, but it can change nothing.
     pub(super) fn due(&self) -> Vec<ControllerRequest> {
-        let due = self.liveness().tick(&self.image(), self.options.clock.now());
+        let due = self.liveness.locked().tick(&self.image(), self.options.clock.now());
         if self.quorum().is_in_charge() && !self.quorum().leads() { Vec::new() } else { due }
     }
 
@@ -182,7 +184,7 @@ impl ControllerService {
     pub(super) fn start_sessions(&self, former: BrokerId) {
         let mut liveness = Liveness::new(self.options.broker, self.options.liveness, self.now());
         liveness.succeed(&self.image(), former, self.quorum().leader_silence());
-        *self.liveness() = liveness;
+        *self.liveness.locked() = liveness;
     }
 
     pub(super) fn calls(&self) -> &dyn BrokerLink {
@@ -258,12 +260,12 @@ impl ControllerService {
         match call {
             ClusterCall::Heartbeat(heartbeat) => {
                 // The session continues in any case: the caller is alive.
-                self.liveness().heartbeat(&self.image(), &heartbeat);
+                self.liveness.locked().heartbeat(&self.image(), &heartbeat);
                 let is_confirmed = self.quorum().confirm().await.is_ok();
                 self.replies().heartbeat(&heartbeat, is_confirmed)
             }
             ClusterCall::ReportUsage(usage) => {
-                self.liveness().reported(&usage);
+                self.liveness.locked().reported(&usage);
                 ClusterReply::Time(self.options.clock.wall())
             }
             ClusterCall::Submit { id, request } => self.submit(id, request, timeout).await,
@@ -388,11 +390,6 @@ impl ControllerService {
                 return self.replies().referral();
             }
         }
-    }
-
-    pub(super) fn liveness(&self) -> MutexGuard<'_, Liveness> {
-        // The state is consistent even after a panic, because no step leaves it half changed.
-        self.liveness.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

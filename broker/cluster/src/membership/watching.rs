@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use thalweg_protocol::BrokerId;
+use thalweg_storage::MutexExt;
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 
@@ -75,11 +76,11 @@ async fn examine(service: &ControllerService, broker: Arc<Broker>) {
 
 async fn probe(service: &ControllerService, broker: Arc<Broker>) {
     let found = service.probe(&broker).await;
-    service.liveness().probed(broker.id, broker.incarnation, &found);
+    service.liveness.locked().probed(broker.id, broker.incarnation, &found);
 }
 
 fn resign_if_sick(service: &ControllerService) {
-    let reason = service.liveness().reason_to_resign(&service.image());
+    let reason = service.liveness.locked().reason_to_resign(&service.image());
     if let Some(reason) = reason.filter(|_| service.quorum().leads_majority()) {
         tracing::warn!(reason, "this broker resigns as the controller");
         service.quorum().step_down(RESIGNED_PAUSE);
@@ -88,7 +89,7 @@ fn resign_if_sick(service: &ControllerService) {
 
 /// Logs the changes since `before`, and updates it.
 fn log_quarantines(service: &ControllerService, before: &mut BTreeMap<BrokerId, Sickness>) {
-    let sick = service.liveness().sick().clone();
+    let sick = service.liveness.locked().sick().clone();
     for (broker, reason) in sick.iter().filter(|(broker, it)| before.get(broker) != Some(it)) {
         let advice = reason.advice();
         tracing::warn!(%broker, %reason, advice, "broker is in quarantine: others take over its partitions");

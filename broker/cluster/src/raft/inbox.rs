@@ -1,13 +1,14 @@
 //! Hands the messages of other voters to this broker's Raft node, and encodes its responses.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use openraft::error::RaftError;
 use openraft::raft::{AppendEntriesRequest, SnapshotResponse};
 use openraft::{Raft, Snapshot, Vote};
 use thalweg_protocol::codec::DecodeError;
+use thalweg_storage::MutexExt;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::log_store::RaftLog;
@@ -26,6 +27,7 @@ const WAITING_MAX: usize = 48;
 /// Hands messages of other voters to this broker's node.
 pub struct Inbox {
     raft: Raft<Types>,
+    /// After a panic the pieces no longer fit, and the leader starts anew.
     snapshot: Mutex<IncomingSnapshot>,
     waiting: Semaphore,
     state: Option<Arc<NodeState>>,
@@ -89,7 +91,7 @@ impl Inbox {
     ) -> Result<AppendReply, InboxError> {
         if !request.entries.is_empty() {
             // The leader sends entries only after it has sent or given up a snapshot.
-            self.snapshot().clear();
+            self.snapshot.locked().clear();
         }
         if let Some(state) = self.state_in(request.vote.leader_id.term) {
             state.leader_seen();
@@ -127,7 +129,7 @@ impl Inbox {
             // The sender no longer leads. It must not replace the snapshot of its successor.
             return Ok(SnapshotResponse::new(own));
         }
-        let snapshot = self.snapshot().add(&piece)?;
+        let snapshot = self.snapshot.locked().add(&piece)?;
         let (Some(snapshot), Some(end)) = (snapshot, piece.end) else {
             return Ok(SnapshotResponse::new(own));
         };
@@ -136,11 +138,6 @@ impl Inbox {
         let snapshot = Snapshot { meta: end.try_into()?, snapshot: Box::new(snapshot) };
         let installed = self.raft.install_full_snapshot(vote, snapshot).await;
         installed.map_err(|error| InboxError::Stopped(error.to_string()))
-    }
-
-    fn snapshot(&self) -> MutexGuard<'_, IncomingSnapshot> {
-        // After a panic the pieces no longer fit, and the leader starts anew.
-        self.snapshot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -7,12 +7,13 @@
 
 use std::fmt;
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use openraft::storage::LogFlushed;
 use thalweg_base::{Monotonic, Operations};
+use thalweg_storage::MutexExt;
 use tokio::sync::oneshot;
 
 use super::log_content::{Item, LogContent};
@@ -49,6 +50,7 @@ struct State {
 
 #[derive(Default)]
 struct Shared {
+    /// A panic of the thread that writes is a failure of its own; see `Ending`.
     state: Mutex<State>,
     changed: Condvar,
     writes: Operations,
@@ -72,12 +74,12 @@ impl LogWriter {
     }
 
     pub(super) fn read<T>(&self, read: impl FnOnce(&LogContent) -> T) -> T {
-        read(&self.shared.lock().content)
+        read(&self.shared.state.locked().content)
     }
 
     /// Whether a change is not synced yet.
     pub(super) fn is_writing(&self) -> bool {
-        self.shared.lock().is_writing
+        self.shared.state.locked().is_writing
     }
 
     /// The least time for which the current write has been running. Call this regularly.
@@ -87,13 +89,13 @@ impl LogWriter {
 
     /// Ends the wait for space on a full disk, and waits no more.
     pub(super) fn fail_if_full(&self) {
-        self.shared.lock().fails_if_full = true;
+        self.shared.state.locked().fails_if_full = true;
         self.shared.changed.notify_all();
     }
 
     /// Changes the content, and has the changes written and synced as one.
     pub(super) fn submit(&self, items: Vec<Item>, confirmation: Confirmation) {
-        let mut state = self.shared.lock();
+        let mut state = self.shared.state.locked();
         for item in items.iter().cloned() {
             if state.failure.is_none()
                 && let Err(reason) = state.content.apply(item)
@@ -114,11 +116,6 @@ impl LogWriter {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        // A panic of the thread that writes is a failure of its own; see `Ending`.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Writes changes until the log is closed or the disk fails.
     fn write_all(&self, mut file: LogFile) {
         let _ending = Ending(self);
@@ -127,13 +124,13 @@ impl Shared {
                 changes.into_iter().map(|change| (change.items, change.confirmation)).unzip();
             let items: Vec<Item> = items.into_iter().flatten().collect();
             let written = self.write(&mut file, &items, whole.as_ref());
-            let mut state = self.lock();
+            let mut state = self.state.locked();
             state.is_writing = !state.waiting.is_empty();
             drop(state);
             let failure = written.err().map(|error| error.to_string());
             if let Some(failure) = &failure {
                 tracing::error!(%failure, "the log of the voter has failed: this broker takes part in no more votes until it restarts");
-                self.lock().failure = Some(failure.clone());
+                self.state.locked().failure = Some(failure.clone());
             }
             for confirmation in confirmations {
                 confirmation.send(failure.as_deref().map_or(Ok(()), Err));
@@ -147,7 +144,7 @@ impl Shared {
     /// Waits for changes. Returns `None` if the log is closed. Returns the whole content, too, if the file should be written
     /// anew. It includes the changes.
     fn next(&self, file: &LogFile) -> Option<(Vec<Submission>, Option<LogContent>)> {
-        let state = self.lock();
+        let state = self.state.locked();
         let is_idle = |state: &mut State| state.waiting.is_empty() && !state.is_closing;
         let waited = self.changed.wait_while(state, is_idle);
         let mut state = waited.unwrap_or_else(PoisonError::into_inner);
@@ -189,7 +186,7 @@ impl Shared {
     /// Waits, unless the log is closed or no longer waits for space.
     fn gives_up_within(&self, time: Duration) -> bool {
         let waits = |state: &mut State| !(state.is_closing || state.fails_if_full);
-        let waited = self.changed.wait_timeout_while(self.lock(), time, waits);
+        let waited = self.changed.wait_timeout_while(self.state.locked(), time, waits);
         let (mut state, _) = waited.unwrap_or_else(PoisonError::into_inner);
         !waits(&mut state)
     }
@@ -214,7 +211,7 @@ struct Ending<'a>(&'a Shared);
 
 impl Drop for Ending<'_> {
     fn drop(&mut self) {
-        let mut state = self.0.lock();
+        let mut state = self.0.state.locked();
         let failure =
             state.failure.get_or_insert_with(|| "the log of the voter is closed".to_owned());
         let failure = failure.clone();
@@ -228,7 +225,7 @@ impl Drop for Ending<'_> {
 
 impl Drop for LogWriter {
     fn drop(&mut self) {
-        self.shared.lock().is_closing = true;
+        self.shared.state.locked().is_closing = true;
         self.shared.changed.notify_all();
         let ended = self.thread.take().map(JoinHandle::join);
         if let Some(Err(_)) = ended {

@@ -2,10 +2,11 @@
 //!
 //! Nothing here waits for the task of `openraft`, which stands still during each sync of the log.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use thalweg_base::{Clock, Monotonic};
+use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
 use super::elections::Elections;
@@ -17,6 +18,7 @@ use crate::metadata::voters::VoterId;
 pub(super) struct NodeState {
     /// Another handle to the log of `openraft`, until the node stops.
     log: Mutex<Option<RaftLog>>,
+    /// No step leaves this value or the next half changed, not even after a panic.
     elections: Mutex<Elections>,
     leadership: Mutex<Leadership>,
     /// Notified when the next election may be due earlier.
@@ -37,19 +39,19 @@ impl NodeState {
 
     /// Reads from the log, without waiting for its disk; `None` once the node has stopped.
     pub(super) fn log<T>(&self, read: impl FnOnce(&RaftLog) -> T) -> Option<T> {
-        lock(&self.log).as_ref().map(read)
+        self.log.locked().as_ref().map(read)
     }
 
     pub(super) fn take_log(&self) -> Option<RaftLog> {
-        lock(&self.log).take()
+        self.log.locked().take()
     }
 
     pub(super) fn elections(&self) -> MutexGuard<'_, Elections> {
-        lock(&self.elections)
+        self.elections.locked()
     }
 
     pub(super) fn leadership(&self) -> MutexGuard<'_, Leadership> {
-        lock(&self.leadership)
+        self.leadership.locked()
     }
 
     pub(super) fn now(&self) -> Monotonic {
@@ -85,9 +87,4 @@ impl NodeState {
         self.elections().vote_ended(self.now(), fastrand::f64());
         self.hastened.notify_one();
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No step leaves these values half changed, not even after a panic.
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }

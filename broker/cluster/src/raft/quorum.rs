@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::{EmptyNode, RaftMetrics};
 use thalweg_base::{Clock, run_blocking};
 use thalweg_protocol::{BrokerId, TimestampMs};
+use thalweg_storage::MutexExt;
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::fs::FileSystem;
 use tokio::sync::watch;
@@ -45,6 +46,7 @@ pub struct QuorumOptions {
     /// The folder of the metadata.
     pub folder: PathBuf,
     /// The committed entries. Locked while the disk writes, so never by async code.
+    /// A panic leaves nothing half changed: after a failed write the log refuses every further one.
     pub copy: Arc<Mutex<FileMetadataLog>>,
     /// The image that results from them.
     pub images: watch::Receiver<Arc<Image>>,
@@ -138,7 +140,7 @@ impl Quorum {
         let voter = VoterId { broker, number };
         let copy = Arc::clone(&self.shared.options.copy);
         let voter = run_blocking(move || {
-            let mut copy = lock(&copy);
+            let mut copy = copy.locked();
             let image = copy.image();
             if image.voters().is_quorum() {
                 // An earlier attempt has failed after this step.
@@ -331,7 +333,7 @@ impl Quorum {
     }
 
     pub(super) fn copy(&self) -> MutexGuard<'_, FileMetadataLog> {
-        lock(&self.shared.options.copy)
+        self.shared.options.copy.locked()
     }
 
     async fn create(&self, voter: VoterId) -> Result<(), QuorumError> {
@@ -342,7 +344,7 @@ impl Quorum {
         let (files, folder) = (Arc::clone(&options.files), options.folder.clone());
         let copy = Arc::clone(&options.copy);
         let log = run_blocking(move || {
-            let last = lock(&copy).last();
+            let last = copy.locked().last();
             RaftLog::create(&files, &folder, voter, last)
         });
         self.start(log.await?).await
@@ -369,11 +371,6 @@ impl Quorum {
         let started = nodes.wait_for(Option::is_some).await.ok().and_then(|node| node.clone());
         started.expect("the quorum owns the sender")
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panic leaves nothing half changed: after a failed write the log refuses every further one.
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl fmt::Debug for Quorum {

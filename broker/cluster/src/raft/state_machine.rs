@@ -4,13 +4,14 @@
 //! made from the image and kept only in memory. A full disk delays entries; it does not stop the voter.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::storage::{RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{AnyError, EmptyNode, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use thalweg_base::{Monotonic, Operations, run_blocking};
+use thalweg_storage::MutexExt;
 
 use super::entries::metadata_entry;
 use super::types::{
@@ -66,10 +67,10 @@ impl CommittedEntries {
 
     /// The last state that Raft has seen. The first call shows it the copy.
     async fn seen(&self) -> (Arc<Image>, EntryId) {
-        if lock(&self.seen).1 == EntryId::NONE {
+        if self.seen.locked().1 == EntryId::NONE {
             self.see(MetadataIndex::new(u64::MAX)).await;
         }
-        lock(&self.seen).clone()
+        self.seen.locked().clone()
     }
 
     pub(super) fn writes(&self) -> Arc<CopyWrites> {
@@ -80,7 +81,7 @@ impl CommittedEntries {
     async fn see(&self, up_to: MetadataIndex) {
         let state = self.with_copy(|copy| (copy.image(), copy.last())).await;
         if state.1.index <= up_to {
-            *lock(&self.seen) = state;
+            *self.seen.locked() = state;
         }
     }
 
@@ -90,7 +91,7 @@ impl CommittedEntries {
         work: impl FnOnce(&mut FileMetadataLog) -> T + Send + 'static,
     ) -> T {
         let (copy, _running) = (Arc::clone(&self.copy), self.writes.running.begin());
-        run_blocking(move || work(&mut lock(&copy))).await
+        run_blocking(move || work(&mut copy.locked())).await
     }
 
     /// Writes to the copy. Waits while the disk is full.
@@ -140,7 +141,7 @@ impl CommittedEntries {
 
     /// Keeps a snapshot, unless it is empty or a newer one was installed while it was encoded.
     fn keep(&self, snapshot: Snapshot<Types>) {
-        let mut kept = lock(&self.snapshot);
+        let mut kept = self.snapshot.locked();
         if snapshot.meta.last_log_id > kept.as_ref().and_then(|kept| kept.meta.last_log_id) {
             *kept = Some(snapshot);
         }
@@ -219,16 +220,11 @@ impl RaftStateMachine<Types> for CommittedEntries {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>, StorageError> {
-        if lock(&self.snapshot).is_none() {
+        if self.snapshot.locked().is_none() {
             self.encode().await;
         }
-        Ok(lock(&self.snapshot).clone())
+        Ok(self.snapshot.locked().clone())
     }
-}
-
-fn lock<T>(copy: &Mutex<T>) -> MutexGuard<'_, T> {
-    // After a failed write the log refuses every further one, so a panic leaves nothing half changed.
-    copy.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn refuse(error: &MetadataLogError) -> StorageError {

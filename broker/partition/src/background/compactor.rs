@@ -18,7 +18,7 @@ use thalweg_base::{Clock, Tasks};
 use thalweg_protocol::{TimestampMs, TopicPartition};
 use thalweg_storage::{
     CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
-    LogError, compact,
+    LogError, MutexExt, compact,
 };
 
 use self::asked::Shared;
@@ -77,7 +77,7 @@ impl Compactor {
 
     /// Ends the thread. A run in progress stops after its current batch.
     pub fn stop(mut self) {
-        self.handle.shared.state().stopped = true;
+        self.handle.shared.state.locked().stopped = true;
         self.handle.shared.changed.notify_all();
         if let Some(thread) = self.thread.take() {
             // A panic was counted and logged already.
@@ -137,7 +137,8 @@ impl Worker {
                 tracing::warn!(%partition, %error, "no segment closed for compaction");
             }
             let Some(plan) = partition.plan_compaction(self.clock.wall()) else { continue };
-            let known = self.shared.state().logs.get(&partition.at()).cloned().unwrap_or_default();
+            let known =
+                self.shared.state.locked().logs.get(&partition.at()).cloned().unwrap_or_default();
             let (topic, number) = (partition.topic(), partition.at().partition);
             self.metrics.show(topic, number, plan.dirty_ppm(), known.failure.is_some());
             if plan.is_due && now >= known.retry_at {
@@ -150,7 +151,7 @@ impl Worker {
 
     fn forget_others(&self, online: &[Arc<Partition>]) {
         let there: BTreeSet<_> = online.iter().map(|partition| partition.at()).collect();
-        self.shared.state().logs.retain(|at, _| there.contains(at));
+        self.shared.state.locked().logs.retain(|at, _| there.contains(at));
         let named = online.iter().map(|it| (it.topic().clone(), it.at().partition)).collect();
         self.metrics.keep(&named);
     }
@@ -195,7 +196,7 @@ impl Worker {
                 });
             }
             Err(CompactionError::Interrupted) if is_asked => {
-                let mut state = self.shared.state();
+                let mut state = self.shared.state.locked();
                 if state.logs.entry(at).or_default().begins_again() {
                     tracing::debug!(%partition, "compaction begins again: the log was truncated meanwhile");
                     state.asked.insert(at);
@@ -223,7 +224,7 @@ impl Worker {
     }
 
     fn note(&self, at: TopicPartition, change: impl FnOnce(&mut Standing)) {
-        change(self.shared.state().logs.entry(at).or_default());
+        change(self.shared.state.locked().logs.entry(at).or_default());
     }
 }
 

@@ -24,7 +24,7 @@ use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{FlushLimits, LogDir, SyncResult, Urgency};
+use thalweg_storage::{FlushLimits, LogDir, MutexExt, SyncResult, Urgency};
 
 use self::lane::Lane;
 pub use self::stepped::{DueSync, SteppedFlusher, WrittenSync};
@@ -67,7 +67,7 @@ impl Flusher {
         let now = self.shared.clock.now().get();
         let Shared { urgent, background, .. } = &*self.shared;
         let lane = if partition.is_awaited() { urgent } else { background };
-        let mut state = lane.lock();
+        let mut state = lane.state.locked();
         state.commit.appended(partition.at(), partition.reader().log_end(), bytes, urgency, now);
         let before = state.partitions.len();
         state.partitions.entry(partition.at()).or_insert_with(|| partition.clone());
@@ -78,13 +78,14 @@ impl Flusher {
 
     /// How long ago a running round last finished a sync, in the lane where this is longer.
     pub(crate) fn hangs_for(&self, now: Monotonic) -> Duration {
-        let [urgent, background] = self.shared.lanes().map(|lane| lane.lock().round.hangs_for(now));
+        let [urgent, background] =
+            self.shared.lanes().map(|lane| lane.state.locked().round.hangs_for(now));
         urgent.max(background)
     }
 
     /// The median duration of the recent syncs for which requests wait; `None` if there were too few.
     pub fn sync_median(&self) -> Option<Duration> {
-        self.shared.urgent.lock().round.sync_median(self.now())
+        self.shared.urgent.state.locked().round.sync_median(self.now())
     }
 
     pub(crate) fn now(&self) -> Monotonic {
@@ -94,7 +95,7 @@ impl Flusher {
     /// Removes a closed or deleted partition. The result of a sync in progress is ignored for it.
     pub fn forget(&self, partition: TopicPartition) {
         for lane in self.shared.lanes() {
-            let mut state = lane.lock();
+            let mut state = lane.state.locked();
             state.commit.removed(&partition);
             let before = state.partitions.len();
             state.partitions.remove(&partition);
@@ -125,7 +126,7 @@ impl Shared {
     /// Fails all waiting requests, because no log will be synced again.
     fn abandon(&self) {
         for lane in self.lanes() {
-            for partition in lane.lock().abandoned(&self.metrics) {
+            for partition in lane.state.locked().abandoned(&self.metrics) {
                 partition.fail_waiting();
             }
         }
@@ -154,7 +155,7 @@ impl Shared {
             }
         };
         let at = partition.at();
-        let mut state = lane.lock();
+        let mut state = lane.state.locked();
         // If a replica was removed during its sync, another one of the same partition may exist, with its own sync in
         // progress.
         let known = state.partitions.get(&at);

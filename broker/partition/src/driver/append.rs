@@ -1,12 +1,12 @@
 //! Appends to one partition: validates the batch without a lock, then appends it under the `log` mutex.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard, PoisonError};
 
 use thalweg_protocol::batch::{BatchError, BatchHeader, BatchLimits, Scratch, check_produced};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{CheckedBatch, Continuation, ResumedSequences};
+use thalweg_storage::{CheckedBatch, Continuation, MutexExt};
 
 use super::decompressor::SMALL_BYTES_MAX;
 use super::partition::Partition;
@@ -89,12 +89,8 @@ impl Partition {
     /// Notes that a batch has failed, or may fail before it is appended. Its producer does not continue with a later one then.
     fn note_failed(&self, records: &[u8]) {
         if let Ok(header) = BatchHeader::decode(records) {
-            self.resumed_sequences().failed(header.producer, header.base_sequence);
+            self.resumed_sequences.locked().failed(header.producer, header.base_sequence);
         }
-    }
-
-    fn resumed_sequences(&self) -> MutexGuard<'_, ResumedSequences> {
-        self.resumed_sequences.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Appends a batch that has passed [`Partition::check`]. With `wait` the result has a future that completes when the
@@ -116,14 +112,14 @@ impl Partition {
         };
         let Some(sequences) = batch.producer() else { return Err(refused) };
         if !refused.is_unknown_producer() || sequences.continuation == Continuation::Never {
-            self.resumed_sequences().failed(sequences.producer, sequences.first);
+            self.resumed_sequences.locked().failed(sequences.producer, sequences.first);
             return Err(refused);
         }
         let leading = LeaderEpoch::new(self.leading.load(Ordering::Acquire));
         let producers_max = self.settings.load().log.producers_max;
-        self.resumed_sequences().check(&sequences, leading, producers_max).map_err(|error| {
-            PartitionError::Append { name: self.to_string(), error: error.into() }
-        })?;
+        self.resumed_sequences.locked().check(&sequences, leading, producers_max).map_err(
+            |error| PartitionError::Append { name: self.to_string(), error: error.into() },
+        )?;
         self.append_known(&batch.clone().resuming(), leader_epoch, wait, now)
     }
 

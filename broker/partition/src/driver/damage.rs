@@ -2,11 +2,11 @@
 //! reads for other replicas that have damage. `replication/healer.rs` drives the repairs.
 
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::{Arc, PoisonError};
 
 use thalweg_base::Monotonic;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{BadRange, FindRecords, Read, ReadError, RepairError, repair};
+use thalweg_storage::{BadRange, FindRecords, MutexExt, Read, ReadError, RepairError, repair};
 
 use super::partition::Partition;
 use crate::error::PartitionError;
@@ -52,12 +52,12 @@ impl Partition {
 
     pub(crate) fn may_repair_at(&self, offset: Offset) -> bool {
         self.has_followers.load(Ordering::Acquire)
-            && !self.repair_state().lost.iter().any(|range| range.contains(offset))
+            && !self.repair_state.locked().lost.iter().any(|range| range.contains(offset))
     }
 
     /// Sets whether every other replica lacks the records of `range` too.
     pub fn set_lost(&self, range: BadRange, is_lost: bool) {
-        let mut state = self.repair_state();
+        let mut state = self.repair_state.locked();
         state.lost.retain(|known| !known.contains(range.from));
         state.lost.extend(is_lost.then_some(range));
     }
@@ -65,21 +65,21 @@ impl Partition {
     /// Asks the leader for a new copy of the whole log, because the damage cannot be repaired in place. The leader first
     /// takes this replica out of the ISR.
     pub fn request_copy(&self) {
-        self.repair_state().wants_copy = true;
+        self.repair_state.locked().wants_copy = true;
     }
 
     pub fn wants_copy(&self) -> bool {
-        self.is_damaged() && self.repair_state().wants_copy
+        self.is_damaged() && self.repair_state.locked().wants_copy
     }
 
     /// Whether this replica must not fetch yet: it would join the ISR, and might be elected while it is damaged.
     pub fn awaits_repair(&self) -> bool {
-        self.is_joining() && self.is_damaged() && !self.repair_state().may_join
+        self.is_joining() && self.is_damaged() && !self.repair_state.locked().may_join
     }
 
     /// Lets this replica join the ISR with its damage. Returns false if it may already.
     pub fn stop_awaiting_repair(&self) -> bool {
-        !std::mem::replace(&mut self.repair_state().may_join, true)
+        !std::mem::replace(&mut self.repair_state.locked().may_join, true)
     }
 
     /// Ends the wait for the repair if the ISR is below its minimum, because writes fail meanwhile. Returns whether it did.
@@ -89,12 +89,7 @@ impl Partition {
 
     /// Call this when no damage is left.
     pub fn end_repair(&self) {
-        *self.repair_state() = RepairState::default();
-    }
-
-    fn repair_state(&self) -> MutexGuard<'_, RepairState> {
-        // Independent fields, so a panic cannot leave them inconsistent.
-        self.repair_state.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.repair_state.locked() = RepairState::default();
     }
 
     /// The damaged range that caused `error` for a follower at `from`. `None` for other errors, and if the damaged records

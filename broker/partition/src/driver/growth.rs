@@ -9,9 +9,10 @@
 //! and the queue has at most one entry for each partition.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use thalweg_protocol::TopicPartition;
+use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
 /// The partitions of one session that have changed.
@@ -24,7 +25,7 @@ pub struct Growth {
 impl Growth {
     /// Takes the partitions that have changed since the last call.
     pub fn take(&self) -> Vec<TopicPartition> {
-        std::mem::take(&mut *self.grown.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.grown.locked())
     }
 
     /// Wakes the task that waits, or the next one that does.
@@ -63,7 +64,7 @@ impl GrowthListener {
         if self.is_queued.swap(true, Ordering::AcqRel) {
             return;
         }
-        self.growth.grown.lock().unwrap_or_else(PoisonError::into_inner).push(self.at);
+        self.growth.grown.locked().push(self.at);
         self.growth.wake();
     }
 }

@@ -76,6 +76,7 @@ pub struct Partition {
     pub(crate) settings: ArcSwap<Settings>,
     pub(crate) waiters: Waiters,
     pub(crate) resumed_sequences: Mutex<ResumedSequences>,
+    /// Independent fields, so a panic cannot leave them inconsistent.
     pub(crate) repair_state: Mutex<RepairState>,
     /// Written by effects of `replica`, read without a lock.
     pub(crate) high_watermark: AtomicI64,

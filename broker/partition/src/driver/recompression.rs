@@ -4,13 +4,13 @@
 //! because a batch can be much larger when it is decompressed.
 
 use std::num::NonZero;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use thalweg_base::run_blocking;
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchHeader, Recompressor};
-use thalweg_storage::CheckedBatch;
+use thalweg_storage::{CheckedBatch, MutexExt};
 use tokio::sync::Semaphore;
 
 use super::partition::Partition;
@@ -60,7 +60,7 @@ impl Recompression {
         let recompress = move || {
             // The thread continues when the request is dropped, so it holds the permit itself.
             let _permit = permit;
-            let lock = || idle.lock().unwrap_or_else(PoisonError::into_inner);
+            let lock = || idle.locked();
             let same = lock().pop().filter(|idle| idle.compresses_with(codec, level));
             let mut recompressor = same.unwrap_or_else(|| Recompressor::new(codec, level));
             let batch = partition.recompress(&records, now, &mut recompressor);

@@ -1,9 +1,10 @@
 //! The partitions that this broker holds, by topic id and number.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, RwLock};
 
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+use thalweg_storage::RwLockExt;
 use tokio::sync::watch;
 
 use super::doubts::Doubts;
@@ -70,7 +71,7 @@ impl Table {
 
     /// The partition, or why it cannot be used.
     pub fn get(&self, at: TopicPartition) -> Result<Arc<Partition>, PartitionError> {
-        match self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&at) {
+        match self.entries.read_locked().get(&at) {
             Some(Entry::Online(partition)) => Ok(Arc::clone(partition)),
             Some(Entry::Offline { name, reason }) => {
                 Err(PartitionError::Offline { name: name.clone(), reason: reason.clone() })
@@ -140,12 +141,12 @@ impl Table {
 
     /// Whether the partition is here, usable or not.
     pub fn contains(&self, at: TopicPartition) -> bool {
-        self.entries.read().unwrap_or_else(PoisonError::into_inner).contains_key(&at)
+        self.entries.read_locked().contains_key(&at)
     }
 
     /// Whether the partition is here, but its disk, folder or log cannot be used.
     pub fn is_offline(&self, at: TopicPartition) -> bool {
-        match self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&at) {
+        match self.entries.read_locked().get(&at) {
             Some(Entry::Online(partition)) => partition.offline_reason().is_some(),
             entry => matches!(entry, Some(Entry::Offline { .. })),
         }
@@ -153,7 +154,7 @@ impl Table {
 
     /// Whether the partition is led or followed here in this epoch or a later one, or is known to be offline.
     pub fn is_served(&self, at: TopicPartition, epoch: LeaderEpoch) -> bool {
-        match self.entries.read().unwrap_or_else(PoisonError::into_inner).get(&at) {
+        match self.entries.read_locked().get(&at) {
             Some(Entry::Online(partition)) => {
                 partition.leads_in(epoch)
                     || partition.follows_in(epoch)
@@ -176,7 +177,7 @@ impl Table {
 
     /// All usable partitions in the order of their ids, so that simulations are reproducible.
     pub fn online(&self) -> Vec<Arc<Partition>> {
-        let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.entries.read_locked();
         let online = entries.values().filter_map(|entry| match entry {
             Entry::Online(partition) => Some(Arc::clone(partition)),
             Entry::Offline { .. } | Entry::NoSpace { .. } => None,
@@ -193,7 +194,7 @@ impl Table {
 
     /// The unusable partitions, with the reason.
     pub fn offline(&self) -> Vec<(String, String)> {
-        let entries = self.entries.read().unwrap_or_else(PoisonError::into_inner);
+        let entries = self.entries.read_locked();
         let offline = entries.values().filter_map(|entry| match entry {
             Entry::Offline { name, reason } | Entry::NoSpace { name, reason } => {
                 Some((name.clone(), reason.clone()))
@@ -222,8 +223,8 @@ impl Table {
 
     /// Removes a partition.
     pub fn remove(&self, at: TopicPartition) -> Option<Arc<Partition>> {
-        let removed = self.entries.write().unwrap_or_else(PoisonError::into_inner).remove(&at)?;
-        let mut topics = self.topics.write().unwrap_or_else(PoisonError::into_inner);
+        let removed = self.entries.write_locked().remove(&at)?;
+        let mut topics = self.topics.write_locked();
         if let Some(count) = topics.get_mut(&at.topic) {
             *count -= 1;
             if *count == 0 {
@@ -237,15 +238,15 @@ impl Table {
     }
 
     fn put(&self, at: TopicPartition, entry: Entry) {
-        let before = self.entries.write().unwrap_or_else(PoisonError::into_inner).insert(at, entry);
+        let before = self.entries.write_locked().insert(at, entry);
         if before.is_none() {
-            let mut topics = self.topics.write().unwrap_or_else(PoisonError::into_inner);
+            let mut topics = self.topics.write_locked();
             *topics.entry(at.topic).or_default() += 1;
         }
         self.inserted.send_replace(());
     }
 
     fn knows(&self, topic: TopicId) -> bool {
-        self.topics.read().unwrap_or_else(PoisonError::into_inner).contains_key(&topic)
+        self.topics.read_locked().contains_key(&topic)
     }
 }

@@ -5,9 +5,10 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use thalweg_protocol::{ErrorCode, Offset};
+use thalweg_storage::MutexExt;
 use tokio::sync::{Notify, oneshot};
 
 use super::growth::GrowthListener;
@@ -56,7 +57,7 @@ impl Waiters {
     /// lock under which it advances.
     pub fn wait_for_commit(&self, end: Offset) -> Commit {
         let (sender, receiver) = oneshot::channel();
-        let mut commits = self.commits.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut commits = self.commits.locked();
         // Appends are added in order. Only a retried duplicate waits for an earlier offset.
         let behind = commits.iter().rev().take_while(|(other, _)| *other > end).count();
         let place = commits.len() - behind;
@@ -67,7 +68,7 @@ impl Waiters {
     /// Completes the commits below the published high watermark; returns their number.
     pub fn committed(&self, published: &AtomicI64) -> u64 {
         let mut answered = 0;
-        let mut commits = self.commits.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut commits = self.commits.locked();
         // Read it under the lock: a late call may come after the log was truncated, when other producers wait in a new epoch.
         let high_watermark = Offset::new(published.load(Ordering::Acquire));
         while commits.front().is_some_and(|(end, _)| *end <= high_watermark) {
@@ -94,8 +95,7 @@ impl Waiters {
     }
 
     fn answer_all(&self, outcome: Outcome) {
-        let commits =
-            std::mem::take(&mut *self.commits.lock().unwrap_or_else(PoisonError::into_inner));
+        let commits = std::mem::take(&mut *self.commits.locked());
         for (_, sender) in commits {
             let _ = sender.send(outcome);
         }
@@ -103,7 +103,7 @@ impl Waiters {
 
     /// Wakes all registered readers.
     pub fn wake_readers(&self) {
-        for reader in self.readers.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for reader in self.readers.locked().iter() {
             reader.notify_one();
         }
     }
@@ -120,7 +120,7 @@ impl Waiters {
 
     /// Notifies the sessions of followers that the log has changed.
     pub fn wake_replicas(&self) {
-        for session in self.replicas.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for session in self.replicas.locked().iter() {
             session.changed();
         }
     }
@@ -137,11 +137,11 @@ impl Waiters {
 }
 
 fn register<T>(registered: &Mutex<Vec<Arc<T>>>, waiter: &Arc<T>) {
-    registered.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::clone(waiter));
+    registered.locked().push(Arc::clone(waiter));
 }
 
 fn forget<T>(registered: &Mutex<Vec<Arc<T>>>, waiter: &Arc<T>) {
-    let mut registered = registered.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut registered = registered.locked();
     if let Some(place) = registered.iter().position(|other| Arc::ptr_eq(other, waiter)) {
         registered.swap_remove(place);
     }

@@ -1,11 +1,12 @@
 //! Handles the calls of other brokers, and reports when the last connection of a broker has ended.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::ErrorCode;
+use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -45,13 +46,13 @@ impl CallServer {
 
     /// The broker with this incarnation has opened a connection.
     pub(crate) fn connected(self: &Arc<Self>, incarnation: u64) -> CallerSession {
-        *self.connections().entry(incarnation).or_default() += 1;
+        *self.connections.locked().entry(incarnation).or_default() += 1;
         CallerSession { server: Arc::clone(self), incarnation }
     }
 
     /// Removes one connection and returns whether it was the last one.
     fn disconnected(&self, incarnation: u64) -> bool {
-        let mut connections = self.connections();
+        let mut connections = self.connections.locked();
         let Some(count) = connections.get_mut(&incarnation) else { return false };
         *count -= 1;
         let last = *count == 0;
@@ -59,10 +60,6 @@ impl CallServer {
             connections.remove(&incarnation);
         }
         last
-    }
-
-    fn connections(&self) -> MutexGuard<'_, HashMap<u64, usize>> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -21,7 +21,7 @@ pub(crate) struct Codec {
     metadata: MetadataHandle,
     /// The listener through which the client has connected.
     listener: Arc<str>,
-    /// Responses change it, too.
+    /// Responses change it, too. After a panic, a response at worst repeats what the client knows.
     fetch_session: Arc<Mutex<FetchSession>>,
     damage_log: Arc<DamageLog>,
 }

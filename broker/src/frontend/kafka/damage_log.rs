@@ -1,6 +1,8 @@
 //! Logs which damaged ranges a client has reached, because responses have no place for that.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
+
+use thalweg_storage::MutexExt;
 
 /// Ranges that are logged for one connection.
 const RANGES_MAX: usize = 10;
@@ -20,7 +22,7 @@ impl DamageLog {
     }
 
     fn is_new(&self, damage: &str) -> bool {
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged.locked();
         let is_new = logged.len() < RANGES_MAX && !logged.iter().any(|known| known == damage);
         if is_new {
             logged.push(damage.to_owned());

@@ -1,6 +1,6 @@
 //! Reads record batches, and waits until there are enough.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,13 +9,14 @@ use thalweg_protocol::kafka::fetch::{
     DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
 };
 use thalweg_protocol::{ErrorCode, Offset};
+use thalweg_storage::MutexExt;
 use thalweg_storage::defects::{Defect, planted};
 
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::Leaders;
 use super::damage_log::DamageLog;
 use super::request::{RequestContext, Translate};
-use super::session::{FetchSession, SessionRequest};
+use super::session::SessionRequest;
 use crate::api::fetch::{Item, Request, Response};
 use crate::api::{Failure, Hint};
 use crate::frontend::{IncomingRequest, Reply};
@@ -34,7 +35,7 @@ impl Translate for FetchRequest {
     fn translate(mut self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let has_ids = context.version >= FIRST_WITH_IDS;
         let new_id = fastrand::i32(1..);
-        let begun = match lock(context.fetch_session).begin(&mut self, has_ids, new_id) {
+        let begun = match context.fetch_session.locked().begin(&mut self, has_ids, new_id) {
             Ok(begun) => begun,
             Err(error_code) => {
                 // The client then begins a new session.
@@ -81,7 +82,7 @@ fn translate_begun(
         let slices = fetched.map(|fetched| (fetched.bytes(), fetched.pin())).collect();
         let mut leaders = Leaders::default();
         let mut entries = entries(asked, results, skips_aborted, &mut leaders);
-        lock(&session).finish(begun, &mut entries.topics);
+        session.locked().finish(begun, &mut entries.topics);
         let is_overload = |code| matches!(code, ErrorCode::Overloaded | ErrorCode::TimedOut);
         let is_overloaded = entries.error_codes.iter().copied().any(is_overload);
         let response = FetchResponse {
@@ -101,11 +102,6 @@ fn log_damage(results: &Results<Fetched>, log: &DamageLog) {
     for failure in failures.filter(|failure| failure.code == ErrorCode::Corrupt) {
         log.log(&failure.message);
     }
-}
-
-fn lock(session: &Mutex<FetchSession>) -> MutexGuard<'_, FetchSession> {
-    // After a panic, a response at worst repeats what the client knows.
-    session.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The records for the response: empty instead of null, which some clients cannot read.
@@ -191,7 +187,7 @@ mod tests {
             message: PhantomData,
         };
         let mut request = FetchRequest { topics: vec![topic], ..Default::default() };
-        let begun = lock(context.fetch_session).begin(&mut request, false, 1).unwrap();
+        let begun = context.fetch_session.locked().begin(&mut request, false, 1).unwrap();
         let (_, respond) = translate_begun(request, begun, &context);
         let Work::Respond(response) = context.respond(respond(result)).work else {
             unreachable!("a reply needs no handler")

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::TopicPartition;
+use thalweg_storage::MutexExt;
 
 use super::follower_logs::{Candidate, refused};
 use super::session::Session;
@@ -76,7 +77,7 @@ impl OpenFetch {
 
     /// Returns the response if there is something to send, or if a later fetch has replaced this one.
     pub fn answer(&mut self, reads: Reads, now: Monotonic) -> Option<ReplicaFetched> {
-        let mut state = self.session.lock();
+        let mut state = self.session.state.locked();
         if !state.is_current(self.sequence) {
             let is_closed = state.is_closed();
             drop(state);
@@ -89,13 +90,13 @@ impl OpenFetch {
         self.needs_disk = false;
         for candidate in candidates {
             if candidate.catches_up() && !candidate.has_offsets() {
-                self.session.lock().logs.put_back(&candidate);
+                self.session.state.locked().logs.put_back(&candidate);
             } else {
                 self.read(&candidate, reads, now);
             }
         }
         while !self.needs_disk && self.budget(true).0 > 0 {
-            let Some(candidate) = self.session.lock().logs.take_behind() else { break };
+            let Some(candidate) = self.session.state.locked().logs.take_behind() else { break };
             self.read(&candidate, reads, now);
         }
         if self.answers.is_empty() || self.waits_for_disk() {
@@ -108,7 +109,7 @@ impl OpenFetch {
     /// Whether to wait for the disk before responding. Every other response omits records that must be read from disk:
     /// live records go first, but old ones are not delayed forever.
     fn waits_for_disk(&self) -> bool {
-        let owed = std::mem::replace(&mut self.session.lock().owes_disk, self.needs_disk);
+        let owed = std::mem::replace(&mut self.session.state.locked().owes_disk, self.needs_disk);
         self.needs_disk && owed
     }
 
@@ -119,7 +120,7 @@ impl OpenFetch {
     }
 
     fn take(&mut self, now: Monotonic) -> ReplicaFetched {
-        self.session.lock().answered(self.sequence, now);
+        self.session.state.locked().answered(self.sequence, now);
         ReplicaFetched { session_lost: false, answers: std::mem::take(&mut self.answers) }
     }
 
@@ -131,11 +132,11 @@ impl OpenFetch {
         let catches_up = candidate.catches_up();
         let (bytes_max, at_least_one) = self.budget(catches_up);
         if has_records && bytes_max == 0 && !candidate.has_offsets() {
-            return self.session.lock().logs.put_back(candidate);
+            return self.session.state.locked().logs.put_back(candidate);
         }
         let read = read(candidate, bytes_max, at_least_one, reads);
         let session = Arc::clone(&self.session);
-        let mut state = session.lock();
+        let mut state = session.state.locked();
         match read {
             Ok(Some(records)) => {
                 self.count(records.records.len(), catches_up);
@@ -194,7 +195,7 @@ impl OpenFetch {
 
     /// Adds the high watermarks that are due by `until`.
     fn add_offsets(&mut self, until: Monotonic, now: Monotonic) {
-        let mut state = self.session.lock();
+        let mut state = self.session.state.locked();
         if !state.is_current(self.sequence) {
             return;
         }

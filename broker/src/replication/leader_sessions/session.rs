@@ -1,8 +1,9 @@
 //! One session: the fetches of one incarnation of a follower's broker, in order.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_storage::MutexExt;
 
 use super::follower_logs::FollowerLogs;
 use crate::base::Monotonic;
@@ -20,7 +21,7 @@ pub(super) struct Session {
     follower: Follower,
     number: u64,
     growth: Arc<Growth>,
-    state: Mutex<State>,
+    pub(super) state: Mutex<State>,
 }
 
 #[derive(Debug)]
@@ -84,7 +85,7 @@ impl Session {
     }
 
     pub(super) fn last_fetch(&self) -> Monotonic {
-        self.lock().last_fetch
+        self.state.locked().last_fetch
     }
 
     /// Starts the next fetch, and ends the wait of the previous one. Returns the responses to the positions in it, or
@@ -94,7 +95,7 @@ impl Session {
         fetch: &ReplicaFetch,
         now: Monotonic,
     ) -> Option<Vec<(TopicPartition, ReplicaAnswer)>> {
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         if state.is_closed || fetch.sequence != state.next || fetch.sequence == u32::MAX {
             return None;
         }
@@ -129,21 +130,17 @@ impl Session {
         at: TopicPartition,
         epoch: LeaderEpoch,
     ) -> Option<Monotonic> {
-        let state = self.lock();
+        let state = self.state.locked();
         state.sent_after.filter(|_| !state.is_closed && state.logs.follows(at, epoch))
     }
 
     /// Closes the session after a newer one has replaced it.
     pub(super) fn close(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         state.is_closed = true;
         state.logs.forget_all();
         drop(state);
         self.growth.wake();
-    }
-
-    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

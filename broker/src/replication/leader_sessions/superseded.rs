@@ -2,6 +2,7 @@
 //! fetches in this leader's epoch does not lead in a later one.
 
 use thalweg_protocol::TopicPartition;
+use thalweg_storage::MutexExt;
 
 use super::LeaderSessions;
 use crate::base::Monotonic;
@@ -19,7 +20,7 @@ impl LeaderSessions {
     pub fn may_be_superseded(&self, at: TopicPartition, now: Monotonic) -> bool {
         let electable = self.table.ask(at, |partition| Ok(partition.electable_followers()));
         let Ok(Some((epoch, brokers))) = electable else { return false };
-        let sessions = self.lock();
+        let sessions = self.sessions.locked();
         brokers.iter().any(|broker| {
             let since = sessions.get(broker).and_then(|session| session.follows_since(at, epoch));
             since.is_none_or(|since| now.since(since) >= LEASE_MAX)

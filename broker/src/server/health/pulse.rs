@@ -1,8 +1,9 @@
 //! Notices when all threads of a runtime are blocked, for example by a disk.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
@@ -27,7 +28,7 @@ impl Pulse {
     /// Whether no thread of the runtime becomes free. Call this regularly.
     pub(super) fn is_blocked(&self) -> bool {
         let now = self.clock.now();
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.locked();
         if last.0.is_finished() {
             *last = (self.runtime.spawn(async {}), now);
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::native::Purpose;
 use thalweg_protocol::{BrokerId, ClusterId};
+use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -62,7 +63,7 @@ impl PeerLinks {
 
     /// Looks for the cluster at this address first.
     pub(in crate::server) fn join_at(&self, address: &Address) {
-        *self.referral() = vec![at(address)];
+        *self.referral.locked() = vec![at(address)];
     }
 }
 

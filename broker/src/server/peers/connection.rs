@@ -5,12 +5,13 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::frame::{FrameReader, decode_body, decode_response_header, request_frame};
 use thalweg_protocol::native::{ClusterCallRequest, Request, RequestHeader, ResponseHeader, Tags};
+use thalweg_storage::MutexExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -130,16 +131,16 @@ impl PeerConnection {
     }
 
     pub(super) fn take_spare(&self) -> Option<Self> {
-        lock(&self.spare).take().map(|spare| *spare).filter(Self::is_open)
+        self.spare.locked().take().map(|spare| *spare).filter(Self::is_open)
     }
 
     pub(super) fn keep_spare(&self, spare: Self) {
-        *lock(&self.spare) = Some(Box::new(spare));
+        *self.spare.locked() = Some(Box::new(spare));
     }
 
     /// Whether calls can still be sent.
     pub(super) fn is_open(&self) -> bool {
-        self.calls.state().closed.is_none()
+        self.calls.state.locked().closed.is_none()
     }
 
     /// Sends a request and waits for its response.
@@ -204,7 +205,7 @@ impl PeerConnection {
     ) -> Result<R::Response, PeerError> {
         let (peer, api) = (self.name.clone(), R::API.name());
         let Some((header, body)) = answer else {
-            let reason = self.calls.state().closed.clone().unwrap_or_default();
+            let reason = self.calls.state.locked().closed.clone().unwrap_or_default();
             return Err(PeerError::Broken { peer, api, reason });
         };
         if let Some(error) = header.error {
@@ -240,12 +241,8 @@ impl Drop for PeerConnection {
 }
 
 impl Calls {
-    fn state(&self) -> MutexGuard<'_, State> {
-        lock(&self.state)
-    }
-
     fn reads(&self) -> u64 {
-        self.state().reads
+        self.state.locked().reads
     }
 
     fn ping_timeout(&self) -> Duration {
@@ -260,7 +257,7 @@ impl Calls {
         deadline: Instant,
     ) -> Result<(), String> {
         let left = deadline.saturating_duration_since(Instant::now()).as_millis();
-        let mut state = self.state();
+        let mut state = self.state.locked();
         if let Some(reason) = &state.closed {
             return Err(reason.clone());
         }
@@ -281,7 +278,7 @@ impl Calls {
 
     /// Passes a response to its call, if that still waits.
     fn answered(&self, header: ResponseHeader, body: Reader) {
-        let call = self.state().waiting.remove(&header.correlation);
+        let call = self.state.locked().waiting.remove(&header.correlation);
         if let Some(call) = call {
             // The caller may have given up in the meantime.
             let _ = call.answer.send((header, body));
@@ -299,7 +296,7 @@ impl Calls {
                 continue;
             }
             quiet += CHECK_INTERVAL;
-            if pinged.is_none() && (quiet >= IDLE_MAX || !self.state().waiting.is_empty()) {
+            if pinged.is_none() && (quiet >= IDLE_MAX || !self.state.locked().waiting.is_empty()) {
                 // Every broker answers this call from memory.
                 let ping = ClusterCallRequest { body: ClusterCall::DescribeController.encode() };
                 drop(self.send(&ping, None, Instant::now() + self.ping_timeout()));
@@ -326,14 +323,10 @@ impl Driver {
             () = calls.until_silent(), if pings => silent(),
             () = calls.abandon.notified() => silent(),
         };
-        let mut state = calls.state();
+        let mut state = calls.state.locked();
         state.closed = Some(reason);
         state.waiting.clear();
     }
-}
-
-fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
-    value.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 async fn receive(mut reader: ReadHalf<'_>, mut frames: FrameReader, calls: &Calls) -> String {
@@ -345,7 +338,7 @@ async fn receive(mut reader: ReadHalf<'_>, mut frames: FrameReader, calls: &Call
             },
             Ok(None) => match reader.read_buf(frames.buffer()).await {
                 Ok(0) => return "it closed the connection".to_owned(),
-                Ok(_) => calls.state().reads += 1,
+                Ok(_) => calls.state.locked().reads += 1,
                 Err(error) => return error.to_string(),
             },
             Err(error) => return error.to_string(),

@@ -1,12 +1,13 @@
 //! Sends the fetches of this broker's follower replicas, over one connection to each leading broker.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{Purpose, Request};
 use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_storage::MutexExt;
 use tokio::time::Instant;
 
 use super::link::Link;
@@ -45,7 +46,7 @@ impl PeerLinks {
             let (data, tasks) = (self.options.data.clone(), self.options.tasks.clone());
             Arc::new(Link::new(format!("broker {leader}"), Purpose::Replica, data, tasks))
         };
-        let mut leaders = self.leaders.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut leaders = self.leaders.locked();
         Arc::clone(leaders.entry(leader).or_insert_with(link))
     }
 }

@@ -2,10 +2,11 @@
 
 mod transfer;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_protocol::native::Purpose;
+use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -62,7 +63,7 @@ impl Link {
 
     /// The open connection, if there is one.
     pub(super) fn current(&self) -> Option<Arc<PeerConnection>> {
-        self.state().connection.clone().filter(|connection| connection.is_open())
+        self.state.locked().connection.clone().filter(|connection| connection.is_open())
     }
 
     /// Returns the open connection, or a new one to the first of `candidates` that accepts this broker.
@@ -77,7 +78,7 @@ impl Link {
         if let Some(connection) = self.current() {
             return Ok(connection);
         }
-        let retry_at = self.state().failure.as_ref().map(|failure| failure.retry_at);
+        let retry_at = self.state.locked().failure.as_ref().map(|failure| failure.retry_at);
         if let Some(retry_at) = retry_at {
             sleep_until(retry_at.min(deadline)).await;
             if deadline <= retry_at {
@@ -93,21 +94,21 @@ impl Link {
 
     /// Drops `connection` if it is still the current one.
     pub(super) fn close(&self, connection: &Arc<PeerConnection>) {
-        self.state().connection.take_if(|current| Arc::ptr_eq(current, connection));
+        self.state.locked().connection.take_if(|current| Arc::ptr_eq(current, connection));
     }
 
     /// Replaces the current connection, gives up a running attempt, and forgets failures.
     pub(super) fn reset(&self, connection: Option<Arc<PeerConnection>>) {
         let result = connection.clone().ok_or_else(|| self.unreachable("the attempt was given up"));
         let state = State { connection, ..State::default() };
-        if let Some(attempt) = std::mem::replace(&mut *self.state(), state).attempt {
+        if let Some(attempt) = std::mem::replace(&mut *self.state.locked(), state).attempt {
             drop(attempt.set(result));
         }
     }
 
     /// The running attempt, or a new one on the link's own runtime, where the task of the connection stays.
     fn attempt(&self, credentials: Credentials, candidates: Vec<Candidate>) -> Attempt {
-        let mut state = self.state();
+        let mut state = self.state.locked();
         if let Some(connection) = state.connection.take_if(|connection| !connection.is_open()) {
             tracing::debug!(peer = self.peer, purpose = ?self.purpose, broker = %connection.identity().broker, "connection to broker lost");
         }
@@ -131,7 +132,7 @@ impl Link {
             _ = attempt.wait() => return,
         };
         let opened = opened.unwrap_or_else(|| Err(self.unreachable("the attempt has panicked")));
-        let mut state = self.state();
+        let mut state = self.state.locked();
         if state.attempt.take_if(|running| Arc::ptr_eq(running, &attempt)).is_none() {
             return;
         }
@@ -148,12 +149,8 @@ impl Link {
 
     /// The error for a call that cannot wait for the result of an attempt.
     fn last_error(&self) -> PeerError {
-        let last = self.state().failure.as_ref().map(|failure| failure.error.clone());
+        let last = self.state.locked().failure.as_ref().map(|failure| failure.error.clone());
         last.unwrap_or_else(|| self.unreachable("the connection is still being opened"))
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Notes a failed attempt. Repetitions of the same error are not logged.

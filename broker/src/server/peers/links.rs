@@ -2,13 +2,14 @@
 
 use std::collections::HashMap;
 use std::fmt::{self, Debug};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::native::{Api, Purpose};
 use thalweg_protocol::{BrokerId, ClusterId};
+use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, watch};
 use tokio::time::Instant;
@@ -51,7 +52,7 @@ pub(in crate::server) struct PeerLinks {
     pub(super) announced: Announced,
     controller: Link,
     /// The addresses of the controller, according to another broker.
-    referral: Mutex<Vec<Candidate>>,
+    pub(super) referral: Mutex<Vec<Candidate>>,
     /// The controller according to the metadata at the last call.
     named: Mutex<BrokerId>,
     /// The last broker that was asked and did not know the controller. It is asked again after all others.
@@ -88,7 +89,7 @@ impl PeerLinks {
 
     /// Sets the identity for future connections.
     pub(in crate::server) fn set_identity(&self, cluster: ClusterId, broker: BrokerId) {
-        let mut identity = self.identity.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut identity = self.identity.locked();
         *identity = PeerIdentity { cluster, broker, ..*identity };
     }
 
@@ -98,7 +99,7 @@ impl PeerLinks {
     }
 
     pub(super) fn credentials(&self) -> Credentials {
-        let identity = *self.identity.lock().unwrap_or_else(PoisonError::into_inner);
+        let identity = *self.identity.locked();
         let recovery = self.images.get().map_or(0, |images| images.borrow().recovery());
         let identity = PeerIdentity { recovery, ..identity };
         Credentials { secret: self.options.secret.clone(), identity }
@@ -118,10 +119,10 @@ impl PeerLinks {
 
     /// Addresses of brokers that may be the controller or know it.
     fn controllers(&self) -> Vec<Candidate> {
-        let mut candidates = self.referral().clone();
+        let mut candidates = self.referral.locked().clone();
         let own = self.credentials().identity.broker;
         if let Some(image) = self.image() {
-            let clueless = *self.clueless.lock().unwrap_or_else(PoisonError::into_inner);
+            let clueless = *self.clueless.locked();
             let mut others: Vec<_> = image.brokers().filter(|broker| broker.id != own).collect();
             // Voters learn of the next controller by themselves, other brokers only from the controller.
             let is_no_voter = |id| image.voters().of(id).is_none();
@@ -135,16 +136,14 @@ impl PeerLinks {
 
     /// Asks `broker` first for the controller from now on, and drops the connection to the previous one.
     pub(in crate::server) fn refer_to(&self, broker: BrokerId) {
-        *self.referral() = self.known(broker);
+        *self.referral.locked() = self.known(broker);
         self.controller.reset(self.open_to(broker));
     }
 
     /// A connection for calls to `broker` that is open already.
     fn open_to(&self, broker: BrokerId) -> Option<Arc<PeerConnection>> {
         let own = self.controller.current().filter(|open| open.identity().broker == broker);
-        own.or_else(|| {
-            self.brokers.lock().unwrap_or_else(PoisonError::into_inner).get(&broker)?.current()
-        })
+        own.or_else(|| self.brokers.locked().get(&broker)?.current())
     }
 
     /// The connection to the broker that is asked for the controller next.
@@ -160,15 +159,11 @@ impl PeerLinks {
         self.controller.connection(self.credentials(), || self.controllers(), deadline).await
     }
 
-    pub(super) fn referral(&self) -> MutexGuard<'_, Vec<Candidate>> {
-        self.referral.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Turns to the next controller once the metadata names it. The former one may only be suspended, and keep its connection.
     fn follow_controller(&self) {
         let Some(named) = self.image().map(|image| image.controller()) else { return };
         let former = {
-            let mut last = self.named.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut last = self.named.locked();
             std::mem::replace(&mut *last, named)
         };
         if ![former, self.credentials().identity.broker].contains(&named) {
@@ -204,9 +199,9 @@ impl PeerLinks {
             let mut known = controller.map(|controller| self.known(controller)).unwrap_or_default();
             known.retain(|candidate| !referral.contains(candidate));
             referral.append(&mut known);
-            *self.referral() = referral;
+            *self.referral.locked() = referral;
             if controller.is_none() {
-                *self.clueless.lock().unwrap_or_else(PoisonError::into_inner) = asked;
+                *self.clueless.locked() = asked;
                 return Err(unreachable(None, format!("broker {asked} does not know it")));
             }
             referred = controller;

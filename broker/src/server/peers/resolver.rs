@@ -6,9 +6,10 @@
 use std::collections::HashMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 
+use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
@@ -111,14 +112,14 @@ impl Resolver {
 
     /// Looks a name up for the first time, so that it has addresses if the name servers fail later.
     pub(super) fn prefetch(&self, host: &str) {
-        if host.parse::<IpAddr>().is_err() && !self.names().contains_key(host) {
+        if host.parse::<IpAddr>().is_err() && !self.names.locked().contains_key(host) {
             self.begin(host);
         }
     }
 
     /// Starts a lookup unless one is running. Returns the name, and the number of lookups before that one.
     fn begin(&self, host: &str) -> (watch::Receiver<Name>, u64) {
-        let mut names = self.names();
+        let mut names = self.names.locked();
         if names.len() >= NAMES_MAX {
             names.retain(|_, name| name.borrow().running_since.is_some());
         }
@@ -141,10 +142,6 @@ impl Resolver {
             }
         }
         (name.subscribe(), ended)
-    }
-
-    fn names(&self) -> MutexGuard<'_, HashMap<String, watch::Sender<Name>>> {
-        self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -201,7 +198,7 @@ mod tests {
 
     /// Ends the running lookup.
     async fn answer(resolver: &Resolver, answers: &Answers, found: io::Result<Vec<SocketAddr>>) {
-        let mut name = resolver.names()[HOST].subscribe();
+        let mut name = resolver.names.locked()[HOST].subscribe();
         answers.send(found).unwrap();
         name.wait_for(|name| name.running_since.is_none()).await.unwrap();
     }

@@ -2,13 +2,14 @@
 //!
 //! The connections to the voters stay open, so that an election, and the turn to its winner, need no lookup and no handshake.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{Api, Purpose};
+use thalweg_storage::MutexExt;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::connection::PeerConnection;
@@ -82,7 +83,7 @@ impl PeerLinks {
             Arc::new(Link::new(format!("broker {broker}"), Purpose::Broker, control, tasks))
         };
         let image = self.image();
-        let mut brokers = self.brokers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut brokers = self.brokers.locked();
         brokers
             .retain(|known, _| image.as_ref().is_some_and(|image| image.broker(*known).is_some()));
         Arc::clone(brokers.entry(broker).or_insert_with(link))

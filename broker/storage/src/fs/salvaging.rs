@@ -5,11 +5,12 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use rustix::io::Errno;
 
 use super::file_system::{File, Map};
+use crate::locks::MutexExt;
 
 /// The unit in which the page cache fails.
 const PAGE_BYTES: usize = 4096;
@@ -45,7 +46,7 @@ impl File for Salvaging {
     }
 
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut bad_pages = self.bad_pages.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut bad_pages = self.bad_pages.locked();
         let start = usize::try_from(position).map_err(io::Error::other)?;
         let pages = start / PAGE_BYTES..(start + buffer.len()).div_ceil(PAGE_BYTES);
         if bad_pages.range(pages.clone()).next().is_none() {

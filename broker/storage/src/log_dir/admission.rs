@@ -6,9 +6,10 @@ use std::sync::atomic::Ordering;
 use super::error::DirRefusal;
 use super::last_stop::distrust_page_cache;
 use super::open::LogDir;
-use super::state::{DirState, FULL, MARKED, OFFLINE, lock};
+use super::state::{DirState, FULL, MARKED, OFFLINE};
 use crate::defects::{self, Defect};
 use crate::fs::Space;
+use crate::locks::MutexExt;
 
 impl LogDir {
     pub fn state(&self) -> DirState {
@@ -133,14 +134,14 @@ impl LogDir {
     /// The size and free space of the disk at the last [check](Self::check_space); `None` if that failed. Never waits for the
     /// disk.
     pub fn last_space(&self) -> Option<Space> {
-        *lock(&self.last_space)
+        *self.last_space.locked()
     }
 
     /// Checks the free space and updates the state. Call this every few seconds. Returns the free bytes, or `None` if
     /// the check failed, which takes the directory offline.
     pub fn check_space(&self) -> Option<u64> {
         let space = self.fs.space(&self.path);
-        *lock(&self.last_space) = space.as_ref().ok().copied();
+        *self.last_space.locked() = space.as_ref().ok().copied();
         let free = match space {
             Ok(space) => space.free,
             Err(error) => {

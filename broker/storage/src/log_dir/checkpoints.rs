@@ -9,7 +9,8 @@ use super::clean_mark::{CLEAN_FILE, CLEAN_FORMAT};
 use super::error::DirRefusal;
 use super::open::LogDir;
 use super::points::{LoweredPoints, RecoveryMark, SegmentAppend};
-use super::state::{DirState, MARKED, OFFLINE, lock};
+use super::state::{DirState, MARKED, OFFLINE};
+use crate::locks::MutexExt;
 use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat};
 
 impl LogDir {
@@ -136,7 +137,7 @@ impl LogDir {
     }
 
     pub(super) fn remove_clean_mark(&self) -> Result<(), DirRefusal> {
-        let _held = lock(&self.mark);
+        let _held = self.mark.locked();
         if self.gate.closed() & MARKED == 0 {
             return Ok(());
         }
@@ -158,7 +159,7 @@ impl LogDir {
         if self.gate.closed() & OFFLINE != 0 {
             return Ok(());
         }
-        let _held = lock(&self.mark);
+        let _held = self.mark.locked();
         self.write_checkpoint(
             &self.path.join(CLEAN_FILE),
             &CLEAN_FORMAT,

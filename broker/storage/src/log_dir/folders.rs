@@ -8,8 +8,8 @@ use thalweg_protocol::TopicPartition;
 
 use super::error::{DirRefusal, FolderError};
 use super::open::{LogDir, is_known};
-use super::state::lock;
 use crate::defects::{self, Defect};
+use crate::locks::MutexExt;
 use crate::state::{FolderName, FolderState, METADATA_FILE, PartitionMetadata, checkpoint};
 
 /// The content of a log directory.
@@ -112,7 +112,7 @@ impl LogDir {
     /// all.
     fn sync_names(&self) -> io::Result<()> {
         self.folder_names.changed();
-        let _one_at_a_time = lock(&self.syncing_folder_names);
+        let _one_at_a_time = self.syncing_folder_names.locked();
         if self.is_offline() {
             // Another sync failed, and a failed sync is never retried.
             return Err(io::Error::other("the log directory is offline"));

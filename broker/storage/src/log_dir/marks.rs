@@ -13,7 +13,7 @@ use super::error::OpenDirError;
 use super::identity::Properties;
 use super::last_stop::trust_page_cache;
 use super::open::LogDir;
-use super::state::lock;
+use crate::locks::MutexExt;
 
 /// The maximum number of marks, left by starts that got no response to their registration.
 const MARKS_MAX: usize = 64;
@@ -21,7 +21,7 @@ const MARKS_MAX: usize = 64;
 impl LogDir {
     /// The marks, oldest first.
     pub fn marks(&self) -> Vec<u64> {
-        lock(&self.properties).marks.clone()
+        self.properties.locked().marks.clone()
     }
 
     /// Stores the random number `mark` durably, before each registration. Returns the mark to register with. If there
@@ -52,7 +52,7 @@ impl LogDir {
 
     /// How often the cluster was recovered from a copy of its metadata, as far as this directory knows.
     pub fn recovery(&self) -> u32 {
-        lock(&self.properties).recovery
+        self.properties.locked().recovery
     }
 
     /// Stores the number of recoveries durably. Metadata with a smaller number is outdated.
@@ -65,7 +65,7 @@ impl LogDir {
 
     /// Another cluster whose brokers took this one for one of theirs.
     pub fn claimed_by(&self) -> Option<ClusterId> {
-        lock(&self.properties).claimed_by
+        self.properties.locked().claimed_by
     }
 
     /// Stores durably that brokers of `cluster` took this one for one of theirs.
@@ -88,7 +88,7 @@ impl LogDir {
         change: impl FnOnce(Properties) -> Properties,
     ) -> Result<(), OpenDirError> {
         let stored = {
-            let mut properties = lock(&self.properties);
+            let mut properties = self.properties.locked();
             let changed = change(properties.clone());
             let store = || changed.store(&*self.fs, &self.path);
             let mut stored = store();

@@ -15,8 +15,9 @@ use super::identity::{self, Identity, Owner, Properties};
 use super::last_stop::{LOCK_FILE, LastStop, find_last_stop, trust_page_cache};
 use super::points::{Kind, Points};
 use super::reserve::{self, Reserve};
-use super::state::{Gate, lock};
+use super::state::Gate;
 use crate::fs::{FileSystem, Space, is_full};
+use crate::locks::MutexExt;
 use crate::open_files::OpenFiles;
 use crate::segment::DeletedFiles;
 use crate::state::FolderName;
@@ -163,7 +164,7 @@ impl LogDir {
     }
 
     pub fn identity(&self) -> Identity {
-        lock(&self.properties).identity
+        self.properties.locked().identity
     }
 
     /// The directory's id in the cluster's metadata.

@@ -15,9 +15,9 @@ use std::sync::Mutex;
 
 use thalweg_protocol::{Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
 
-use super::state::lock;
 use crate::defects::{self, Defect};
 use crate::fs::FileSystem;
+use crate::locks::MutexExt;
 use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat, Damage};
 
 /// How far a log is on stable storage.
@@ -155,13 +155,13 @@ impl Points {
     }
 
     pub(super) fn get(&self, partition: TopicPartition) -> Option<i64> {
-        lock(&self.rows).values.get(&(partition, Offset::ZERO)).copied()
+        self.rows.locked().values.get(&(partition, Offset::ZERO)).copied()
     }
 
     /// The rows of one partition, with the second half of the key.
     pub(super) fn of(&self, partition: TopicPartition) -> Vec<(Offset, i64)> {
         let range = (partition, Offset::new(i64::MIN))..=(partition, Offset::new(i64::MAX));
-        lock(&self.rows).values.range(range).map(|((_, base), value)| (*base, *value)).collect()
+        self.rows.locked().values.range(range).map(|((_, base), value)| (*base, *value)).collect()
     }
 
     /// Stores the values that `collect` returns, and writes the file if that changed anything.
@@ -176,7 +176,7 @@ impl Points {
     where
         I: IntoIterator<Item = (TopicPartition, i64)>,
     {
-        let mut rows = lock(&self.rows);
+        let mut rows = self.rows.locked();
         let new =
             collect().into_iter().map(|(partition, value)| ((partition, Offset::ZERO), value));
         for (key, value) in without_known(&rows.values, new) {
@@ -192,7 +192,7 @@ impl Points {
         write: Write<'_>,
         partitions: impl IntoIterator<Item = (TopicPartition, Vec<SegmentAppend>)>,
     ) -> Result<(), CheckpointError> {
-        let mut rows = lock(&self.rows);
+        let mut rows = self.rows.locked();
         for (partition, segments) in partitions {
             let new = segments.iter().map(|it| ((partition, it.base_offset), it.last_append.get()));
             let new: BTreeMap<Key, i64> = new.collect();
@@ -216,7 +216,7 @@ impl Points {
         write: Write<'_>,
         lowered: impl IntoIterator<Item = (TopicPartition, Offset)>,
     ) -> Result<(), CheckpointError> {
-        let mut rows = lock(&self.rows);
+        let mut rows = self.rows.locked();
         for (partition, to) in lowered {
             if let Some(value) = rows.values.get_mut(&(partition, Offset::ZERO))
                 && *value > to.get()
@@ -239,12 +239,12 @@ impl Points {
             return Ok(());
         }
         // The lock was released in between, so one of several concurrent calls writes for all.
-        write.map_or(Ok(()), |write| self.write(&mut lock(&self.rows), write))
+        write.map_or(Ok(()), |write| self.write(&mut self.rows.locked(), write))
     }
 
     /// Removes the rows of a partition. Returns whether there were any.
     fn remove(&self, partition: TopicPartition) -> bool {
-        let mut rows = lock(&self.rows);
+        let mut rows = self.rows.locked();
         let known = keys(&rows.values, partition);
         for key in &known {
             rows.values.remove(key);

@@ -8,7 +8,9 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicU8, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
+
+use crate::locks::MutexExt;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirState {
@@ -71,20 +73,20 @@ impl Gate {
     pub(super) fn state(&self) -> DirState {
         match self.closed() & (FULL | OFFLINE) {
             0 => DirState::Online,
-            _ => lock(&self.state).clone(),
+            _ => self.state.locked().clone(),
         }
     }
 
     pub(super) fn subscribe(&self, subscriber: Subscriber) {
-        lock(&self.subscribers).push(subscriber);
+        self.subscribers.locked().push(subscriber);
     }
 
     /// Changes the state, unless it is offline. Notifies subscribers and returns true if the kind of state changed.
     pub(super) fn change(&self, next: &DirState) -> bool {
         // Held during the callbacks, so that subscribers get the changes in order.
-        let subscribers = lock(&self.subscribers);
+        let subscribers = self.subscribers.locked();
         {
-            let mut state = lock(&self.state);
+            let mut state = self.state.locked();
             if matches!(*state, DirState::Offline { .. }) {
                 return false;
             }
@@ -117,9 +119,4 @@ impl fmt::Debug for Gate {
             .field("state", &self.state())
             .finish_non_exhaustive()
     }
-}
-
-/// Values are never left inconsistent while locked, so a poisoned lock can be used.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,7 +9,7 @@ use thalweg_protocol::TopicPartition;
 
 use super::error::FolderError;
 use super::open::LogDir;
-use super::state::lock;
+use crate::locks::MutexExt;
 use crate::state::FolderName;
 
 impl LogDir {
@@ -41,7 +41,7 @@ impl LogDir {
             return Err(FolderError::Exists { partition, folder });
         }
         // The clean mark covers only logs that were in use. This one may be from an earlier crash.
-        lock(&self.restored_strays).insert(partition);
+        self.restored_strays.locked().insert(partition);
         self.rename_folder(&aside, &folder, "take it back")?;
         Ok(folder)
     }
@@ -66,6 +66,6 @@ impl LogDir {
 
     /// Whether the partition's folder was set aside during the last stop.
     pub(crate) fn was_restored_stray(&self, partition: TopicPartition) -> bool {
-        lock(&self.restored_strays).contains(&partition)
+        self.restored_strays.locked().contains(&partition)
     }
 }

@@ -4,10 +4,11 @@ use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use super::OpenFiles;
 use crate::fs::{File, FileSystem, Map};
+use crate::locks::MutexExt;
 
 /// The result of an attempt to close a slot.
 pub(super) enum Eviction {
@@ -65,13 +66,13 @@ impl Slot {
 
     /// Marks the slot as open with this file.
     pub(super) fn hold(self: &Arc<Self>, file: Arc<dyn File>) {
-        self.lock().file = Some(file);
+        self.state.locked().file = Some(file);
         self.enter();
     }
 
     /// The open file. Opens it if necessary.
     pub fn file(self: &Arc<Self>) -> io::Result<Arc<dyn File>> {
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         if let Some(file) = &state.file {
             self.touch();
             return Ok(Arc::clone(file));
@@ -84,7 +85,7 @@ impl Slot {
 
     /// The file if it is open. Opening it could block on the disk.
     pub fn file_if_open(&self) -> Option<Arc<dyn File>> {
-        let file = self.lock().file.as_ref().map(Arc::clone);
+        let file = self.state.locked().file.as_ref().map(Arc::clone);
         self.touch();
         file
     }
@@ -92,13 +93,13 @@ impl Slot {
     /// The open file, or else a new descriptor that is not counted in the table.
     pub fn file_uncounted(&self) -> io::Result<Arc<dyn File>> {
         // Hold the lock, so that the file is not renamed before it is open.
-        let state = self.lock();
+        let state = self.state.locked();
         state.file.as_ref().map_or_else(|| self.fs.open(&state.path), |file| Ok(Arc::clone(file)))
     }
 
     /// The map of the file. Opens and maps it if necessary.
     pub fn map(self: &Arc<Self>) -> io::Result<Arc<dyn Map>> {
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         if let Some(map) = &state.map {
             self.touch();
             return Ok(Arc::clone(map));
@@ -118,7 +119,7 @@ impl Slot {
 
     /// The maps that were made of the file and may still be in use.
     pub(crate) fn maps_made(&self) -> Vec<Weak<dyn Map>> {
-        self.lock().made.clone()
+        self.state.locked().made.clone()
     }
 
     /// Marks the slot as just used.
@@ -143,17 +144,17 @@ impl Slot {
     }
 
     pub fn is_open(&self) -> bool {
-        self.lock().file.is_some()
+        self.state.locked().file.is_some()
     }
 
     /// The file's current path.
     pub fn path(&self) -> PathBuf {
-        self.lock().path.clone()
+        self.state.locked().path.clone()
     }
 
     /// Renames the file, which stays open.
     pub fn rename(&self, to: &Path) -> io::Result<()> {
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         self.fs.rename(&state.path, to)?;
         to.clone_into(&mut state.path);
         Ok(())
@@ -161,7 +162,7 @@ impl Slot {
 
     /// Sets the size of the map from its next use on. Holders of the old map keep it.
     pub fn remap(&self, bytes: usize) {
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         self.map_bytes.store(bytes, Ordering::Relaxed);
         state.map = None;
     }
@@ -170,13 +171,13 @@ impl Slot {
     /// keep them.
     pub fn close(&self) {
         let place = {
-            let mut state = self.lock();
+            let mut state = self.state.locked();
             state.file = None;
             state.map = None;
             state.place.take()
         };
         if let Some(place) = place {
-            self.table.order().remove(&place);
+            self.table.order.locked().remove(&place);
         }
     }
 
@@ -189,14 +190,14 @@ impl Slot {
     /// Adds the open slot to the table's order, if it is not there.
     fn enter(self: &Arc<Self>) {
         self.touch();
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         if state.place.is_some() || state.file.is_none() {
             return;
         }
         let place = self.table.tick();
         state.place = Some(place);
         // Under the slot's lock, so that an open slot always has its key.
-        self.table.order().insert(place, Arc::downgrade(self));
+        self.table.order.locked().insert(place, Arc::downgrade(self));
         drop(state);
         self.table.opened.fetch_add(1, Ordering::Relaxed);
         self.table.make_room();
@@ -216,7 +217,7 @@ impl Slot {
             let new = if self.is_pinned() { self.table.tick() } else { used };
             // Each tick is returned only once, so no other slot has this key.
             state.place = Some(new);
-            self.table.order().insert(new, Arc::downgrade(self));
+            self.table.order.locked().insert(new, Arc::downgrade(self));
             return Eviction::Kept;
         }
         state.file = None;
@@ -224,15 +225,11 @@ impl Slot {
         state.place = None;
         Eviction::Closed
     }
-
-    fn lock(&self) -> MutexGuard<'_, OpenState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl fmt::Debug for Slot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let state = self.lock();
+        let state = self.state.locked();
         f.debug_struct("Slot")
             .field("path", &state.path)
             .field("open", &state.file.is_some())
@@ -245,7 +242,7 @@ impl Drop for Slot {
     fn drop(&mut self) {
         let state = self.state.get_mut().unwrap_or_else(PoisonError::into_inner);
         if let Some(place) = state.place.take() {
-            self.table.order().remove(&place);
+            self.table.order.locked().remove(&place);
         }
     }
 }

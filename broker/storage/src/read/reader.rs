@@ -8,11 +8,12 @@
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
+use crate::locks::MutexExt;
 use crate::log_dir::LogDir;
 use crate::segment::{BadRange, PartitionDir, Preallocation, Segment, Segments};
 use crate::state::{CompactionProgress, EpochEnd, EpochTable};
@@ -71,7 +72,7 @@ impl Shared {
     /// Waits until no files are being replaced, and prevents that until the guard is dropped.
     pub(crate) fn exchange(&self) -> std::sync::MutexGuard<'_, ()> {
         // Guards no value, and after a failed replacement the directory is offline, so poisoning can be ignored.
-        self.exchange.lock().unwrap_or_else(PoisonError::into_inner)
+        self.exchange.locked()
     }
 }
 

@@ -6,7 +6,6 @@
 //! Invariant: everything below the synced end is on stable storage, including the names of its files.
 
 use std::io;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 
 use thalweg_protocol::Offset;
@@ -14,6 +13,7 @@ use thalweg_protocol::Offset;
 use super::reader::LogReader;
 use crate::defects::{Defect, planted};
 use crate::fs::is_full;
+use crate::locks::MutexExt;
 use crate::state::{EPOCH_FILE, checkpoint};
 
 impl LogReader {
@@ -24,7 +24,7 @@ impl LogReader {
     pub fn sync(&self) -> io::Result<Offset> {
         let shared = &self.shared;
         // Guards no value, so poisoning can be ignored.
-        let _one_at_a_time = shared.syncing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _one_at_a_time = shared.syncing.locked();
         self.check_online()?;
         // Load the end before the list, so that the list contains every segment below this end.
         let pending = shared.ends.begin_sync();

@@ -4,13 +4,15 @@
 //! being sent to a slow consumer keeps the whole file on disk. Owns the count of these bytes for one
 //! log directory.
 
-use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Mutex, Weak};
 
 use crate::fs::Map;
+use crate::locks::MutexExt;
 
 /// The deleted files of one log directory that readers may still hold.
 #[derive(Debug, Default)]
 pub(crate) struct DeletedFiles {
+    /// Changed only by single calls of the vector, so a panic cannot leave it inconsistent.
     files: Mutex<Vec<DeletedFile>>,
 }
 
@@ -32,19 +34,14 @@ impl DeletedFiles {
     pub(crate) fn add(&self, bytes: u64, maps: Vec<Weak<dyn Map>>) {
         let file = DeletedFile { bytes, maps };
         if file.is_held() {
-            self.lock().push(file);
+            self.files.locked().push(file);
         }
     }
 
     /// The size of the files that are still held. Removes the others from the list.
     pub(crate) fn pinned_bytes(&self) -> u64 {
-        let mut files = self.lock();
+        let mut files = self.files.locked();
         files.retain(DeletedFile::is_held);
         files.iter().map(|file| file.bytes).sum()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Vec<DeletedFile>> {
-        // Changed only by single calls of the vector, so a panic cannot leave it inconsistent.
-        self.files.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -16,8 +16,9 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, TryLockError};
 
-use super::reserved::{PreparedFile, lock};
+use super::reserved::PreparedFile;
 use super::segment::Segment;
+use crate::locks::MutexExt;
 
 /// The next segment's file until its base offset is known. A restart removes every `.tmp` file.
 pub(crate) const NEXT_SEGMENT_FILE: &str = "next-segment.tmp";
@@ -56,7 +57,7 @@ enum Next {
 impl Preallocation {
     /// Adds a request to the pending one, or replaces it if that concerns an older segment.
     pub(crate) fn add_request(&self, request: PreparationRequest) {
-        let mut before = lock(&self.request);
+        let mut before = self.request.locked();
         let same = before.take().filter(|before| Arc::ptr_eq(&before.segment, &request.segment));
         *before = Some(match same {
             Some(before) => PreparationRequest {
@@ -70,7 +71,7 @@ impl Preallocation {
 
     /// Takes the pending request.
     pub(crate) fn take_request(&self) -> Option<PreparationRequest> {
-        lock(&self.request).take()
+        self.request.locked().take()
     }
 
     /// Runs `create` unless the next file exists already or the log is closed.
@@ -78,7 +79,7 @@ impl Preallocation {
         &self,
         create: impl FnOnce() -> io::Result<Option<PreparedFile>>,
     ) -> io::Result<()> {
-        let mut next = lock(&self.next);
+        let mut next = self.next.locked();
         if matches!(*next, Next::Missing)
             && let Some(prepared) = create()?
         {
@@ -105,8 +106,8 @@ impl Preallocation {
 
     /// Drops all requests and removes the prepared file.
     pub(crate) fn close(&self, remove: impl FnOnce(&Path)) {
-        *lock(&self.request) = None;
-        if let Next::Ready(prepared) = std::mem::replace(&mut *lock(&self.next), Next::Closed) {
+        *self.request.locked() = None;
+        if let Next::Ready(prepared) = std::mem::replace(&mut *self.next.locked(), Next::Closed) {
             prepared.slot.close();
             remove(&prepared.slot.path());
         }

@@ -1,8 +1,10 @@
 //! The damaged ranges of a segment.
 
-use std::sync::{PoisonError, RwLock};
+use std::sync::RwLock;
 
 use thalweg_protocol::Offset;
+
+use crate::locks::RwLockExt;
 
 /// A range of offsets that cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,12 +35,12 @@ struct Ranges {
 impl Quarantine {
     /// The first offset at or above `from` at which a damaged range begins.
     pub(crate) fn next_from(&self, from: Offset) -> Option<Offset> {
-        let bad = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let bad = self.0.read_locked();
         bad.all.iter().map(|range| range.from).filter(|bad| *bad >= from).min()
     }
 
     pub(super) fn add(&self, range: BadRange) {
-        let mut bad = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut bad = self.0.write_locked();
         if !bad.all.contains(&range) {
             bad.all.push(range);
         }
@@ -46,12 +48,12 @@ impl Quarantine {
 
     /// Allocates only if there is damage.
     pub(crate) fn all(&self) -> Vec<BadRange> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).all.clone()
+        self.0.read_locked().all.clone()
     }
 
     /// The ranges that were added since the last call.
     pub(crate) fn take_unreported(&self) -> Vec<BadRange> {
-        let mut bad = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut bad = self.0.write_locked();
         let count = bad.all.len();
         let reported = std::mem::replace(&mut bad.reported, count);
         bad.all.iter().skip(reported).copied().collect()

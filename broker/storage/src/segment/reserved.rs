@@ -2,8 +2,9 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
+use crate::locks::MutexExt;
 use crate::open_files::Slot;
 
 /// Blocks reserved with the first write to a segment. Small, so that thousands of quiet partitions use almost no disk
@@ -35,7 +36,7 @@ impl ReservedBlocks {
         end: u64,
         reserve: impl FnOnce() -> io::Result<()>,
     ) -> io::Result<()> {
-        let closed = lock(&self.closed);
+        let closed = self.closed.locked();
         if *closed || self.end() >= end {
             return Ok(());
         }
@@ -50,14 +51,14 @@ impl ReservedBlocks {
         end: u64,
         truncate: impl FnOnce() -> io::Result<()>,
     ) -> io::Result<()> {
-        let _held = lock(&self.closed);
+        let _held = self.closed.locked();
         self.end.store(end, Ordering::Release);
         truncate()
     }
 
     /// Prevents all further reservations.
     pub(crate) fn close(&self) {
-        *lock(&self.closed) = true;
+        *self.closed.locked() = true;
     }
 }
 
@@ -67,9 +68,4 @@ pub(crate) struct PreparedFile {
     pub(crate) slot: Arc<Slot>,
     /// The byte up to which blocks are reserved.
     pub(crate) reserved: u64,
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Each value is changed in one step, so a panic cannot leave it inconsistent.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

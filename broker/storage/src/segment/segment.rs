@@ -15,7 +15,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use bytes::Bytes;
 use thalweg_protocol::{Offset, TimestampMs};
@@ -27,6 +27,7 @@ use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
 use crate::fs::{File, FileSystem, Map};
 use crate::index::{OffsetEntry, Sparse, TimeEntry};
+use crate::locks::RwLockExt;
 use crate::open_files::{OpenFiles, Slot};
 use crate::state::{FileKind, FileName};
 
@@ -352,19 +353,19 @@ impl Segment {
     }
 
     pub(crate) fn offsets(&self) -> RwLockReadGuard<'_, Sparse<OffsetEntry>> {
-        self.offsets.read().unwrap_or_else(PoisonError::into_inner)
+        self.offsets.read_locked()
     }
 
     pub(crate) fn offsets_mut(&self) -> RwLockWriteGuard<'_, Sparse<OffsetEntry>> {
-        self.offsets.write().unwrap_or_else(PoisonError::into_inner)
+        self.offsets.write_locked()
     }
 
     pub(crate) fn times(&self) -> RwLockReadGuard<'_, Sparse<TimeEntry>> {
-        self.times.read().unwrap_or_else(PoisonError::into_inner)
+        self.times.read_locked()
     }
 
     pub(crate) fn times_mut(&self) -> RwLockWriteGuard<'_, Sparse<TimeEntry>> {
-        self.times.write().unwrap_or_else(PoisonError::into_inner)
+        self.times.write_locked()
     }
 
     /// Whether the time index and [`newest`](Self::newest) are complete.

@@ -1,10 +1,11 @@
 //! The time until a new group is stable if all its members join at the same time.
 
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use futures_util::future::try_join_all;
 use thalweg_client::{GroupEvent, GroupState};
+use thalweg_storage::MutexExt;
 use tokio::task::JoinHandle;
 
 use super::super::figure::Figure;
@@ -25,7 +26,7 @@ struct Owned(Arc<Mutex<Vec<usize>>>);
 
 impl Owned {
     fn apply(&self, member: usize, event: &GroupEvent) {
-        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = self.0.locked();
         let Some(owned) = all.get_mut(member) else { return };
         match event {
             GroupEvent::Assigned { partitions } => *owned += partitions.len(),
@@ -37,7 +38,7 @@ impl Owned {
     }
 
     fn is_balanced(&self) -> bool {
-        let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let all = self.0.locked();
         all.iter().all(|owned| *owned == PARTITIONS_PER_MEMBER)
     }
 }

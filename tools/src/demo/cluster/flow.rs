@@ -1,11 +1,12 @@
 //! Publishes events at a steady rate until the end, and records when each was acknowledged.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Delivered, PartitionIndex, Producer};
+use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -56,19 +57,19 @@ impl Flow {
 
     /// The numbers of events sent and acknowledged.
     pub(super) fn counts(&self) -> (u64, u64) {
-        let seen = lock(&self.seen);
+        let seen = self.seen.locked();
         (seen.sent, seen.acknowledged.len() as u64)
     }
 
     /// The number of acknowledged events in these partitions.
     pub(super) fn busiest(&self, among: &[PartitionIndex]) -> usize {
-        let seen = lock(&self.seen);
+        let seen = self.seen.locked();
         seen.acknowledged.iter().filter(|one| among.contains(&one.stored.partition)).count()
     }
 
     /// The number of events acknowledged in these partitions since `from`, and the longest time without an acknowledgement.
     pub(super) fn since(&self, from: Duration, partitions: &[PartitionIndex]) -> (usize, Duration) {
-        let seen = lock(&self.seen);
+        let seen = self.seen.locked();
         let after = seen.acknowledged.partition_point(|one| one.at < from);
         let later = seen.acknowledged.get(after..).unwrap_or_default();
         let theirs = later.iter().filter(|one| partitions.contains(&one.stored.partition));
@@ -90,7 +91,7 @@ impl Flow {
         self.stop.send_replace(true);
         let ended = timeout(LAST_MAX, &mut self.task).await;
         self.task.abort();
-        let seen = std::mem::take(&mut *lock(&self.seen));
+        let seen = std::mem::take(&mut *self.seen.locked());
         let problem = match ended {
             Ok(Ok(published)) => published.err().map(Failure::into_text),
             Ok(Err(error)) => Some(format!("the publishing has ended: {error}")),
@@ -101,10 +102,6 @@ impl Flow {
         };
         (seen.acknowledged.into_iter().map(|one| (one.event, one.stored)).collect(), problem)
     }
-}
-
-fn lock(seen: &Mutex<Seen>) -> MutexGuard<'_, Seen> {
-    seen.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 async fn publish(
@@ -129,12 +126,12 @@ async fn publish(
                 let next = event_ids.next().and_then(|event_id| Some((event_id, events.get(event_id.index)?)));
                 let Some((event_id, event)) = next else { continue };
                 let receipt = send(&producer, event_id, event, started).await?;
-                lock(&seen).sent += 1;
+                seen.locked().sent += 1;
                 receipts.push(async move { (event_id, receipt.await) });
             }
             Some((event, result)) = receipts.next() => {
                 let acknowledged = Acknowledged { at: started.elapsed(), event, stored: result? };
-                lock(&seen).acknowledged.push(acknowledged);
+                seen.locked().acknowledged.push(acknowledged);
             }
         }
     }

@@ -1,10 +1,11 @@
 //! The live view on a terminal: leaders, in-sync replicas, and the rate of events.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_client::DescribedTopic;
+use thalweg_storage::MutexExt;
 
 use super::flow::Flow;
 use super::nodes::BROKERS;
@@ -35,13 +36,13 @@ impl View {
             leaders.iter().map(|(broker, count)| format!("{broker}:{count}")).collect();
         let in_sync = topic.partitions.iter().map(|it| it.isr.len()).min().unwrap_or(0);
         let text = format!("leaders {}   in sync {in_sync}/{BROKERS}", leaders.join(" "));
-        *self.cluster.lock().unwrap_or_else(PoisonError::into_inner) = text;
+        *self.cluster.locked() = text;
     }
 
     /// Redraws the line with the current counts.
     pub(super) fn flow(&self, flow: &Flow) {
         let (sent, acknowledged) = flow.counts();
-        let cluster = self.cluster.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let cluster = self.cluster.locked().clone();
         let rate = values::rate(acknowledged, flow.now());
         let (waiting, acknowledged) = (grouped(sent - acknowledged), grouped(acknowledged));
         self.bar.set_message(format!(

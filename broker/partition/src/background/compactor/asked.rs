@@ -1,12 +1,12 @@
 //! Requested compactions, and the state of each compacted log. The compactor's thread shares them with its callers.
 
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
 use thalweg_protocol::TopicPartition;
-use thalweg_storage::CompactionError;
+use thalweg_storage::{CompactionError, MutexExt};
 
 /// Maximum number of times that a requested run is started. A log from which records are deleted again and again would
 /// otherwise interrupt each run and delay all other logs.
@@ -56,7 +56,8 @@ pub struct CompactorHandle {
 
 #[derive(Debug, Default)]
 pub(super) struct Shared {
-    state: Mutex<State>,
+    /// Each change is a single step, so a panic elsewhere leaves a consistent state.
+    pub(super) state: Mutex<State>,
     pub(super) changed: Condvar,
 }
 
@@ -71,7 +72,7 @@ pub(super) struct State {
 impl CompactorHandle {
     /// Requests a run for a partition in the table.
     pub fn ask(&self, at: TopicPartition) {
-        let mut state = self.shared.state();
+        let mut state = self.shared.state.locked();
         state.asked.insert(at);
         state.logs.entry(at).or_default().is_asked = true;
         drop(state);
@@ -80,26 +81,21 @@ impl CompactorHandle {
 
     /// The state of a partition's log.
     pub fn standing(&self, at: TopicPartition) -> Standing {
-        self.shared.state().logs.get(&at).cloned().unwrap_or_default()
+        self.shared.state.locked().logs.get(&at).cloned().unwrap_or_default()
     }
 }
 
 impl Shared {
-    pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        // Each change is a single step, so a panic elsewhere leaves a consistent state.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Waits up to `duration` for a stop, with `or_asked` also for a request. Returns false after a stop.
     pub(super) fn wait(&self, duration: Duration, or_asked: bool) -> bool {
         let quiet = |state: &mut State| !(state.stopped || (or_asked && !state.asked.is_empty()));
-        let waited = self.changed.wait_timeout_while(self.state(), duration, quiet);
+        let waited = self.changed.wait_timeout_while(self.state.locked(), duration, quiet);
         let (state, _) = waited.unwrap_or_else(PoisonError::into_inner);
         !state.stopped
     }
 
     pub(super) fn next_asked(&self) -> Option<TopicPartition> {
-        let mut state = self.state();
+        let mut state = self.state.locked();
         if state.stopped { None } else { state.asked.pop_first() }
     }
 }

@@ -1,13 +1,13 @@
 //! One lane of a flusher: the logs that wait for a sync, and the progress of the current round.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::TopicPartition;
-use thalweg_storage::{Flush, FlushLimits, GroupCommit};
+use thalweg_storage::{Flush, FlushLimits, GroupCommit, MutexExt};
 
 use crate::disk::sync_target::SyncTarget;
 
@@ -19,7 +19,8 @@ const RECENT_AGE_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Debug)]
 pub(super) struct Lane {
-    state: Mutex<State>,
+    /// Each call changes the pure value as a whole, so a panic elsewhere leaves a consistent state.
+    pub(super) state: Mutex<State>,
     /// Wakes the lane's thread, if it has one.
     pub(super) wake: Condvar,
 }
@@ -55,7 +56,7 @@ impl Lane {
 
     /// Waits for the next round. `None` when the flusher is stopping and everything is synced.
     pub(super) fn next_round(&self, clock: &dyn Clock) -> Option<Vec<Arc<dyn SyncTarget>>> {
-        let mut state = self.lock();
+        let mut state = self.state.locked();
         loop {
             let now = clock.now();
             let round = state.begin(now);
@@ -73,11 +74,6 @@ impl Lane {
                 None => self.wake.wait(state).unwrap_or_else(PoisonError::into_inner),
             };
         }
-    }
-
-    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
-        // Each call changes the pure value as a whole, so a panic elsewhere leaves a consistent state.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::Offset;
-use thalweg_storage::LogDir;
+use thalweg_storage::{LogDir, MutexExt};
 
 use super::{Flusher, LaneOf, Shared, sync_one};
 use crate::disk::sync_target::SyncTarget;
@@ -53,7 +53,7 @@ impl SteppedFlusher {
         let now = self.shared.clock.now();
         let lanes = [Shared::urgent as LaneOf, Shared::background];
         let due = lanes.into_iter().flat_map(|lane| {
-            let round = lane(&self.shared).lock().begin(now);
+            let round = lane(&self.shared).state.locked().begin(now);
             round.into_iter().map(move |partition| DueSync { partition, lane })
         });
         due.collect()
@@ -62,7 +62,7 @@ impl SteppedFlusher {
     /// When the next round can begin; `None` while one runs, or if everything is synced.
     pub fn next_due(&self) -> Option<Monotonic> {
         let lanes = self.shared.lanes().into_iter();
-        lanes.filter_map(|lane| lane.lock().commit.next_due()).min().map(Monotonic::new)
+        lanes.filter_map(|lane| lane.state.locked().commit.next_due()).min().map(Monotonic::new)
     }
 
     /// Syncs one log and publishes its end, or the failure.

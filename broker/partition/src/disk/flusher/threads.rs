@@ -7,7 +7,7 @@ use std::thread::JoinHandle;
 
 use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Tasks, parallel_for_each};
-use thalweg_storage::LogDir;
+use thalweg_storage::{LogDir, MutexExt};
 
 use super::{Flusher, LaneOf, Shared, sync_one};
 
@@ -66,7 +66,7 @@ impl Worker {
     /// Syncs all unsynced bytes, then ends the threads.
     pub fn stop(self) {
         for lane in self.flusher.shared.lanes() {
-            lane.lock().stopping = true;
+            lane.state.locked().stopping = true;
             lane.wake.notify_all();
         }
         for thread in self.threads {

@@ -3,11 +3,12 @@
 use std::io;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::crash::Crash;
 use super::state::{Node, State, down, error};
 use super::stats::SimStats;
+use crate::locks::MutexExt;
 
 /// A disk in memory. Clones refer to the same disk. Paths start at its root.
 #[derive(Clone, Debug)]
@@ -183,7 +184,7 @@ impl SimDisk {
 
     /// A test that panicked with the lock has already reported its failure.
     pub(super) fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.locked()
     }
 
     /// The state; fails while the disk is down.

@@ -7,10 +7,10 @@ use fastrand::Rng;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{DirState, SyncResult, Urgency};
+use thalweg_storage::{DirState, MutexExt, SyncResult, Urgency};
 
 use super::part::{Attempt, Part};
-use super::world::{World, lock};
+use super::world::World;
 use crate::lives::{Life, Verdict, ensure, recovery_mark};
 
 /// The next segment's file, until a roll renames it.
@@ -65,7 +65,7 @@ impl World {
         if self.dir().state() != DirState::Online {
             return Ok(());
         }
-        let repeated = lock(&self.parts[at]).repeat(&mut self.machine.rng, self.machine.now);
+        let repeated = self.parts[at].locked().repeat(&mut self.machine.rng, self.machine.now);
         if self.is_stopped() {
             return Ok(());
         }
@@ -76,7 +76,7 @@ impl World {
     pub(crate) fn skip_sequences(&mut self) -> Verdict {
         let at = self.pick();
         let part = Arc::clone(&self.parts[at]);
-        let mut part = lock(&part);
+        let mut part = part.locked();
         self.machine.seen.gaps_refused += 1;
         part.skip_sequences(&mut self.machine.rng, self.machine.now)
     }
@@ -85,7 +85,7 @@ impl World {
         let at = self.pick();
         let fences = self.machine.rng.bool();
         let part = Arc::clone(&self.parts[at]);
-        let mut part = lock(&part);
+        let mut part = part.locked();
         part.leader_epoch += 1;
         if fences {
             part.fence_writer(&mut self.machine.rng);
@@ -112,7 +112,7 @@ impl World {
                 synced = reader.sync();
             }
             self.machine.disk.clear_hook();
-            for attempt in std::mem::take(&mut *lock(&attempts)) {
+            for attempt in std::mem::take(&mut *attempts.locked()) {
                 self.machine.seen.appended_during_sync += 1;
                 self.noted(at, attempt?)?;
             }
@@ -143,8 +143,8 @@ impl World {
         let (disk, outcome) = (self.machine.disk.clone(), Arc::clone(&attempts));
         self.machine.disk.during_sync(move || {
             disk.clear_hook();
-            let attempt = append_to(&part, &mut lock(&rng), now);
-            lock(&outcome).push(attempt);
+            let attempt = append_to(&part, &mut rng.locked(), now);
+            outcome.locked().push(attempt);
         });
         attempts
     }
@@ -174,7 +174,7 @@ impl World {
 
     pub(crate) fn truncate(&mut self) -> Verdict {
         let at = self.pick();
-        let mut part = lock(&self.parts[at]);
+        let mut part = self.parts[at].locked();
         let start = part.log().log_start().get();
         let places = part.history.boundaries(start);
         // Mostly near the end, as for a follower.
@@ -201,7 +201,7 @@ impl World {
     /// Drops a log and starts over, mostly above its end, like a replica that was away for long.
     pub(crate) fn start_over(&mut self) -> Verdict {
         let at = self.pick();
-        let mut part = lock(&self.parts[at]);
+        let mut part = self.parts[at].locked();
         let (start, end) = (part.log().log_start().get(), part.log().log_end().get());
         let to = self.machine.rng.i64(start..end + 20);
         part.history.open_reset = Some(to);
@@ -313,5 +313,5 @@ impl World {
 }
 
 fn append_to(part: &Mutex<Part>, rng: &mut Rng, now: i64) -> Verdict<Attempt> {
-    lock(part).append(rng, now)
+    part.locked().append(rng, now)
 }

@@ -4,12 +4,14 @@
 
 use std::fmt::Display;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, Survivors};
-use thalweg_storage::{DirState, FlushLimits, GroupCommit, LastStop, Log, LogDir, LogOptions};
+use thalweg_storage::{
+    DirState, FlushLimits, GroupCommit, LastStop, Log, LogDir, LogOptions, MutexExt,
+};
 
 use super::part::Part;
 use super::seen::Seen;
@@ -50,7 +52,7 @@ impl World {
     }
 
     pub(crate) fn part(&self, at: usize) -> MutexGuard<'_, Part> {
-        lock(&self.parts[at])
+        self.parts[at].locked()
     }
 
     /// On a full disk, after the reserve was used up, the operation may also fail, but must not change anything.
@@ -76,7 +78,7 @@ impl World {
     }
 
     fn open(&mut self, dir: &Arc<LogDir>, at: usize) -> Verdict<bool> {
-        let mut part = lock(&self.parts[at]);
+        let mut part = self.parts[at].locked();
         if self.machine.traces {
             let files = self.machine.disk.list(&dir.folder(part.id)).unwrap_or_default();
             let bytes =
@@ -115,7 +117,7 @@ impl World {
     /// Restarts after one bit of a log was flipped below its recovery point.
     pub(crate) fn restart_damaged(&mut self, at: usize) -> Verdict {
         self.is_damaged = true;
-        lock(&self.parts[at]).is_damaged = true;
+        self.parts[at].locked().is_damaged = true;
         self.crash(Crash::seeded(1).leaving(Survivors::Everything))
     }
 
@@ -172,7 +174,7 @@ impl Life for World {
             return;
         }
         let stand = |part: &Arc<Mutex<Part>>| {
-            let part = lock(part);
+            let part = part.locked();
             let (synced, start) = (part.history.synced, part.history.start);
             let ends = part.log.as_ref().map(|log| (log.log_start().get(), log.log_end().get()));
             format!("log {ends:?}, answered {start} to {synced}")
@@ -279,8 +281,4 @@ impl Life for World {
             self.last_stop = Stop::Killed;
         }
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
