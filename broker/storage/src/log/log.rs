@@ -75,10 +75,6 @@ impl Log {
         self.shared.ends.log_end()
     }
 
-    pub const fn options(&self) -> &LogOptions {
-        &self.options
-    }
-
     /// Replaces the settings, effective with the next append.
     pub fn set_options(&mut self, options: LogOptions) {
         self.options = options;

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
-use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 use crate::locks::MutexExt;
 use crate::log_dir::LogDir;
@@ -115,11 +115,6 @@ impl LogReader {
     /// The offset after the last record that is on stable storage.
     pub fn synced_end(&self) -> Offset {
         self.shared.ends.synced_end()
-    }
-
-    /// The time of the last append, by the broker's clock; [`TimestampMs::NONE`] if unknown.
-    pub fn last_append(&self) -> TimestampMs {
-        TimestampMs::new(self.shared.last_append.load(Ordering::Acquire))
     }
 
     /// The size of all batches in the segments.

@@ -34,12 +34,6 @@ impl Crash {
         Self { survivors, ..self }
     }
 
-    /// Sets the unit to 512 B.
-    #[must_use]
-    pub const fn by_sectors(self) -> Self {
-        Self { unit_bytes: Some(SECTOR_BYTES), ..self }
-    }
-
     /// Sets the unit to 4 KiB.
     #[must_use]
     pub const fn by_pages(self) -> Self {
