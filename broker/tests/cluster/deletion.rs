@@ -2,11 +2,9 @@
 
 use std::time::Duration;
 
-use thalweg_client::{
-    Client, DescribedPartition, NewTopic, Offset, Producer, Record, SendError, StartAt,
-};
+use thalweg_client::{Client, DescribedPartition, NewTopic, Offset, Producer, Record, SendError};
 
-use crate::support::{Cluster, number, partition_until, within};
+use crate::support::{Cluster, number, partition_until, read_values, within};
 
 async fn create(client: &Client, topic: NewTopic) {
     within(client.admin().create_topic(topic.partitions(1))).await.unwrap();
@@ -15,17 +13,6 @@ async fn create(client: &Client, topic: NewTopic) {
 async fn publish(producer: &Producer, value: &str) -> Result<(), SendError> {
     let record = Record::to("events").partition(0).value(value);
     within(producer.send(record).await.unwrap()).await.map(drop)
-}
-
-async fn read_all(client: &Client, count: usize) -> Vec<String> {
-    let consumer = client.consumer().topic("events", StartAt::Earliest).build();
-    let mut consumer = within(consumer).await.unwrap();
-    let mut values = Vec::new();
-    while values.len() < count {
-        let record = within(consumer.next()).await.unwrap().unwrap();
-        values.push(String::from_utf8(record.value.unwrap().to_vec()).unwrap());
-    }
-    values
 }
 
 #[tokio::test]
@@ -44,7 +31,7 @@ async fn deleted_records_stay_deleted_after_failover() {
     cluster.abandon_broker(number(before.leader));
     let elected = |it: &DescribedPartition| it.leader.get() > 0 && it.leader != before.leader;
     partition_until(&client, "events", "another leader", elected).await;
-    assert_eq!(read_all(&client, 1).await, ["c"]);
+    assert_eq!(read_values(&client, "events", 1).await, ["c"]);
 }
 
 #[tokio::test]
@@ -68,5 +55,5 @@ async fn produce_needs_the_minimum_isr() {
     partition_until(&client, "events", "both replicas in sync again", in_sync(2)).await;
     let patient = client.producer().build().await.unwrap();
     publish(&patient, "after").await.unwrap();
-    assert_eq!(read_all(&client, 2).await, ["before", "after"]);
+    assert_eq!(read_values(&client, "events", 2).await, ["before", "after"]);
 }

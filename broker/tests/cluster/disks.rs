@@ -9,18 +9,9 @@ use thalweg_client::{
 use thalweg_harness::{Gate, copy_folder, until_async};
 use thalweg_storage::fs::sim::SimDisk;
 
-use crate::support::{Cluster, number, partition_until, topic_on, within};
-
-async fn publish(client: &Client, topic: &str, value: &str) {
-    let producer = client.producer().build().await.unwrap();
-    within(producer.send(Record::to(topic).value(value)).await.unwrap()).await.unwrap();
-}
-
-async fn first_value(client: &Client, topic: &str) -> Vec<u8> {
-    let consumer = client.consumer().topic(topic, StartAt::Earliest).build();
-    let record = within(within(consumer).await.unwrap().next()).await.unwrap().unwrap();
-    record.value.unwrap().to_vec()
-}
+use crate::support::{
+    Cluster, number, partition_until, publish_value, read_values, topic_on, within,
+};
 
 /// Waits until the cluster reports this state for a broker.
 async fn state_until(client: &Client, broker: u16, expected: &str) {
@@ -36,14 +27,14 @@ async fn older_copy_of_a_disk_leads_only_when_accepted() {
     let mut cluster = Cluster::start(2);
     let client = cluster.client_of(1);
     let topic = topic_on(&client, &[2], &[]).await;
-    publish(&client, &topic, "first").await;
+    publish_value(&client, &topic, "first").await;
     let folder = cluster.config(2).data_dirs[0].clone();
     let backup = folder.with_extension("backup");
 
     assert!(cluster.stop_broker(2));
     copy_folder(&folder, &backup);
     cluster.start_broker(2);
-    publish(&client, &topic, "second").await;
+    publish_value(&client, &topic, "second").await;
     assert!(cluster.stop_broker(2));
     std::fs::remove_dir_all(&folder).unwrap();
     copy_folder(&backup, &folder);
@@ -55,7 +46,7 @@ async fn older_copy_of_a_disk_leads_only_when_accepted() {
     let accept = LeaderChoice::Unclean(BrokerId::new(2));
     within(client.admin().elect_leader(&topic, 0, accept)).await.unwrap();
     state_until(&client, 2, "online").await;
-    assert_eq!(first_value(&client, &topic).await, b"first");
+    assert_eq!(read_values(&client, &topic, 1).await, ["first"]);
 }
 
 /// Kills the last in-sync replica and an eligible one.
@@ -63,7 +54,7 @@ async fn last_in_sync_replica_killed(cluster: &mut Cluster) -> (Client, String) 
     let client = cluster.client_of(1);
     let configs = [("durability", "replicated"), ("min.insync.replicas", "2")];
     let topic = topic_on(&client, &[2, 3], &configs).await;
-    publish(&client, &topic, "kept").await;
+    publish_value(&client, &topic, "kept").await;
     cluster.abandon_broker(3);
     let is_last = |it: &DescribedPartition| it.isr.len() == 1 && it.eligible.len() == 1;
     partition_until(&client, &topic, "in sync on one", is_last).await;
@@ -79,7 +70,7 @@ async fn killed_broker_keeps_its_replicas() {
     cluster.start_broker(2);
     partition_until(&client, &topic, "led again", |it| it.leader.get() == 2).await;
     cluster.start_broker(3);
-    assert_eq!(first_value(&client, &topic).await, b"kept");
+    assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
 }
 
 #[tokio::test]
@@ -95,7 +86,7 @@ async fn power_cut_moves_leadership_to_others() {
     // Broker 3 leads only until the preferred leader has caught up. The order of the ISR shows which one was elected.
     let both = partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
     assert_eq!(both.isr, [3, 2].map(BrokerId::new));
-    assert_eq!(first_value(&client, &topic).await, b"kept");
+    assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
 }
 
 #[tokio::test]
@@ -104,7 +95,7 @@ async fn blank_disk_counts_only_once_it_has_the_records() {
     let client = cluster.client_of(1);
     let topic = topic_on(&client, &[2, 3], &[]).await;
     partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
-    publish(&client, &topic, "kept").await;
+    publish_value(&client, &topic, "kept").await;
     cluster.abandon_broker(2);
     partition_until(&client, &topic, "in sync on the other", |it| it.isr.len() == 1).await;
     assert!(cluster.stop_broker(3));
@@ -129,7 +120,7 @@ async fn blank_disk_counts_only_once_it_has_the_records() {
     until_async("the broker is ready", async || cluster.get(2, "/readyz").await.0 == 200).await;
     assert!(cluster.stop_broker(3));
     partition_until(&client, &topic, "led by the new disk", |it| it.leader.get() == 2).await;
-    assert_eq!(first_value(&client, &topic).await, b"kept");
+    assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
 }
 
 /// The folder of the topic's only partition.
@@ -157,7 +148,7 @@ async fn lost_log_counts_only_after_a_rebuild() {
     let client = cluster.client_of(1);
     let topic = topic_on(&client, &[2, 3], &[]).await;
     partition_until(&client, &topic, "in sync on both", |it| it.isr.len() == 2).await;
-    publish(&client, &topic, "kept").await;
+    publish_value(&client, &topic, "kept").await;
     for loses_folder in [true, false] {
         assert!(cluster.stop_broker(2));
         let folder = folder_of(&cluster.config(2).data_dirs[0], &topic);
@@ -192,7 +183,7 @@ async fn lost_log_counts_only_after_a_rebuild() {
     }
     assert!(cluster.stop_broker(3));
     partition_until(&client, &topic, "led by the new log", |it| it.leader.get() == 2).await;
-    assert_eq!(first_value(&client, &topic).await, b"kept");
+    assert_eq!(read_values(&client, &topic, 1).await, ["kept"]);
 }
 
 /// Only `groups.skip_damage` gives up offsets of groups that no other broker has.
@@ -262,13 +253,13 @@ async fn others_lead_while_a_disk_blocks_writes() {
     });
     let client = cluster.client_of(1);
     let topic = topic_on(&client, &[2, 3], &[("min.insync.replicas", "1")]).await;
-    publish(&client, &topic, "before").await;
+    publish_value(&client, &topic, "before").await;
     let in_sync = |it: &DescribedPartition| it.isr.len() == 2;
     let leader = partition_until(&client, &topic, "in sync on both", in_sync).await.leader;
 
     let gate = Gate::before_writes(&disks[usize::from(number(leader) - 2)]);
     gate.close();
-    publish(&client, &topic, "during").await;
+    publish_value(&client, &topic, "during").await;
     let is_alone = |it: &DescribedPartition| it.leader != leader && it.isr == [it.leader];
     partition_until(&client, &topic, "led by the other", is_alone).await;
     drop(gate);
@@ -277,7 +268,7 @@ async fn others_lead_while_a_disk_blocks_writes() {
     // The former leader drops its copy of the record, which it has written late.
     let prefers = LeaderChoice::Broker(leader);
     within(client.admin().elect_leader(&topic, 0, prefers)).await.unwrap();
-    publish(&client, &topic, "after").await;
+    publish_value(&client, &topic, "after").await;
     let mut consumer =
         within(client.consumer().topic(&topic, StartAt::Earliest).build()).await.unwrap();
     for expected in ["before", "during", "after"] {

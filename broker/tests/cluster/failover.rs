@@ -1,11 +1,11 @@
 //! Leaders that stop while records are produced.
 
 use thalweg_broker::config::{Address, BrokerConfig};
-use thalweg_client::{Acks, Client, NewTopic, OffsetQuery, Producer, Record, StartAt};
+use thalweg_client::{Acks, Client, NewTopic, OffsetQuery, Producer, Record};
 use thalweg_harness::{assert_passes_with, has_defect, until, until_async};
 use thalweg_storage::defects::Defect;
 
-use crate::support::{Cluster, number, partition_until, topic_on, within};
+use crate::support::{Cluster, number, partition_until, read_values, topic_on, within};
 
 async fn create(client: &Client, topic: &str) {
     let topic = NewTopic::new(topic).partitions(1).replication_factor(3);
@@ -19,17 +19,6 @@ async fn publish(producer: &Producer, topic: &str, numbers: std::ops::Range<usiz
         let record = Record::to(topic).partition(0).value(&value);
         within(producer.send(record).await.unwrap()).await.unwrap();
     }
-}
-
-async fn read(client: &Client, topic: &str, count: usize) -> Vec<String> {
-    let consumer = client.consumer().topic(topic, StartAt::Earliest).build();
-    let mut consumer = within(consumer).await.unwrap();
-    let mut values = Vec::new();
-    while values.len() < count {
-        let record = within(consumer.next()).await.unwrap().unwrap();
-        values.push(String::from_utf8(record.value.unwrap().to_vec()).unwrap());
-    }
-    values
 }
 
 fn expected(count: usize) -> Vec<String> {
@@ -54,12 +43,12 @@ async fn nothing_is_lost_when_a_leader_stops() {
         |it: &thalweg_client::DescribedPartition| it.leader.get() > 0 && it.isr.len() == 2;
     let after = partition_until(&client, "events", "another leader", elected).await;
     assert!(after.leader != before.leader && after.leader_epoch > before.leader_epoch);
-    assert_eq!(read(&client, "events", 100).await, expected(100));
+    assert_eq!(read_values(&client, "events", 100).await, expected(100));
 
     cluster.start_broker(former);
     partition_until(&client, "events", "the stopped broker in sync again", in_sync(3)).await;
     publish(&producer, "events", 100..110).await;
-    assert_eq!(read(&client, "events", 110).await, expected(110));
+    assert_eq!(read_values(&client, "events", 110).await, expected(110));
 }
 
 #[tokio::test]
@@ -73,7 +62,7 @@ async fn nothing_is_lost_when_a_leader_crashes() {
     publish(&producer, "events", 0..50).await;
     cluster.abandon_broker(number(before.leader));
     publish(&producer, "events", 50..100).await;
-    assert_eq!(read(&client, "events", 100).await, expected(100));
+    assert_eq!(read_values(&client, "events", 100).await, expected(100));
 }
 
 /// Rolling restarts wait for `/readyz`.

@@ -1,23 +1,12 @@
 //! Brokers as one cluster: a change through any of them reaches all, and a dead broker is fenced until it returns.
 
-use thalweg_client::{Client, NewTopic, Record, StartAt};
+use thalweg_client::{Client, NewTopic};
 
-use crate::support::{Cluster, number, partition_until, within};
+use crate::support::{Cluster, number, partition_until, publish_value, read_values, within};
 
 async fn create(client: &Client, topic: &str) {
     let topic = NewTopic::new(topic).partitions(1).replication_factor(1);
     within(client.admin().create_topic(topic)).await.unwrap();
-}
-
-async fn publish(client: &Client, topic: &str, value: &str) {
-    let producer = client.producer().build().await.unwrap();
-    within(producer.send(Record::to(topic).value(value)).await.unwrap()).await.unwrap();
-}
-
-async fn first_value(client: &Client, topic: &str) -> Vec<u8> {
-    let consumer = client.consumer().topic(topic, StartAt::Earliest).build();
-    let record = within(within(consumer).await.unwrap().next()).await.unwrap().unwrap();
-    record.value.unwrap().to_vec()
 }
 
 #[tokio::test]
@@ -29,8 +18,8 @@ async fn change_through_any_broker_reaches_all() {
         for other in 1..=3 {
             partition_until(&cluster.client_of(other), &topic, "known", |_| true).await;
         }
-        publish(&cluster.client_of(creator), &topic, &topic).await;
-        assert_eq!(first_value(&cluster.client_of(4 - creator), &topic).await, topic.as_bytes());
+        publish_value(&cluster.client_of(creator), &topic, &topic).await;
+        assert_eq!(read_values(&cluster.client_of(4 - creator), &topic, 1).await, [topic.as_str()]);
     }
     // Restart the controller, which must load its metadata and accept changes again.
     assert!(cluster.stop_broker(1));
@@ -55,7 +44,7 @@ async fn dead_broker_is_fenced_and_leads_again_when_back() {
         other = other.or((number(leader) == 2).then_some(topic));
     }
     let topic = other.unwrap();
-    publish(&cluster.client(), topic, "kept").await;
+    publish_value(&cluster.client(), topic, "kept").await;
     cluster.abandon_broker(2);
     // Its copy of the metadata contains the addresses of the others.
     let mut config = cluster.config(2);
@@ -64,5 +53,5 @@ async fn dead_broker_is_fenced_and_leads_again_when_back() {
     cluster.start_with(2, config);
     let led = partition_until(&controller, topic, "led again", |it| it.leader.get() == 2).await;
     assert!(led.leader_epoch > orphaned.leader_epoch);
-    assert_eq!(first_value(&cluster.client(), topic).await, b"kept");
+    assert_eq!(read_values(&cluster.client(), topic, 1).await, ["kept"]);
 }

@@ -1,20 +1,15 @@
 //! Removal of a broker that never comes back: others copy its replicas, and it cannot return.
 
-use thalweg_client::{BrokerId, Client, Record, StartAt};
+use thalweg_client::{BrokerId, StartAt};
 
-use crate::support::{Cluster, partition_until, start, topic_on, within};
-
-async fn publish(client: &Client, topic: &str, value: &str) {
-    let producer = client.producer().build().await.unwrap();
-    within(producer.send(Record::to(topic).value(value)).await.unwrap()).await.unwrap();
-}
+use crate::support::{Cluster, partition_until, publish_value, start, topic_on, within};
 
 #[tokio::test]
 async fn replicas_of_a_removed_broker_are_copied() {
     let mut cluster = Cluster::start(3);
     let (client, removed) = (cluster.client_of(1), BrokerId::new(3));
     let topic = topic_on(&client, &[2, 3], &[]).await;
-    publish(&client, &topic, "kept").await;
+    publish_value(&client, &topic, "kept").await;
     let refusal = within(client.admin().remove_broker(removed, true)).await.unwrap_err();
     assert!(refusal.to_string().contains("broker 3 is live, at 127.0.0.1:"), "{refusal}");
 
@@ -40,14 +35,14 @@ async fn last_copy_begins_empty_only_on_request() {
     let mut cluster = Cluster::start(2);
     let (client, removed) = (cluster.client_of(1), BrokerId::new(2));
     let topic = topic_on(&client, &[2], &[]).await;
-    publish(&client, &topic, "lost").await;
+    publish_value(&client, &topic, "lost").await;
     cluster.abandon_broker(2);
     let refused = within(client.admin().remove_broker(removed, false)).await.unwrap();
     let [last] = &refused.last_copies[..] else { panic!("{refused:?}") };
     assert_eq!((refused.removed, &last.topic, last.others.len()), (false, &topic, 0));
     assert!(within(client.admin().remove_broker(removed, true)).await.unwrap().removed);
     partition_until(&client, &topic, "led again", |it| it.leader.get() == 1).await;
-    publish(&client, &topic, "new").await;
+    publish_value(&client, &topic, "new").await;
     let consumer = within(client.consumer().topic(&topic, StartAt::Earliest).build()).await;
     let first = within(consumer.unwrap().next()).await.unwrap().unwrap();
     assert_eq!((first.offset.get(), &first.value.unwrap()[..]), (0, &b"new"[..]));

@@ -262,16 +262,27 @@ pub async fn publish(producer: &Producer, numbers: std::ops::Range<usize>) {
     }
 }
 
-/// Reads the first records of the topic "events", whose values are numbers.
-pub async fn read(client: &Client, count: usize) -> Vec<usize> {
-    let consumer = client.consumer().topic("events", StartAt::Earliest).build();
+/// Publishes one value with a new producer, and waits until it is acknowledged.
+pub async fn publish_value(client: &Client, topic: &str, value: &str) {
+    let producer = client.producer().build().await.unwrap();
+    within(producer.send(Record::to(topic).value(value)).await.unwrap()).await.unwrap();
+}
+
+/// Reads the values of the first records of a topic.
+pub async fn read_values(client: &Client, topic: &str, count: usize) -> Vec<String> {
+    let consumer = client.consumer().topic(topic, StartAt::Earliest).build();
     let mut consumer = within(consumer).await.unwrap();
     let mut values = Vec::new();
     while values.len() < count {
         let record = within(consumer.next()).await.unwrap().unwrap();
-        values.push(std::str::from_utf8(&record.value.unwrap()).unwrap().parse().unwrap());
+        values.push(String::from_utf8(record.value.unwrap().to_vec()).unwrap());
     }
     values
+}
+
+/// Reads the first records of the topic "events", whose values are numbers.
+pub async fn read(client: &Client, count: usize) -> Vec<usize> {
+    read_values(client, "events", count).await.iter().map(|value| value.parse().unwrap()).collect()
 }
 
 /// The number of a broker's folder. Brokers get their ids in the order in which they join.

@@ -45,7 +45,7 @@ use thalweg_protocol::kafka::{ApiKey, ErrorCode};
 use thalweg_protocol::{Offset, Sequence};
 use thalweg_storage::fs::sim::SimDisk;
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_with_events};
 use crate::data::{batch, fetch, fetched_values, idempotent_batch, produce};
 use crate::groups::{commit, committed, offset_fetch};
 use crate::support::{Fixture, create, within};
@@ -122,9 +122,7 @@ async fn sarama_sends_the_versions_of_release_2_8() {
 /// Case 14: consumers with `isolation.level=read_committed` never got the last records.
 #[tokio::test]
 async fn read_committed_consumer_reads_to_the_end() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let mut request = fetch("events", 0, 0);
     request.isolation_level = 1;
     for (count, version) in (1..).zip(4..=12) {
@@ -139,9 +137,7 @@ async fn read_committed_consumer_reads_to_the_end() {
 /// Case 16: a response to a request with `acks` 0 was taken for that to the next request.
 #[tokio::test]
 async fn metadata_follows_a_request_without_response() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     for _ in 0..3 {
         client.send(7, &produce(0, &[("events", batch(&["a"]))])).await;
         // Checks the correlation id, too.

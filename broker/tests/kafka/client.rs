@@ -6,10 +6,18 @@ use thalweg_protocol::kafka::{Request, decode_response, request_frame};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::support::{Fixture, within};
+use crate::support::{Fixture, create, within};
 
 /// The client id that all requests have.
 pub const CLIENT_ID: &str = "test-client";
+
+/// Starts a broker with the topic "events" of one partition, and connects to it.
+pub async fn start_with_events() -> (Fixture, KafkaClient) {
+    let fixture = Fixture::start();
+    create(&fixture.client(), "events", 1, &[]).await;
+    let client = KafkaClient::connect(&fixture).await;
+    (fixture, client)
+}
 
 /// One connection.
 pub struct KafkaClient {

@@ -7,7 +7,7 @@ use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_with_events};
 use crate::data::{batch, fetch, fetched_values, produce};
 use crate::support::{Fixture, create, numbered, publish};
 
@@ -42,9 +42,7 @@ async fn every_version_reads() {
 
 #[tokio::test]
 async fn client_skips_records_before_its_offset() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     client.produce(7, "events", batch(&["a", "b", "c"])).await;
     client.produce(7, "events", batch(&["d"])).await;
     let fetched = client.fetch(11, "events", 1).await;
@@ -59,9 +57,7 @@ async fn client_skips_records_before_its_offset() {
 /// librdkafka pauses after null, and other clients fail.
 #[tokio::test]
 async fn entries_without_records_are_empty() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     client.produce(7, "events", batch(&["a"])).await;
     for (topic, offset, expected) in [
         ("events", 1, ErrorCode::NONE),
@@ -106,9 +102,7 @@ async fn long_poll_ends_with_the_first_record() {
 /// The Java consumer and franz-go name their partitions once, and then only changes.
 #[tokio::test]
 async fn session_remembers_partitions() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_with_events().await;
     let open = |session_id| FetchRequest { session_id, session_epoch: 0, ..fetch("events", 0, 0) };
     let opened = client.call(12, &open(0)).await;
     assert_eq!((opened.error_code, opened.responses.len()), (ErrorCode::NONE, 1));
@@ -136,9 +130,7 @@ async fn session_remembers_partitions() {
 
 #[tokio::test]
 async fn consumer_learns_that_its_leader_epoch_is_wrong() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let leader_epoch = client.topic(9, "events").await.partitions[0].leader_epoch.get();
     for (epoch, expected) in [
         (-1, ErrorCode::NONE),

@@ -12,7 +12,7 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicId};
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_with_events};
 use crate::data::batch;
 use crate::support::{Fixture, create};
 
@@ -66,9 +66,7 @@ async fn null_asks_for_all_topics_and_an_empty_list_for_none() {
 
 #[tokio::test]
 async fn librdkafka_lists_topics_with_null_of_four_bytes() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     for version in 9..=13 {
         let all = MetadataRequest { allow_auto_topic_creation: false, ..Default::default() };
         let mut frame = request_frame(version, 1, Some("rdkafka"), &all).concat();
@@ -83,9 +81,7 @@ async fn librdkafka_lists_topics_with_null_of_four_bytes() {
 
 #[tokio::test]
 async fn client_is_sent_to_the_listener_that_it_uses() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_with_events().await;
     let response = client.call(12, &named("events", false)).await;
     let broker = &response.brokers[0];
     assert_eq!(format!("{}:{}", broker.host, broker.port), fixture.address());
@@ -156,9 +152,7 @@ async fn transactional_producer_finds_no_coordinator() {
 
 #[tokio::test]
 async fn negative_timestamps_ask_for_ends_of_the_log() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     // All records have timestamp 1.
     client.produce(7, "events", batch(&["a", "b", "c"])).await;
     for (version, timestamp, offset) in [
@@ -186,9 +180,7 @@ async fn negative_timestamps_ask_for_ends_of_the_log() {
 
 #[tokio::test]
 async fn consumer_compares_the_end_of_its_epoch() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     client.produce(7, "events", batch(&["a", "b"])).await;
     let leader_epoch = client.topic(9, "events").await.partitions[0].leader_epoch;
     for (current_leader_epoch, expected) in [

@@ -10,16 +10,14 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
 };
 use thalweg_protocol::{LeaderEpoch, Offset};
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_with_events};
 use crate::data::{batch, fetch, fetched_values};
 use crate::support::{Fixture, create};
 
 /// The client then applies `auto.offset.reset`.
 #[tokio::test]
 async fn consumer_of_deleted_records_starts_over() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     for value in ["a", "b", "c"] {
         client.produce(7, "events", batch(&[value])).await;
     }

@@ -11,7 +11,7 @@ use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::kafka::{ErrorCode, decode_response, request_frame};
 use thalweg_protocol::{Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_with_events};
 use crate::data::{batch, idempotent_batch, produce};
 use crate::support::{Fixture, create, numbered, read, values, within};
 
@@ -53,9 +53,7 @@ async fn topic_of_unknown_id_has_its_own_error() {
 /// A response to a request with `acks` 0 would be taken for that to the next one.
 #[tokio::test]
 async fn client_expects_no_response_with_acks_0() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_with_events().await;
     client.send(7, &produce(0, &[("events", batch(&["silent"]))])).await;
     client.call(0, &ApiVersionsRequest::default()).await;
     assert_eq!(values(&read(&fixture.client(), "events", 1).await), ["silent"]);
@@ -98,9 +96,7 @@ async fn producer_learns_which_records_lack_a_key() {
 
 #[tokio::test]
 async fn invalid_batches_are_not_sent_again() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let response = client.call(7, &produce(2, &[("events", batch(&["v"]))])).await;
     let error_code = response.responses[0].partition_responses[0].error_code;
     assert_eq!(error_code, ErrorCode::INVALID_REQUIRED_ACKS);
@@ -114,9 +110,7 @@ async fn invalid_batches_are_not_sent_again() {
 /// The Java producer is idempotent by default, kafkajs sends such batches with `acks` 1, too.
 #[tokio::test]
 async fn idempotent_producer_repeats_a_batch() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     for (acks, base_offset) in [(-1, 0), (1, 1)] {
         let given = client.call(4, &InitProducerIdRequest::default()).await;
         assert_eq!(given.error_code, ErrorCode::NONE);
@@ -157,9 +151,7 @@ async fn producer_repeats_a_recompressed_batch() {
 /// The records get the time of the second attempt.
 #[tokio::test]
 async fn kafkajs_encodes_a_repeated_batch_anew() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let given = client.call(4, &InitProducerIdRequest::default()).await;
     let encode = |time, value: &str| {
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
@@ -225,9 +217,7 @@ async fn send_again(client: &mut KafkaClient, producer: ProducerId, sequence: i3
 /// kafkajs never requests a new id.
 #[tokio::test]
 async fn producer_continues_in_recreated_topic() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_with_events().await;
     let producer = new_id(&mut client).await;
     assert_eq!(send_one(&mut client, producer, 0).await, ErrorCode::NONE);
     fixture.client().admin().delete_topic("events").await.unwrap();
@@ -242,9 +232,7 @@ async fn producer_continues_in_recreated_topic() {
 /// The first batch has failed for a moment. If the next one was stored, their order would change.
 #[tokio::test]
 async fn batch_waits_for_those_before_it() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let producer = new_id(&mut client).await;
     assert_eq!(send_one(&mut client, producer, 1).await, ErrorCode::LEADER_NOT_AVAILABLE);
     for sequence in [0, 1] {
@@ -275,9 +263,7 @@ async fn producer_survives_the_deletion_of_all_data() {
 /// `kafka-transactions describe-producers` finds out who writes to a partition.
 #[tokio::test]
 async fn tool_describes_the_producers_of_partitions() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let mut ids = Vec::new();
     for _ in 0..2 {
         let id = client.call(4, &InitProducerIdRequest::default()).await.producer_id;
@@ -306,9 +292,7 @@ async fn tool_describes_the_producers_of_partitions() {
 /// Without a producer id, kafkajs sends epoch and sequence 0.
 #[tokio::test]
 async fn kafkajs_sends_sequence_without_producer_id() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     for base_offset in 0..2 {
         let (epoch, sequence) = (ProducerEpoch::new(0), Sequence::FIRST);
         let records = idempotent_batch(&["v"], ProducerId::NONE, epoch, sequence);
@@ -354,9 +338,7 @@ async fn requests_in_flight_are_stored_in_order() {
 /// Old releases of librdkafka need these versions in the list, so they can be sent.
 #[tokio::test]
 async fn old_record_formats_are_refused_with_a_response() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     for version in 0..=2 {
         let request = produce(1, &[("events", batch(&["v"]))]);
         let frame = request_frame(3, 1, None, &request).concat();

@@ -5,9 +5,8 @@ use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProdu
 use thalweg_protocol::kafka::produce::ProducedPartition;
 use thalweg_protocol::{ProducerEpoch, Sequence};
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_with_events};
 use crate::data::idempotent_batch;
-use crate::support::{Fixture, create};
 
 async fn send(
     client: &mut KafkaClient,
@@ -23,9 +22,7 @@ async fn send(
 /// Clients have up to five requests in flight, and repeat all of them after a lost connection.
 #[tokio::test]
 async fn client_repeats_its_last_five_batches() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let given = client.call(4, &InitProducerIdRequest::default()).await;
     for sequence in (0..7).chain(2..7) {
         let produced = send(&mut client, &given, sequence).await;
@@ -45,9 +42,7 @@ async fn client_repeats_its_last_five_batches() {
 /// After a batch that failed for good, clients raise their epoch and begin at sequence 0 again.
 #[tokio::test]
 async fn batch_of_an_earlier_epoch_is_refused() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let old = client.call(4, &InitProducerIdRequest::default()).await;
     assert_eq!(send(&mut client, &old, 0).await.error_code, ErrorCode::NONE);
     let producer_epoch = ProducerEpoch::new(old.producer_epoch.get() + 1);

@@ -12,9 +12,8 @@ use thalweg_protocol::kafka::list_offsets::{
 };
 use thalweg_protocol::{ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_with_events};
 use crate::data::batch;
-use crate::support::{Fixture, create};
 
 async fn set_type(client: &mut KafkaClient, value: &str) {
     let change = ConfigChange {
@@ -35,9 +34,7 @@ async fn set_type(client: &mut KafkaClient, value: &str) {
 /// The broker changes the bytes of such batches, and with them the checksum.
 #[tokio::test]
 async fn client_learns_when_its_batch_was_appended() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     for (offset, timestamp_type) in
         (0..).zip([TimestampType::CreateTime, TimestampType::LogAppendTime])
     {
@@ -60,9 +57,7 @@ async fn client_learns_when_its_batch_was_appended() {
 /// `offsetsForTimes` of the Java consumer, and `--offset` with a time in many tools.
 #[tokio::test]
 async fn time_leads_to_a_record_inside_a_batch() {
-    let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_with_events().await;
     let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
     for time in [10, 30, 20] {
         builder.try_append(TimestampMs::new(time), None, Some(b"v"), NO_HEADERS).unwrap();

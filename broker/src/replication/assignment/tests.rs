@@ -38,6 +38,14 @@ impl World {
         world
     }
 
+    /// A broker that has applied the creation of the topic "events", and the only partition of that topic.
+    fn with_events() -> (Self, TopicPartition) {
+        let mut world = Self::new();
+        let at = world.create("events");
+        world.apply();
+        (world, at)
+    }
+
     /// Registers another start of this broker, which has not applied any image.
     fn restart(&mut self) {
         self.running = None;
@@ -228,9 +236,7 @@ fn replica_is_used_once_its_directory_is_committed() {
 
 #[test]
 fn missing_folder_is_never_made_again() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     let folder = Path::new("/data").join(world.folder(at));
     world.restart();
     world.fs.rename(&folder, Path::new("/data/elsewhere")).unwrap();
@@ -241,9 +247,7 @@ fn missing_folder_is_never_made_again() {
 
 #[test]
 fn replica_without_folder_may_not_be_elected() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     let (folder, other) = (world.folder(at), DirectoryId::from_bytes([9; 16]));
     world.register(OTHER, other);
     let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
@@ -269,9 +273,7 @@ fn replica_without_folder_may_not_be_elected() {
 /// deleted.
 #[test]
 fn ordered_replica_is_created_again() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     world.register(OTHER, DirectoryId::from_bytes([9; 16]));
     for _ in 0..3 {
         world.append_and_close(at);
@@ -287,9 +289,7 @@ fn ordered_replica_is_created_again() {
 /// The cluster continues from a copy of its metadata that ends before this replica's directory was committed.
 #[test]
 fn records_are_kept_when_the_metadata_is_recovered() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     world.append_and_close(at);
     let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
     entry.replicas = vec![ReplicaEntry { broker: ME, directory: DirectoryId::NONE }];
@@ -363,9 +363,7 @@ fn next_start_removes_deleted_topics() {
 
 #[test]
 fn image_without_this_start_changes_nothing() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     let image = Arc::clone(&world.image);
     world.restart();
     assert!(world.assignment().apply(&image).is_empty());
@@ -377,9 +375,7 @@ fn image_without_this_start_changes_nothing() {
 /// The operator may have removed the wrong broker, which then has the last copy.
 #[test]
 fn removed_broker_leads_nothing_and_keeps_its_folders() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     let partition = world.table().get(at).unwrap();
     assert!(partition.leads_in(LeaderEpoch::FIRST));
     let epoch = world.image.broker(ME).unwrap().epoch;
@@ -394,9 +390,7 @@ fn removed_broker_leads_nothing_and_keeps_its_folders() {
 
 #[test]
 fn replica_that_moves_away_leaves_no_folder() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     world.register(OTHER, DirectoryId::from_bytes([9; 16]));
     world.move_to(at, OTHER, DirectoryId::from_bytes([9; 16]));
     world.apply();
@@ -413,9 +407,7 @@ fn replica_that_moves_away_leaves_no_folder() {
 /// acknowledged unsynced records that the next leader need not have.
 #[test]
 fn former_leader_commits_nothing_by_new_settings() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     let mut commit = world.append(at).commit.expect("it waits for the sync");
     let other = DirectoryId::from_bytes([9; 16]);
     world.register(OTHER, other);
@@ -443,9 +435,7 @@ fn new_leader_commits_nothing_by_old_settings() {
 
 #[test]
 fn log_that_opens_after_all_is_not_replaced() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     world.restart();
     world.assignment().lost_groups.insert(at);
     let image = Arc::clone(&world.image);
@@ -455,9 +445,7 @@ fn log_that_opens_after_all_is_not_replaced() {
 
 #[test]
 fn replica_of_another_leader_is_followed() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     world.register(OTHER, DirectoryId::from_bytes([9; 16]));
     let mut led = PartitionEntry::clone(world.image.partition(at).unwrap());
     led.replicas.push(ReplicaEntry { broker: OTHER, directory: DirectoryId::from_bytes([9; 16]) });
@@ -472,9 +460,7 @@ fn replica_of_another_leader_is_followed() {
 
 #[test]
 fn elections_are_counted_by_kind() {
-    let mut world = World::new();
-    let at = world.create("events");
-    world.apply();
+    let (mut world, at) = World::with_events();
     let counted = |world: &World, kind: &str| {
         let text = world.running.as_ref().unwrap().0.options.metrics.render();
         let series = format!("thalweg_leader_elections_total{{kind=\"{kind}\"}} ");

@@ -27,25 +27,15 @@ struct State {
 impl Gate {
     /// Blocks only syncs on the thread with this name. Others, for example of checkpoints, continue.
     pub fn before(thread: &'static str, disk: &SimDisk) -> Self {
-        let shared = Arc::new(Shared::default());
-        let gate = Self(Arc::clone(&shared));
-        disk.during_sync(move || {
-            if std::thread::current().name() == Some(thread) {
-                shared.pass();
-            }
-        });
+        let (gate, hook) = Self::for_thread(thread);
+        disk.during_sync(hook);
         gate
     }
 
     /// Blocks reads that wait for a cold disk, on threads with this name.
     pub fn before_cold_reads(thread: &'static str, disk: &SimDisk) -> Self {
-        let shared = Arc::new(Shared::default());
-        let gate = Self(Arc::clone(&shared));
-        disk.during_cold_read(move || {
-            if std::thread::current().name() == Some(thread) {
-                shared.pass();
-            }
-        });
+        let (gate, hook) = Self::for_thread(thread);
+        disk.during_cold_read(hook);
         gate
     }
 
@@ -59,14 +49,19 @@ impl Gate {
 
     /// Blocks the writes of the thread with this name.
     pub fn before_writes_of(thread: &'static str, disk: &SimDisk) -> Self {
+        let (gate, hook) = Self::for_thread(thread);
+        disk.during_write(hook);
+        gate
+    }
+
+    /// A gate, and the hook at which it blocks the thread with this name.
+    fn for_thread(thread: &'static str) -> (Self, impl Fn() + Send + Sync + 'static) {
         let shared = Arc::new(Shared::default());
-        let gate = Self(Arc::clone(&shared));
-        disk.during_write(move || {
+        (Self(Arc::clone(&shared)), move || {
             if std::thread::current().name() == Some(thread) {
                 shared.pass();
             }
-        });
-        gate
+        })
     }
 
     pub fn close(&self) {

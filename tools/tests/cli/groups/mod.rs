@@ -10,16 +10,9 @@ use tempfile::TempDir;
 use thalweg_harness::Broker;
 use thalweg_harness::ask::describe;
 
-/// The earthquakes that are part of the project.
-pub const EARTHQUAKES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/data/earthquakes.jsonl");
-pub const EVENTS: usize = 1_707;
+pub use crate::command_line::{EARTHQUAKES, broker};
 
-/// A broker with an empty data folder.
-pub fn broker() -> (TempDir, Broker) {
-    let folder = tempfile::tempdir().unwrap();
-    let broker = Broker::start(&folder.path().join("data"));
-    (folder, broker)
-}
+pub const EVENTS: usize = 1_707;
 
 /// A broker with the earthquakes in three partitions, each record with the time of its earthquake as timestamp.
 pub fn broker_with_earthquakes() -> (TempDir, Broker) {
