@@ -179,10 +179,6 @@ impl FetchState {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.partitions.is_empty()
-    }
-
     /// Adds a partition with its current position, or a newer epoch of it.
     pub fn follow(&mut self, at: TopicPartition, position: ReplicaPosition) {
         let before = self.partitions.get(&at);

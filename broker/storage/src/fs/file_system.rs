@@ -100,6 +100,44 @@ pub trait File: Debug + Send + Sync + 'static {
     fn map(&self, bytes: usize) -> io::Result<Arc<dyn Map>>;
 }
 
+/// The methods of a [`File`] that differs from its field `file` only in how it reads.
+macro_rules! forward_to_file {
+    () => {
+        fn write_at(&self, position: u64, parts: &[&[u8]]) -> io::Result<()> {
+            self.file.write_at(position, parts)
+        }
+
+        fn read_nonblocking(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
+            self.file.read_nonblocking(position, buffer)
+        }
+
+        fn forget(&self, position: u64, bytes: u64) {
+            self.file.forget(position, bytes);
+        }
+
+        fn length(&self) -> io::Result<u64> {
+            self.file.length()
+        }
+
+        fn set_length(&self, bytes: u64) -> io::Result<()> {
+            self.file.set_length(bytes)
+        }
+
+        fn preallocate(&self, end: u64) -> io::Result<()> {
+            self.file.preallocate(end)
+        }
+
+        fn sync(&self) -> io::Result<()> {
+            self.file.sync()
+        }
+
+        fn map(&self, bytes: usize) -> io::Result<Arc<dyn Map>> {
+            self.file.map(bytes)
+        }
+    };
+}
+pub(super) use forward_to_file;
+
 /// A read-only map of a file, which exists as long as one of its slices.
 pub trait Map: Debug + Send + Sync + 'static {
     /// Returns `bytes` bytes from `position` on, without a copy. The range must be below the file's written length.

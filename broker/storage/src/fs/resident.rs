@@ -6,7 +6,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::file_system::{File, Map};
+use super::file_system::{File, Map, forward_to_file};
 
 /// Reads of `file` that fail with [`io::ErrorKind::WouldBlock`] instead of blocking.
 #[derive(Debug)]
@@ -31,43 +31,13 @@ pub(crate) fn would_block() -> io::Error {
 }
 
 impl File for Resident {
-    fn write_at(&self, position: u64, parts: &[&[u8]]) -> io::Result<()> {
-        self.file.write_at(position, parts)
-    }
+    forward_to_file!();
 
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
         self.file.read_nonblocking(position, buffer)
     }
 
-    fn read_nonblocking(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        self.file.read_nonblocking(position, buffer)
-    }
-
     fn may_block(&self) -> bool {
         false
-    }
-
-    fn forget(&self, position: u64, bytes: u64) {
-        self.file.forget(position, bytes);
-    }
-
-    fn length(&self) -> io::Result<u64> {
-        self.file.length()
-    }
-
-    fn set_length(&self, bytes: u64) -> io::Result<()> {
-        self.file.set_length(bytes)
-    }
-
-    fn preallocate(&self, end: u64) -> io::Result<()> {
-        self.file.preallocate(end)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.file.sync()
-    }
-
-    fn map(&self, bytes: usize) -> io::Result<Arc<dyn Map>> {
-        self.file.map(bytes)
     }
 }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 
 use rustix::io::Errno;
 
-use super::file_system::{File, Map};
+use super::file_system::{File, Map, forward_to_file};
 use crate::locks::MutexExt;
 
 /// The unit in which the page cache fails.
@@ -41,9 +41,7 @@ impl Salvaging {
 }
 
 impl File for Salvaging {
-    fn write_at(&self, position: u64, parts: &[&[u8]]) -> io::Result<()> {
-        self.file.write_at(position, parts)
-    }
+    forward_to_file!();
 
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
         let mut bad_pages = self.bad_pages.locked();
@@ -75,33 +73,5 @@ impl File for Salvaging {
             filled = end;
         }
         Ok(filled)
-    }
-
-    fn read_nonblocking(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        self.file.read_nonblocking(position, buffer)
-    }
-
-    fn forget(&self, position: u64, bytes: u64) {
-        self.file.forget(position, bytes);
-    }
-
-    fn length(&self) -> io::Result<u64> {
-        self.file.length()
-    }
-
-    fn set_length(&self, bytes: u64) -> io::Result<()> {
-        self.file.set_length(bytes)
-    }
-
-    fn preallocate(&self, end: u64) -> io::Result<()> {
-        self.file.preallocate(end)
-    }
-
-    fn sync(&self) -> io::Result<()> {
-        self.file.sync()
-    }
-
-    fn map(&self, bytes: usize) -> io::Result<Arc<dyn Map>> {
-        self.file.map(bytes)
     }
 }
