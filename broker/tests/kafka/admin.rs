@@ -28,7 +28,7 @@ use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{BrokerId, Offset, PartitionIndex, TopicId};
 
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_connected};
 use crate::data::{batch, produce};
 use crate::support::Fixture;
 
@@ -136,8 +136,7 @@ async fn admin_creates_topics_with_the_defaults_of_the_broker() {
 /// Kafka's metrics write `.` as `_`.
 #[tokio::test]
 async fn topics_need_distinct_names_in_metrics() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_connected().await;
     created(&mut client, "a.b", &[]).await;
     let refused = create(&mut client, 7, topic("a_b", &[])).await;
     assert_eq!(refused.error_code, ErrorCode::INVALID_TOPIC_EXCEPTION);
@@ -157,8 +156,7 @@ async fn topics_need_distinct_names_in_metrics() {
 
 #[tokio::test]
 async fn unusual_cleanup_policies() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     for (name, policy, stored) in [("kept", "", ""), ("repeated", "delete,delete", "delete")] {
         created(&mut client, name, &[("cleanup.policy", policy)]).await;
         assert_eq!(changed(&mut client, name).await, format!("cleanup.policy={stored}"));
@@ -169,8 +167,7 @@ async fn unusual_cleanup_policies() {
 
 #[tokio::test]
 async fn tool_names_the_brokers_of_each_partition() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let on = |partition_index, broker| ReplicaAssignment {
         partition_index: PartitionIndex::new(partition_index),
         broker_ids: vec![BrokerId::new(broker)],
@@ -185,8 +182,7 @@ async fn tool_names_the_brokers_of_each_partition() {
 
 #[tokio::test]
 async fn connect_asks_for_three_replicas() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let compacted = [("cleanup.policy", "compact")];
     let three = CreatableTopic { replication_factor: 3, ..topic("connect-configs", &compacted) };
     let refused = create(&mut client, 7, three).await;
@@ -204,8 +200,7 @@ async fn connect_asks_for_three_replicas() {
 
 #[tokio::test]
 async fn streams_creates_internal_topics_and_deletes_records() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     created(
         &mut client,
         "app-store-changelog",
@@ -244,8 +239,7 @@ async fn streams_creates_internal_topics_and_deletes_records() {
 
 #[tokio::test]
 async fn every_setting_of_an_unchanged_topic_is_a_default() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     created(&mut client, "events", &[]).await;
     let described = describe(&mut client, TOPIC, "events", None).await;
     let others = described.configs.iter().filter(|config| config.config_source != DEFAULT);
@@ -262,8 +256,7 @@ async fn every_setting_of_an_unchanged_topic_is_a_default() {
 
 #[tokio::test]
 async fn alter_configs_replaces_all_settings() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     created(&mut client, "events", &[("retention.ms", "1000"), ("segment.ms", "2000")]).await;
     for (version, value) in [(0, "3000"), (1, "4000"), (2, "5000")] {
         let config =
@@ -312,8 +305,7 @@ async fn incremental_changes_of_lists_and_single_settings() {
     const DELETE: i8 = 1;
     const APPEND: i8 = 2;
     const SUBTRACT: i8 = 3;
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     created(&mut client, "events", &[("retention.ms", "1000")]).await;
     let policy = "cleanup.policy";
     let both = "cleanup.policy=delete,compact retention.ms=1000";
@@ -350,8 +342,7 @@ async fn incremental_changes_of_lists_and_single_settings() {
 
 #[tokio::test]
 async fn setting_that_is_given_twice() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let twice = [("segment.ms", "6"), ("segment.ms", "7")];
     let refused = create(&mut client, 7, topic("refused", &twice)).await;
     assert_eq!(refused.error_code, ErrorCode::INVALID_REQUEST);
@@ -373,8 +364,7 @@ async fn setting_that_is_given_twice() {
 
 #[tokio::test]
 async fn settings_that_only_kafka_has() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let harmless = [("flush.messages", "1"), ("segment.index.bytes", "1048576")];
     created(&mut client, "events", &harmless).await;
     // `flush.messages` is another name of `durability`.
@@ -412,8 +402,7 @@ async fn debezium_reads_the_replication_factor_of_the_broker() {
 
 #[tokio::test]
 async fn new_partitions_of_several_topics() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     created(&mut client, "a", &[]).await;
     created(&mut client, "b", &[]).await;
     let topic = |name: &str, count, assignments| CreatePartitionsTopic {
@@ -439,8 +428,7 @@ async fn new_partitions_of_several_topics() {
 
 #[tokio::test]
 async fn topics_are_deleted_by_name_and_by_id() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     for version in 1..=5 {
         created(&mut client, "events", &[]).await;
         let topic_names = vec!["events".to_owned(), "missing".to_owned()];
@@ -470,8 +458,7 @@ async fn topics_are_deleted_by_name_and_by_id() {
 
 #[tokio::test]
 async fn user_interface_sums_up_log_directories() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     created(&mut client, "events", &[]).await;
     created(&mut client, "others", &[]).await;
     client.produce(7, "events", batch(&["a", "b", "c"])).await;
@@ -495,8 +482,7 @@ async fn user_interface_sums_up_log_directories() {
 
 #[tokio::test]
 async fn missing_features_have_clear_errors() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let mechanism = "PLAIN".to_owned();
     for version in 0..=1 {
         let request = SaslHandshakeRequest { mechanism: mechanism.clone() };
@@ -519,8 +505,7 @@ async fn missing_features_have_clear_errors() {
 
 #[tokio::test]
 async fn group_shows_the_session_timeout_of_the_broker() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let described = describe(&mut client, GROUP, "unused", None).await;
     assert_eq!((described.error_code, described.configs.len()), (ErrorCode::NONE, 1));
     let timeout = config(&described, "consumer.session.timeout.ms");
@@ -533,8 +518,7 @@ async fn group_shows_the_session_timeout_of_the_broker() {
 /// Both requests arrive in one write, so the second one is there before the topic exists.
 #[tokio::test]
 async fn produce_right_behind_create_topics_finds_the_topic() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let create = CreateTopicsRequest { topics: vec![topic("events", &[])], ..Default::default() };
     let produce = produce(-1, &[("events", batch(&["a"]))]);
     let frames = [request_frame(7, 1, None, &create), request_frame(9, 2, None, &produce)];

@@ -45,7 +45,7 @@ use thalweg_protocol::kafka::{ApiKey, ErrorCode};
 use thalweg_protocol::{Offset, Sequence};
 use thalweg_storage::fs::sim::SimDisk;
 
-use crate::client::{KafkaClient, start_with_events};
+use crate::client::{KafkaClient, start_connected, start_with_events};
 use crate::data::{batch, fetch, fetched_values, idempotent_batch, produce};
 use crate::groups::{commit, committed, offset_fetch};
 use crate::support::{Fixture, create, within};
@@ -107,8 +107,7 @@ async fn timed_out_batch_is_repeated() {
 /// Case 4: sarama with a fixed version never asks for the versions of the broker, which closed the connection.
 #[tokio::test]
 async fn sarama_sends_the_versions_of_release_2_8() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     assert_eq!(client.topic(11, "events").await.error_code, ErrorCode::NONE);
     let produced = client.produce(9, "events", batch(&["a"])).await;
     assert_eq!(produced.error_code, ErrorCode::NONE);
@@ -286,8 +285,7 @@ async fn old_librdkafka_finds_the_versions_that_it_needs() {
         (ApiKey::SaslHandshake, 1),
         (ApiKey::SaslAuthenticate, 0),
     ];
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let listed = client.call(0, &ApiVersionsRequest::default()).await.api_keys;
     for (api, version) in NEEDED {
         let versions = listed.iter().find(|versions| versions.api_key == api.number()).unwrap();
@@ -336,8 +334,7 @@ async fn first_requests_after_a_restart() {
 /// Case 29: records of one Java client made another one fail.
 #[tokio::test]
 async fn java_clients_of_all_ages_share_a_topic() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     // Release 1.1.
     assert_eq!(client.topic(5, "events").await.error_code, ErrorCode::NONE);
     client.produce(5, "events", batch(&["old"])).await;

@@ -11,6 +11,13 @@ use crate::support::{Fixture, create, within};
 /// The client id that all requests have.
 pub const CLIENT_ID: &str = "test-client";
 
+/// Starts a broker without topics, and connects to it.
+pub async fn start_connected() -> (Fixture, KafkaClient) {
+    let fixture = Fixture::start();
+    let client = KafkaClient::connect(&fixture).await;
+    (fixture, client)
+}
+
 /// Starts a broker with the topic "events" of one partition, and connects to it.
 pub async fn start_with_events() -> (Fixture, KafkaClient) {
     let fixture = Fixture::start();

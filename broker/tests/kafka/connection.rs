@@ -6,7 +6,7 @@ use thalweg_protocol::kafka::api_versions::{ApiVersion, ApiVersionsRequest};
 use thalweg_protocol::kafka::{ApiKey, ErrorCode, request_frame};
 
 use crate::bad_input::metrics;
-use crate::client::KafkaClient;
+use crate::client::{KafkaClient, start_connected};
 use crate::support::Fixture;
 
 fn software(name: &str, version: &str) -> ApiVersionsRequest {
@@ -25,8 +25,7 @@ fn patched(api: u8, version: u8) -> Vec<Bytes> {
 
 #[tokio::test]
 async fn newer_client_falls_back_to_known_versions() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     client.send_bytes(&patched(18, 99)).await;
     let (_, refused) = client.receive::<ApiVersionsRequest>(0).await;
     assert_eq!(refused.error_code, ErrorCode::UNSUPPORTED_VERSION);
@@ -39,8 +38,7 @@ async fn newer_client_falls_back_to_known_versions() {
 /// With the feature `transaction.version`, the Java producer and franz-go leave out requests.
 #[tokio::test]
 async fn transactional_client_finds_no_features() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     for version in 3..=4 {
         let response = client.call(version, &software("apache-kafka-java", "4.3.1")).await;
         assert_eq!((response.supported_features, response.finalized_features), (vec![], vec![]));
@@ -49,8 +47,7 @@ async fn transactional_client_finds_no_features() {
 
 #[tokio::test]
 async fn software_name_with_spaces_is_refused() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     for (name, version) in [("my client", "1"), ("client", ""), ("-client", "1"), ("client", "1.")]
     {
         let response = client.call(3, &software(name, version)).await;
@@ -104,8 +101,7 @@ async fn topic_ids_are_served_everywhere_or_nowhere() {
         (ApiKey::OffsetCommit, 10),
         (ApiKey::OffsetFetch, 10),
     ];
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let served = client.call(0, &ApiVersionsRequest::default()).await.api_keys;
     for (api, version) in WITH_IDS {
         let versions = served.iter().find(|served| served.api_key == api.number());

@@ -12,7 +12,7 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
 use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{LeaderEpoch, Offset, TopicId};
 
-use crate::client::{KafkaClient, start_with_events};
+use crate::client::{KafkaClient, start_connected, start_with_events};
 use crate::data::batch;
 use crate::support::{Fixture, create};
 
@@ -34,8 +34,7 @@ async fn producer_creates_topic_by_asking_for_it() {
 
 #[tokio::test]
 async fn missing_topic_is_created_only_if_all_agree() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_connected().await;
     // Consumers of librdkafka allow no creation.
     let topic = client.call(4, &named("missing", false)).await.topics.remove(0);
     assert_eq!(topic.error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
@@ -107,8 +106,7 @@ async fn client_is_sent_to_the_listener_that_it_uses() {
 
 #[tokio::test]
 async fn group_has_a_coordinator_in_every_version() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_connected().await;
     for version in 0..=5 {
         let request = FindCoordinatorRequest {
             key: "group".to_owned(),
@@ -129,8 +127,7 @@ async fn group_has_a_coordinator_in_every_version() {
 /// librdkafka gives up only after an authorization error. Its newest version of the request is 2.
 #[tokio::test]
 async fn transactional_producer_finds_no_coordinator() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let keys = vec!["payments".to_owned()];
     let request =
         FindCoordinatorRequest { key_type: 1, coordinator_keys: keys, ..Default::default() };

@@ -11,14 +11,13 @@ use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::kafka::{ErrorCode, decode_response, request_frame};
 use thalweg_protocol::{Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
-use crate::client::{KafkaClient, start_with_events};
+use crate::client::{KafkaClient, start_connected, start_with_events};
 use crate::data::{batch, idempotent_batch, produce};
 use crate::support::{Fixture, create, numbered, read, values, within};
 
 #[tokio::test]
 async fn every_version_appends() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (fixture, mut client) = start_connected().await;
     let topic = client.topic(12, "events").await;
     for (offset, version) in (0..).zip(3..=12) {
         let value = format!("v{offset}");
@@ -39,8 +38,7 @@ async fn every_version_appends() {
 
 #[tokio::test]
 async fn topic_of_unknown_id_has_its_own_error() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let mut request = produce(-1, &[("", batch(&["lost"]))]);
     request.topic_data[0].topic_id = thalweg_protocol::TopicId::random();
     let response = client.call(13, &request).await;
@@ -303,8 +301,7 @@ async fn kafkajs_sends_sequence_without_producer_id() {
 
 #[tokio::test]
 async fn transactional_producer_fails_at_once() {
-    let fixture = Fixture::start();
-    let mut client = KafkaClient::connect(&fixture).await;
+    let (_fixture, mut client) = start_connected().await;
     let transactional_id = Some("payments".to_owned());
     let request = InitProducerIdRequest { transactional_id, ..Default::default() };
     assert_eq!(client.call(4, &request).await.error_code, ErrorCode::INVALID_REQUEST);

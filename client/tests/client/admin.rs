@@ -88,8 +88,7 @@ async fn unknown_topics_are_named_in_errors() {
 
 #[tokio::test]
 async fn one_reachable_bootstrap_address_is_enough() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let closed = ClosedPort::reserve();
     let dead = closed.address.clone();
     for addresses in [[dead.clone(), cluster.address(0)], [cluster.address(0), dead]] {

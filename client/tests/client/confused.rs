@@ -217,8 +217,7 @@ async fn offset_requests_have_delays() {
 /// Regression: the error said that the partition had no leader.
 #[tokio::test]
 async fn join_timeout_names_cause() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     cluster.state().groups.instances_in_use = true;
     let client = Client::builder().bootstrap(cluster.address(0)).api_timeout(1000 * MS);
     let refused = subscribed(&client.build().unwrap()).instance("one").build().await.unwrap_err();

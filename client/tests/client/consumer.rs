@@ -76,8 +76,7 @@ async fn records_come_once_and_in_order_with_every_codec() {
 
 #[tokio::test]
 async fn cancelled_calls_lose_no_record() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let client = cluster.client();
     let builder = client.consumer().assign([("events", 0, StartAt::Earliest)]);
     let mut consumer = builder.build().await.unwrap();

@@ -38,8 +38,7 @@ async fn ended(name: &str, child: Child) -> (String, String) {
 
 #[tokio::test]
 async fn publish_and_subscribe_examples() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let broker = cluster.address(0);
     let (_, told) = run("publish", &[&broker, "events", "one", "two"]).await;
     assert_eq!(told, "partition 0 offset 0\npartition 0 offset 1\n");

@@ -203,8 +203,7 @@ async fn member_survives_change_of_coordinator() {
 /// For applications that count connections or show their state.
 #[tokio::test]
 async fn connection_events_are_reported() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let (sender, mut events) = tokio::sync::mpsc::unbounded_channel();
     let client = Client::builder()
         .bootstrap(cluster.address(0))
@@ -301,8 +300,7 @@ async fn replaced_cluster_is_an_error() {
 
 #[tokio::test]
 async fn recreated_single_broker_is_followed() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = client(&cluster).producer().build().await.unwrap();
     publish(&producer, "first").await;
     cluster.kill(0);

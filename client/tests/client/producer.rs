@@ -34,8 +34,7 @@ fn requests(cluster: &Cluster) -> usize {
 
 #[tokio::test]
 async fn record_arrives_unchanged() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();
     let record = Record::to("events")
         .key("k")
@@ -106,8 +105,7 @@ async fn send_all_keeps_order_in_each_partition() {
 
 #[tokio::test]
 async fn send_all_error_concerns_first_refused_record() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().batch_bytes(2048).build().await.unwrap();
     let large = "x".repeat(4096);
     let values = ["first", large.as_str(), "never"];
@@ -136,8 +134,7 @@ async fn records_without_key_fill_batch_then_switch_partition() {
 
 #[tokio::test]
 async fn single_record_is_sent_at_once_and_later_ones_batched() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let gate = hold(&cluster);
     let producer = cluster.client().producer().build().await.unwrap();
     let first = producer.send(Record::to("events").value("first")).await.unwrap();
@@ -161,8 +158,7 @@ async fn single_record_is_sent_at_once_and_later_ones_batched() {
 
 #[tokio::test]
 async fn linger_collects_records_into_one_batch() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let builder = cluster.client().producer().linger(Duration::from_mins(1));
     let producer = builder.build().await.unwrap();
     let mut last = None;
@@ -177,8 +173,7 @@ async fn linger_collects_records_into_one_batch() {
 
 #[tokio::test]
 async fn batch_is_sent_after_linger_time() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().linger(20 * MS).build().await.unwrap();
     let begun = tokio::time::Instant::now();
     let receipt = producer.send(Record::to("events").value("v")).await.unwrap();
@@ -203,8 +198,7 @@ async fn request_carries_batches_of_several_partitions() {
 
 #[tokio::test]
 async fn at_most_five_batches_of_partition_are_in_flight() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let gate = hold(&cluster);
     let builder = cluster.client().producer().batch_bytes(1024).linger(Duration::ZERO);
     let producer = builder.build().await.unwrap();
@@ -224,8 +218,7 @@ async fn at_most_five_batches_of_partition_are_in_flight() {
 
 #[tokio::test]
 async fn send_waits_at_memory_limit() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let gate = hold(&cluster);
     let builder = cluster.client().producer().batch_bytes(4096);
     let builder = builder.memory_bytes_max(16 * 1024).send_timeout(1000 * MS);
@@ -299,8 +292,7 @@ async fn killed_broker_loses_and_reorders_nothing() {
 
 #[tokio::test]
 async fn receipt_without_broker_ends_at_delivery_deadline() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     // Deadlines are first checked after a second.
     let delivery_timeout = 1500 * MS;
     let builder = cluster.client().producer().delivery_timeout(delivery_timeout);
@@ -319,8 +311,7 @@ async fn receipt_without_broker_ends_at_delivery_deadline() {
 
 #[tokio::test]
 async fn missing_response_ends_as_maybe_stored() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let _gate = hold(&cluster);
     let builder = cluster.client().producer().delivery_timeout(1000 * MS);
     let producer = builder.build().await.unwrap();
@@ -348,8 +339,7 @@ async fn close_delivers_everything_and_refuses_records() {
 
 #[tokio::test]
 async fn dropped_producer_resolves_receipts_and_ends_tasks() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let _gate = hold(&cluster);
     let tasks = || tokio::runtime::Handle::current().metrics().num_alive_tasks();
     let before = tasks();
@@ -388,8 +378,7 @@ async fn unknown_topics_and_partitions_are_named_in_errors() {
 
 #[tokio::test]
 async fn oversized_record_is_refused_before_sending() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let builder = cluster.client().producer().batch_bytes(1024);
     let producer = builder.build().await.unwrap();
     drop(producer.send(Record::to("events").value(&[7; 800])).await.unwrap());
@@ -400,8 +389,7 @@ async fn oversized_record_is_refused_before_sending() {
 
 #[tokio::test]
 async fn refused_batch_does_not_affect_later_ones() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let builder = cluster.client().producer().batch_bytes(1024).linger(Duration::ZERO);
     let producer = builder.build().await.unwrap();
     producer.send(Record::to("events").value("first")).await.unwrap().await.unwrap();
@@ -423,8 +411,7 @@ async fn refused_batch_does_not_affect_later_ones() {
 
 #[tokio::test]
 async fn forgotten_producer_gets_new_epoch() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();
     for number in 0..3 {
         if number == 2 {
@@ -438,8 +425,7 @@ async fn forgotten_producer_gets_new_epoch() {
 
 #[tokio::test]
 async fn unknown_producer_id_is_replaced() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();
     producer.send(Record::to("events").value("v")).await.unwrap().await.unwrap();
     // Simulate a cluster without its data: it knows neither the producer nor its id.
@@ -453,8 +439,7 @@ async fn unknown_producer_id_is_replaced() {
 
 #[tokio::test]
 async fn stats_count_deliveries_and_retries() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();
     assert_eq!(producer.stats(), thalweg_client::ProducerStats::default());
     // The first attempt is refused temporarily, so that the batch is sent twice and stored once.
@@ -471,8 +456,7 @@ async fn stats_count_deliveries_and_retries() {
 
 #[tokio::test]
 async fn weaker_acks_send_no_sequences() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     for (acks, offset) in [(Acks::Leader, 0), (Acks::None, -1)] {
         let producer = cluster.client().producer().acks(acks).build().await.unwrap();
         let receipt = producer.send(Record::to("events").value("v")).await.unwrap();
@@ -487,8 +471,7 @@ async fn weaker_acks_send_no_sequences() {
 
 #[tokio::test]
 async fn records_for_deleted_topic_fail_with_its_name() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();
     producer.send(Record::to("events").value("v")).await.unwrap().await.unwrap();
     cluster.client().admin().delete_topic("events").await.unwrap();

@@ -142,8 +142,7 @@ async fn recreated_topic_with_fewer_partitions() {
 
 #[tokio::test]
 async fn sequences_restart_in_recreated_topic() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();
     for value in ["a", "b", "c"] {
         deliver(&producer, to(0, value)).await.unwrap();
@@ -169,8 +168,7 @@ async fn sequences_restart_in_recreated_topic() {
 
 #[tokio::test]
 async fn old_records_are_not_sent_to_recreated_topic() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     cluster.create("others", 1);
     let client = cluster.client();
     let producer = client.producer().build().await.unwrap();
@@ -191,8 +189,7 @@ async fn old_records_are_not_sent_to_recreated_topic() {
 
 #[tokio::test]
 async fn new_partition_request_replaces_recreated_topic() {
-    let cluster = Cluster::start(1).await;
-    cluster.create("events", 1);
+    let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();
     for value in ["a", "b"] {
         deliver(&producer, to(0, value)).await.unwrap();

@@ -126,6 +126,13 @@ impl Cluster {
         cluster
     }
 
+    /// One broker with the topic "events" of one partition.
+    pub async fn start_with_events() -> Self {
+        let cluster = Self::start(1).await;
+        cluster.create("events", 1);
+        cluster
+    }
+
     fn serve(&self, broker: &Arc<Broker>, listener: TcpListener) {
         let token = CancellationToken::new();
         *broker.running.lock().unwrap() = token.clone();
