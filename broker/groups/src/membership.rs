@@ -193,16 +193,19 @@ impl Groups {
 
     /// Transfers the partitions of the absent member `before`, which reads nothing at the moment.
     fn take_over(&mut self, group: &Name, before: &Name, id: &Name) {
-        let Some(known) = self.member(group, before) else { return };
+        let Some(found) = self.groups.get(group) else { return };
+        let Some(known) = found.members.get(before) else { return };
         if before == id && !known.is_away() {
             return;
         }
         let target = known.target.clone();
+        // After damaged records were skipped, the absent member may list partitions that have a new owner.
+        let is_owned = |at: &_| found.is_owner(before, *at);
         let current = Current {
             epoch: MemberEpoch::JOIN,
             previous: MemberEpoch::JOIN,
-            assigned: known.current.assigned.clone(),
-            revoking: known.current.revoking.clone(),
+            assigned: known.current.assigned.iter().filter(is_owned).collect(),
+            revoking: known.current.revoking.iter().filter(is_owned).collect(),
         };
         let stored = known.stored.clone();
         if before != id {

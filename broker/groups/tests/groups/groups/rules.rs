@@ -415,6 +415,19 @@ fn absent_static_member_loses_its_partitions() {
 }
 
 #[test]
+fn static_member_with_lost_tombstones_takes_no_partition() {
+    let mut tester = Tester::new();
+    tester.topic("t", 1);
+    tester.beat(static_join("a1", "a")).unwrap();
+    tester.beat(heartbeat("a1", -2)).unwrap();
+    tester.wait(10_001);
+    tester.beat(join("b", &["t"])).unwrap();
+    tester.log.records.retain(|(_, value)| value.is_some());
+    tester.reload();
+    assert_eq!(target(&tester.beat(static_join("a2", "a")).unwrap()), Some(vec![]));
+}
+
+#[test]
 pub fn live_instance_cannot_be_taken_over() {
     let mut tester = Tester::new();
     tester.topic("t", 2);
