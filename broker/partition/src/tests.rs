@@ -542,6 +542,12 @@ fn log_that_violates_an_invariant_goes_offline() {
     let end = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::new(1) };
     follower.partition.truncate_to(LeaderEpoch::new(2), end, NOW).unwrap_err();
     assert_offline(&follower, "\"synced end <= log end\" is violated (synced_end: ");
+    let directory = &follower.partition.directory;
+    let recovery_point = || directory.dir().recovery_point(follower.partition.at());
+    let (table, before) = (Table::new(follower.me.broker, Vec::new()), recovery_point());
+    table.insert(Arc::clone(&follower.partition));
+    table.checkpoint(directory);
+    assert_eq!(recovery_point(), before, "a wrong synced end must not be stored");
 }
 
 #[test]
