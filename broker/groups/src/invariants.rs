@@ -40,7 +40,7 @@ impl Groups {
                 );
             }
             Record::Current(_, member, Some(current)) => {
-                check_owners(name, group, member, current)?
+                check_owners(name, group, member, current)?;
             }
             _ => {}
         }

@@ -34,7 +34,7 @@ async fn producer_creates_topic_by_asking_for_it() {
 
 #[tokio::test]
 async fn missing_topic_is_created_only_if_all_agree() {
-    let (fixture, mut client) = start_connected().await;
+    let (_fixture, mut client) = start_connected().await;
     // Consumers of librdkafka allow no creation.
     let topic = client.call(4, &named("missing", false)).await.topics.remove(0);
     assert_eq!(topic.error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);

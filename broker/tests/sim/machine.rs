@@ -53,6 +53,7 @@ pub struct Armed {
     pub before: SimStats,
 }
 
+#[expect(clippy::struct_excessive_bools, reason = "these faults are independent of each other")]
 pub struct Machine {
     pub index: usize,
     pub disk: SimDisk,

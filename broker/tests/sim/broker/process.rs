@@ -382,7 +382,7 @@ impl Process {
         if !self.submissions.is_under_way(assigns) {
             match requests.first() {
                 Some(request) => {
-                    self.submissions.submit(Purpose::AssignDirectories, request, image, now)
+                    self.submissions.submit(Purpose::AssignDirectories, request, image, now);
                 }
                 None => replicas.opened(),
             }
