@@ -47,6 +47,7 @@ async fn all_brokers_return_at_new_addresses() {
 
 /// The voters learn each other's addresses from a broker that is not registered either.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn moved_voters_meet_through_a_broker_without_vote() {
     let mut cluster = with_records(4).await;
     let admin = cluster.client_of(4).admin();

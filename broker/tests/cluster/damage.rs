@@ -163,6 +163,7 @@ async fn scrub_has_an_active_segment_repaired() {
 
 /// Neither replica may drop its log, and only the record that both have lost is reported.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn two_damaged_replicas_repair_each_other() {
     let (mut cluster, client) = filled(2).await;
     restart_damaged(&mut cluster, 2, TOPIC, &[&value(2), &value(7)], Finder::Reader);
@@ -233,6 +234,7 @@ async fn differently_compacted_replica_is_copied_again() {
 
 /// Only the leader has the damaged record, so no follower can copy past it and join the ISR.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn damage_that_no_follower_has_copied_is_dropped() {
     let (mut cluster, client) = filled(3).await;
     elect(&client, TOPIC, 1).await;

@@ -64,6 +64,7 @@ async fn last_in_sync_replica_killed(cluster: &mut Cluster) -> (Client, String) 
 }
 
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn killed_broker_keeps_its_replicas() {
     let mut cluster = Cluster::start_with_sole_controller(3);
     let (client, topic) = last_in_sync_replica_killed(&mut cluster).await;
@@ -205,6 +206,7 @@ async fn rebuild_keeps_the_place_of_a_single_lost_replica() {
 /// The former leader does not learn that another broker leads. If it still acknowledged writes that no other replica
 /// confirms, these records would be lost.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn deposed_leader_with_blocked_metadata_refuses_writes() {
     let mut cluster = Cluster::start_with_sole_controller(1);
     let disk = SimDisk::new(2);

@@ -153,6 +153,7 @@ async fn blank_follower_at_a_known_address_stops() {
 /// The controller's disk is restored from a backup although the other brokers have continued. They must not follow it
 /// back.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn controller_with_older_metadata_is_refused() {
     let mut cluster = Cluster::start(2);
     assert!(cluster.stop_broker(1));

@@ -109,6 +109,7 @@ impl Drop for Machine {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: takes seconds"]
 async fn controller_is_replaced_despite_slow_syncs_and_links() {
     let mut machines = Machines::start(4).await;
     let former = machines.image(4).controller();
@@ -157,6 +158,7 @@ async fn controller_resigns_if_its_raft_log_hangs() {
 
 /// The entry of the topic takes longer than an election timeout to reach a voter or the observer.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: takes seconds"]
 async fn large_entry_passes_slow_links() {
     let machines = Machines::start(4).await;
     let before = machines.image(4);

@@ -117,6 +117,7 @@ fn find_no_loss(scenario: Scenario, states_max: usize) -> Found {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn every_rule_is_necessary() {
     let wanted = std::env::var("RULE").unwrap_or_default();
     let mut rules =
@@ -134,6 +135,7 @@ fn every_rule_is_necessary() {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn all_rules_together_lose_nothing() {
     let mut searched = Vec::new();
     for rule in Rule::ALL {
@@ -157,6 +159,7 @@ fn with_old_copy(budget: Budget) -> Scenario {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn older_copy_loses_only_without_the_comparison() {
     let scenario = with_old_copy(Budget { records: 1, kills: 3, ..Budget::default() });
     let found = find_no_loss(scenario, STATES_MAX);

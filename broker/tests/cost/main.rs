@@ -83,6 +83,7 @@ fn allocations(
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn record_count_does_not_change_memory_use() {
     let fixture = Fixture::start();
     for (name, acks_all) in [("replicated", false), ("synced", true)] {

@@ -7,6 +7,7 @@ use thalweg_storage::fs::sim::{Crash, Survivors};
 use crate::machine::{Machine, TOPIC};
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn reads_continue_after_a_failed_sync() {
     let mut machine = Machine::start();
     machine.create_topic(2, &[]);

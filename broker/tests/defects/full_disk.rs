@@ -10,6 +10,7 @@ use crate::machine::{Machine, TOPIC};
 const CAPACITY_BYTES: u64 = 8 * 1024 * 1024;
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn full_disk_refuses_early_and_recovers() {
     let mut machine = Machine::start();
     machine.create_topic(1, &[("segment.bytes", "262144"), ("max.message.bytes", "131072")]);

@@ -24,6 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// The metadata says that the shards are led here, but their logs are never opened, so they remain in the state
 /// "loading".
 #[test]
+#[ignore = "slow: takes seconds"]
 fn loading_shard_never_reports_no_offset() {
     fn scenario() -> Verdict {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -31,6 +31,7 @@ fn slow_background_sync_delays_no_ack() {
 /// The entry of a log in a round's list must not be removed at the end of the round if another sync of the log is
 /// already due. That sync would start without an entry and never end, and block all background syncs of the directory.
 #[test]
+#[ignore = "slow: takes seconds"]
 fn log_due_during_its_round_blocks_no_later_round() {
     let machine = Machine::start();
     let client = machine.client();

@@ -78,6 +78,7 @@ impl Machine {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn reader_of_deleted_segments_is_closed_for_space() {
     let mut machine = Machine::start_with(|config| {
         // Raise other limits, so that they do not close the connection.

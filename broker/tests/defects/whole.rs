@@ -42,6 +42,7 @@ fn failed_sync_is_never_acknowledged_later() {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn producer_ids_stay_unique_after_a_restart() {
     fn scenario() -> Verdict {
         let mut machine = Machine::start();

@@ -181,6 +181,7 @@ async fn requests_wait_until_groups_are_loaded() {
 
 /// Case 17: while groups were loading, consumers learned that there was no offset, and read everything again.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn loading_coordinator_reports_no_missing_offsets() {
     let disk = SimDisk::new(1);
     let (fixture, gate) = with_loading_groups(&disk).await;

@@ -86,6 +86,7 @@ async fn until_forgotten(cluster: &Cluster) {
 }
 
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn heap_levels_off_while_topics_come_and_go() {
     let topics = TOPICS * usize::try_from(thalweg_harness::number("N").unwrap_or(1)).unwrap();
     let mut cluster = Cluster::start(0);

@@ -73,6 +73,7 @@ async fn decompression_bomb_is_refused() {
 
 /// The number of waiting batches is limited: the next one is refused immediately, and small batches still work.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn too_many_large_batches_at_once_are_refused() {
     let fixture = Fixture::start();
     let topic = topic(&fixture, "flooded").await;

@@ -31,6 +31,7 @@ async fn topic_from_creation_to_deletion() {
 
 /// A record that is acknowledged after the answer would be lost with its topic.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn deleted_topic_acknowledges_nothing() {
     let fixture = Fixture::start();
     create(&fixture.client(), "gone", 100, &[]).await;

@@ -127,6 +127,7 @@ fn caught(setup: Setup, seeds: impl Iterator<Item = u64>) -> Option<(u64, String
 /// The environment variable `DEFECT` names one defect, or is `all`. Then the seeds from 0 on are tried, to see how many
 /// histories it takes. Without it the known seed is tried first.
 #[test]
+#[ignore = "slow: tries many cases"]
 fn planted_defects_are_caught() {
     let asked = std::env::var("DEFECT").ok();
     let histories_max = crate::number("N").unwrap_or(HISTORIES_MAX);

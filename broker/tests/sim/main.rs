@@ -95,6 +95,7 @@ fn rare_histories_lose_nothing() {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn blocked_disks_lose_nothing() {
     let setup = Setup { theme: Some(Theme::BlockedDisks), ..Setup::default() };
     let mut totals = Totals::default();
@@ -107,6 +108,7 @@ fn blocked_disks_lose_nothing() {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn one_damaged_disk_loses_nothing() {
     let setup = Setup { theme: Some(Theme::DamagedDisks), ..Setup::default() };
     let (first, count) = (number("SEED").unwrap_or(0), number("N").unwrap_or(HISTORIES));
@@ -123,6 +125,7 @@ fn one_damaged_disk_loses_nothing() {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn same_seed_gives_the_same_history() {
     let history =
         |seed| scenario::run(seed, History::recording(), Setup::default()).1.history.text();

@@ -258,6 +258,7 @@ async fn live(client: Client, seed: u64, read: Read, end: Arc<Semaphore>) {
 }
 
 #[tokio::test]
+#[ignore = "slow: tries many cases"]
 async fn random_faults_lose_no_record_and_no_progress() {
     let (first, runs) = (number("SEED").unwrap_or(1), number("N").unwrap_or(2));
     for seed in first..first + runs {

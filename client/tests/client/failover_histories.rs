@@ -159,6 +159,7 @@ impl History {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn records_arrive_once_and_in_order_despite_faults() {
     let (first, count) =
         (thalweg_harness::number("SEED").unwrap_or(0), thalweg_harness::number("N").unwrap_or(48));

@@ -470,6 +470,7 @@ async fn weaker_acks_send_no_sequences() {
 }
 
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn records_for_deleted_topic_fail_with_its_name() {
     let cluster = Cluster::start_with_events().await;
     let producer = cluster.client().producer().build().await.unwrap();

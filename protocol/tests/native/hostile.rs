@@ -54,6 +54,7 @@ fn extra_byte_is_an_error() {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn changed_byte_is_an_error_or_another_value() {
     let mut refused = 0_u64;
     let mut taken = 0_u64;

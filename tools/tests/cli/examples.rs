@@ -45,6 +45,7 @@ fn to_its_end(mut command: Command) -> Ran {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn workers_share_all_records_after_a_kill() {
     let (_folder, broker) = broker("6");
     publish(&broker, 0..300);

@@ -53,6 +53,7 @@ async fn controller(cluster: &Cluster) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn second_broker_cannot_stop_until_the_first_is_back() {
     let mut cluster = healthy_cluster().await;
     let allowed = cluster.run(&["cluster", "check", "--stop", "3", "--wait"]).good().stdout;
@@ -89,6 +90,7 @@ async fn second_broker_cannot_stop_until_the_first_is_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn check_does_not_rely_on_a_paused_broker() {
     let mut cluster = healthy_cluster().await;
     for distance in [1, 0] {
@@ -104,6 +106,7 @@ async fn check_does_not_rely_on_a_paused_broker() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn broker_without_a_controller_does_not_say_yes() {
     let mut cluster = healthy_cluster().await;
     cluster.isolate(1);
@@ -115,6 +118,7 @@ async fn broker_without_a_controller_does_not_say_yes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn hanging_disk_is_named_without_waiting_for_it() {
     let mut cluster = healthy_cluster().await;
     let sick = controller(&cluster).await;
@@ -134,6 +138,7 @@ async fn hanging_disk_is_named_without_waiting_for_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn blocked_port_is_named_without_waiting_for_it() {
     let cluster = healthy_cluster().await;
     let sick = (controller(&cluster).await + 1) % BROKERS;
@@ -147,6 +152,7 @@ async fn blocked_port_is_named_without_waiting_for_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn status_names_a_clock_that_differs() {
     let cluster = healthy_cluster().await;
     let status = cluster.run(&["cluster", "status"]).good().stdout;

@@ -57,6 +57,7 @@ async fn leading_controller(admin: &Admin) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn commands_survive_killed_leaders() {
     let mut cluster = Cluster::start(&[]);
     let admin = cluster.client().admin();

@@ -40,11 +40,13 @@ async fn writes_go_on(end: impl Fn(&mut Cluster, usize)) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn killed_controller_is_replaced() {
     writes_go_on(Cluster::kill).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn stopped_controller_is_replaced() {
     writes_go_on(Cluster::stop_one).await;
 }

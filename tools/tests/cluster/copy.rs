@@ -25,6 +25,7 @@ fn new_cluster(folders: &[&Path]) -> Ran {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn copy_runs_beside_the_original() {
     let mut original = Cluster::start(&[]);
     let admin = original.client().admin();

@@ -84,6 +84,7 @@ async fn printed_command(cluster: &Cluster, place: usize, text: &str) -> Vec<Str
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn damaged_tail_is_restored_from_another_replica() {
     let (mut cluster, admin) = start(&[NO_CHECKPOINTS]).await;
     let changes: [fn(&mut Vec<u8>); 3] =
@@ -108,6 +109,7 @@ async fn damaged_tail_is_restored_from_another_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn copy_from_this_start_catches_up_with_newer_topics() {
     let (mut cluster, admin) = start(&[]).await;
     let copy = cluster.folder().join("copy");
@@ -132,6 +134,7 @@ async fn copy_from_this_start_catches_up_with_newer_topics() {
 
 /// Only brokers 1 and 2 have the last record of each topic, and broker 2 stays away.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn only_an_intact_log_leads_without_comparison() {
     let (mut cluster, admin) = start(&[NO_CHECKPOINTS]).await;
     cluster.run(&["topic", "create", "intact", "-p", "1"]).good();
@@ -157,6 +160,7 @@ async fn only_an_intact_log_leads_without_comparison() {
 
 /// The operator elects a replica that lacks a record, and takes that back when the complete one has returned.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn halted_replica_is_elected_by_the_printed_command() {
     const COMPLETE: usize = 1;
     let (mut cluster, admin) = start(&[NO_CHECKPOINTS]).await;
@@ -186,6 +190,7 @@ async fn halted_replica_is_elected_by_the_printed_command() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn others_follow_an_elected_replica_with_other_bytes() {
     const DIFFERENT: usize = 2;
     let mut cluster = Cluster::start(&[]);

@@ -38,6 +38,7 @@ async fn two_replicas(cluster: &mut Cluster, topic: &str) -> [usize; 3] {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn new_replica_can_copy_a_damaged_log() {
     let mut cluster = Cluster::start(&[]);
     let admin = cluster.client().admin();

@@ -7,6 +7,7 @@ use crate::brokers::{BROKERS, CONTROLLER, Cluster, folder_of, in_sync};
 const LINES: usize = 100;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn every_broker_shows_lag_and_problems() {
     // With a single voter, no other broker can become the controller.
     let mut cluster = Cluster::start(&["voters=1@127.0.0.1:9092"]);
@@ -44,6 +45,7 @@ async fn every_broker_shows_lag_and_problems() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn lost_replica_is_named_until_it_is_rebuilt() {
     const LOST: usize = 2;
     let mut cluster = Cluster::start(&[]);

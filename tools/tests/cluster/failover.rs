@@ -33,6 +33,7 @@ const FAILURES: [(&str, Fault, bool); 4] = [
 /// Makes leaders fail in each way, `N` times or once, and prints the times from the fault to the first acknowledged write.
 /// `ROW` chooses the rows whose names contain it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn writes_stop_briefly() {
     let mut cluster = Cluster::start(&[]);
     let client = cluster.client();

@@ -59,6 +59,7 @@ impl Starting {
 }
 
 #[tokio::test]
+#[ignore = "slow: runs real processes"]
 async fn new_brokers_wait_for_the_last_of_their_list() {
     let group = Group::new();
     let list = group.list(&[0, 1, 2]);

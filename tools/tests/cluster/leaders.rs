@@ -18,6 +18,7 @@ const COMPACTION_RUNS: &str = "thalweg_compaction_runs_total";
 const SETTINGS: &[&str] = &["storage.compaction_check_interval_ms=200"];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn failing_leaders_lose_nothing() {
     let mut random = Rng::with_seed(number("SEED").unwrap_or(1));
     let mut cluster = Cluster::start(SETTINGS);

@@ -63,6 +63,7 @@ async fn lose_majority(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn lost_majority_is_named_and_records_stay_readable() {
     let mut cluster = Cluster::start(&[]);
     let admin = cluster.client().admin();

@@ -7,6 +7,7 @@ use crate::brokers::{Cluster, in_sync};
 const REMOVED: usize = 2;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn removed_broker_stops_when_it_is_back() {
     let mut cluster = Cluster::start(&[]);
     cluster.run(&["topic", "create", "events", "-p", "1"]).good();

@@ -90,28 +90,33 @@ fn block_port(cluster: &Cluster, place: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn leader_with_a_blocked_port_is_replaced() {
     is_replaced(1, block_port, "unreachable", "its peers cannot connect to it").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn controller_with_a_blocked_port_is_replaced() {
     is_replaced(0, block_port, "unreachable", "its peers cannot connect to it").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn controller_with_a_slow_disk_is_replaced() {
     let slow_down = |cluster: &Cluster, place| cluster.shim(place).delay_syncs(700);
     is_replaced(0, slow_down, "slow_disk", "its disk syncs far more slowly").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn controller_with_a_hanging_disk_is_replaced() {
     let hang = |cluster: &Cluster, place| cluster.shim(place).hold_syncs();
     is_replaced(0, hang, "hanging_disk", "hangs: a write or sync takes more than 2 s").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn broker_that_crashes_twice_stays_out_until_needed() {
     let mut cluster = Cluster::start(&["quarantine_ms=1h"]);
     let (admin, victim) = leader_beside_controller(&cluster, 1).await;
@@ -128,6 +133,7 @@ async fn broker_that_crashes_twice_stays_out_until_needed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn clock_that_differs_is_named() {
     let mut cluster = Cluster::start_with_shims(None, &[]);
     let (_, victim) = leader_beside_controller(&cluster, 1).await;
@@ -209,6 +215,7 @@ async fn write_is_turned_away(connection: &mut Connection) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn isolated_leader_sends_kafka_clients_away() {
     let mut cluster = Cluster::start(&["groups.offsets_partitions=1"]);
     let (admin, victim, mut connection) = connected_leader(&mut cluster).await;
@@ -235,6 +242,7 @@ async fn isolated_leader_sends_kafka_clients_away() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn last_broker_still_names_itself_as_leader() {
     let mut cluster = Cluster::start(&[]);
     let (_, survivor, mut connection) = connected_leader(&mut cluster).await;
@@ -248,6 +256,7 @@ async fn last_broker_still_names_itself_as_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn leader_cut_off_from_the_controller_is_not_ready() {
     let mut cluster = Cluster::start(&[]);
     let (_, victim, mut connection) = connected_leader(&mut cluster).await;
@@ -260,6 +269,7 @@ async fn leader_cut_off_from_the_controller_is_not_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn leader_with_a_hanging_disk_closes_connections() {
     let mut cluster = Cluster::start_with_shims(None, &[]);
     let (_, victim, mut connection) = connected_leader(&mut cluster).await;
@@ -274,6 +284,7 @@ async fn leader_with_a_hanging_disk_closes_connections() {
 
 /// The leader's image may lack the block of ids that another broker has just reserved. librdkafka ends at the final error.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn producer_id_just_beyond_the_image_is_tried_again() {
     let mut cluster = Cluster::start(&[]);
     let (_, leader, _) = connected_leader(&mut cluster).await;

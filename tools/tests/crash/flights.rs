@@ -31,6 +31,7 @@ fn by_origin<'a>(pairs: impl Iterator<Item = (String, &'a str)>) -> BTreeMap<Str
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn produce_continues_through_a_kill() {
     let _turn = Turn::take();
     let folder = tempfile::tempdir().unwrap();

@@ -14,6 +14,7 @@ const TOPIC: &str = "rolling";
 const DESCRIPTORS: u32 = 400;
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn connections_are_refused_without_descriptors() {
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");

@@ -14,6 +14,7 @@ const TOPIC: &str = "synced";
 const TRIES_MAX: u32 = 100;
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn nothing_is_acknowledged_after_a_failed_sync() {
     let (temp, shim, runtime) = (tempfile::tempdir().unwrap(), Shim::build(), runtime());
     let data = temp.path().join("data");

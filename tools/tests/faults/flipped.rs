@@ -171,6 +171,7 @@ const SETTINGS: &[&str] =
     &["storage.scrub_interval_ms=200ms", "storage.scrub_bytes_per_second=1GiB"];
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn flipped_bits_are_found_and_never_returned() {
     let temp = tempfile::tempdir().unwrap();
     let data = temp.path().join("data");

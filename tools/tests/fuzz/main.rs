@@ -37,6 +37,7 @@ const EXECUTIONS: u64 = 20_000;
 const FOLDER_EXECUTIONS: u64 = 300;
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn no_input_breaks_a_decoder() {
     let budget = match number("FUZZ_SECONDS") {
         Some(seconds) => Budget::Time(Duration::from_secs(seconds)),

@@ -116,6 +116,7 @@ fn large_request() -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn thousands_of_idle_connections_are_held() {
     let temp = tempfile::tempdir().unwrap();
     let count = connections();

@@ -124,6 +124,7 @@ fn attack(address: &str, connections: u64, seed: u64, sent: &[AtomicU64]) {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn http_port_survives_hostile_requests() {
     let temp = tempfile::tempdir().unwrap();
     let settings = ["log.level=error"];

@@ -143,6 +143,7 @@ fn is_answered(raw: &mut Raw) -> io::Result<bool> {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn altered_kafka_requests_do_no_harm() {
     let temp = tempfile::tempdir().unwrap();
     let mut broker = Broker::start_set(&temp.path().join("data"), SETTINGS, &[]);

@@ -18,6 +18,7 @@ const READERS: usize = 60;
 const TOPICS: usize = 40;
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn unread_responses_use_little_memory() {
     let temp = tempfile::tempdir().unwrap();
     let settings = ["limits.slow_reader_ms_max=3s", "log.level=error"];

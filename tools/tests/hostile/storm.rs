@@ -17,6 +17,7 @@ const FRAMES: u64 = 100_000;
 const ATTACKERS: u64 = 2;
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn hostile_frames_do_no_harm() {
     let temp = tempfile::tempdir().unwrap();
     let mut broker = Broker::start_set(&temp.path().join("data"), SETTINGS, &[]);

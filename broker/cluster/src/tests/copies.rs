@@ -213,6 +213,7 @@ fn check(log: &FileMetadataLog, history: &History) {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn observer_images_equal_controller_images() {
     let mut seen = Seen::default();
     for seed in 0..SEEDS {

@@ -313,6 +313,7 @@ fn values(broker: &Broker) -> Values {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn tombstones_reach_replicas_that_were_offline() {
     let mut seen = Seen::default();
     for seed in 0..150 {

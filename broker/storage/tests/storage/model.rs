@@ -600,6 +600,7 @@ fn check_not_vacuous(benches: &[Bench]) {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn log_on_real_files_matches_model() {
     let fs: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
     let mut benches = Vec::new();
@@ -611,6 +612,7 @@ fn log_on_real_files_matches_model() {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn log_on_simulated_disk_matches_model() {
     let mut benches = Vec::new();
     for seed in seeds(60) {

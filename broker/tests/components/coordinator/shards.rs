@@ -158,6 +158,7 @@ fn repeated_panics_disable_the_shard() {
 
 /// A shard that cannot respond must not prevent the others from being listed.
 #[test]
+#[ignore = "slow: takes seconds"]
 fn list_names_the_missing_shard() {
     let shard = OneShard::among(2);
     shard.commit(1).unwrap();

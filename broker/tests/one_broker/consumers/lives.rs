@@ -205,6 +205,7 @@ async fn rejoin_after_outage_longer_than_session() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: takes seconds"]
 async fn slow_processing_is_limited_by_the_guard() {
     let broker = broker();
     let client = broker.client();

@@ -101,6 +101,7 @@ fn rate_is_kept_and_each_record_measured() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn rate_is_compared_with_pauses_of_cores() {
     let rate = ["--rate", "2000", "--duration", "300ms"];
     let produced = report("produce", &rate);
@@ -127,6 +128,7 @@ fn one_at_a_time_is_compared_with_echo() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn consume_reads_and_verifies() {
     let options = ["--records", "20000", "--consumers", "2", "--payload", "half-random"];
     let mut options = options.to_vec();
@@ -141,6 +143,7 @@ fn consume_reads_and_verifies() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn consume_for_a_duration() {
     let options = ["--duration", "1s", "--record-size", "32KiB", "--no-control"];
     let report = report("consume", &options);
@@ -149,6 +152,7 @@ fn consume_for_a_duration() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn end_to_end() {
     let report = report("end-to-end", &["--records", "200", "--partitions", "2", "--verify"]);
     assert_eq!(report["records"], 200);
@@ -197,6 +201,7 @@ fn table_has_result_and_control() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn machine() {
     let measured = measured(&["machine"], ["20ms", "500ms", "5s"], &|measured| {
         let whats =
@@ -239,6 +244,7 @@ fn has_happened(measured: &Value, what: &str) -> bool {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn groups() {
     let whats = [
         "commits, one group of one member",

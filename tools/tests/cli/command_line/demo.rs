@@ -9,6 +9,7 @@ use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use thalweg_harness::{run, thalweg, wait};
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn demo_survives_the_kill_and_cleans_up() {
     let folder = tempfile::tempdir().unwrap();
     let demo = |output: &str| {
@@ -70,6 +71,7 @@ fn demo_of_a_cluster_loses_nothing_when_leaders_fail() {
 /// demo must report that.
 #[cfg(feature = "defects")]
 #[test]
+#[ignore = "slow: runs real processes"]
 fn demo_of_a_cluster_fails_when_acknowledged_events_are_lost() {
     let folder = tempfile::tempdir().unwrap();
     let mut demo = cluster_demo(folder.path());

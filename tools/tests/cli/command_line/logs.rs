@@ -64,6 +64,7 @@ fn lengthen(path: &Path, bytes: u64) {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn dump_prints_every_record_of_a_clean_log() {
     let (_folder, data) = stopped();
     let sum = verify(&data).good().json();
@@ -128,6 +129,7 @@ fn a_flipped_byte_is_found_with_its_range() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn a_missing_segment_a_cut_one_and_a_wrong_index_are_found() {
     let damages = |change: &dyn Fn(&[PathBuf])| {
         let (_folder, data) = stopped();

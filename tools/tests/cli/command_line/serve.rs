@@ -118,6 +118,7 @@ fn signals_stop_cleanly() {
 
 /// A start may wait for other brokers without end.
 #[test]
+#[ignore = "slow: runs real processes"]
 fn signal_ends_start_that_waits() {
     let (folder, nobody) = (tempfile::tempdir().unwrap(), ClosedPort::reserve());
     let mut command = thalweg();

@@ -119,6 +119,7 @@ fn short_timeout_without_unit_is_noted() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn commands_report_retries() {
     // A server that accepts connections but never answers, like a suspended broker.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

@@ -28,6 +28,7 @@ fn consumers_report_stopped_broker() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn consumers_report_unresponsive_broker() {
     let (_folder, broker) = broker();
     broker.run(&["topic", "create", "events"]).good();

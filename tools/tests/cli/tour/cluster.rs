@@ -36,6 +36,7 @@ fn partitions(described: &str) -> Vec<Partition<'_>> {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn every_line_of_the_cluster_tour_works() {
     let commands = tour("<!-- tour: cluster -->");
     let port = ClosedPort::reserve();

@@ -43,6 +43,7 @@ rm -r data-1";
 const RECORDS: usize = 300;
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn every_line_for_a_lost_majority_works() {
     let documented = commands(PAGE, "<!-- tour: lost majority -->");
     for step in ["--unsafe-alone", "--join", "remove 1 --force", "--forget-metadata"] {

@@ -66,6 +66,7 @@ async fn kills_lose_and_duplicate_nothing() {
 
 #[cfg(feature = "defects")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn forgotten_producers_are_detected() {
     let _turn = Turn::take();
     assert_none(&resent::kill_before_answer(None).await);

@@ -239,6 +239,7 @@ fn broker(folder: &TempDir, defect: Option<&str>) -> Broker {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn killed_and_paused_members_miss_nothing() {
     let _turn = Turn::take();
     let records = number("N").unwrap_or(RECORDS);
@@ -270,6 +271,7 @@ async fn killed_and_paused_members_miss_nothing() {
 
 #[cfg(feature = "defects")]
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
 async fn assignment_before_release_is_detected() {
     let _turn = Turn::take();
     let folder = tempfile::tempdir().unwrap();

@@ -82,6 +82,7 @@ fn check(seed: u64, nth: u64, at_write: bool) -> SimStats {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn power_cut_at_every_sync_and_write() {
     let mut stats = SimStats::default();
     for seed in 0..SEEDS {

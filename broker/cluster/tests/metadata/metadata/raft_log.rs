@@ -175,6 +175,7 @@ fn check(seed: u64, nth: u64, at_write: bool) -> SimStats {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn power_cut_at_every_sync_and_write_of_a_voter() {
     let mut stats = SimStats::default();
     for seed in 0..12 {

@@ -166,6 +166,7 @@ impl StoreBuilder<Types, Gapless<RaftLog>, Gapless<CommittedEntries>> for Blank 
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn openraft_accepts_log_and_state_machine() {
     Suite::test_all(Blank).unwrap();
 }

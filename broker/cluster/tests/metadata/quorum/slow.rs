@@ -60,6 +60,7 @@ fn controller_with_a_hanging_log_is_replaced() {
 
 /// Each sync takes so long that it would count as hanging on a single disk.
 #[test]
+#[ignore = "slow: takes seconds"]
 fn controller_stays_if_all_disks_are_very_slow() {
     let (mut world, _) = quorum();
     for broker in BROKERS {

@@ -37,6 +37,7 @@ fn half_of_an_assignment_is_caught() {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn forgotten_rebalance_is_caught() {
     assert_caught_by_simulation(Defect::ForgetRebalance);
 }

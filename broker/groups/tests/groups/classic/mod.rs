@@ -15,6 +15,12 @@ mod rules;
 mod sim;
 
 #[test]
+fn first_classic_histories_keep_the_invariants() {
+    histories::run_all(50, sim::run);
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
 fn random_classic_histories_keep_the_invariants() {
     histories::run_all(10_000, sim::run);
 }

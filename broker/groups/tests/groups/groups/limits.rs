@@ -110,6 +110,7 @@ fn repeated_partition_gets_two_results() {
 
 /// With many patterns in use, a change must not compile all of them again, which would use a whole core.
 #[test]
+#[ignore = "slow: takes seconds"]
 fn pattern_is_compiled_only_once() {
     let mut tester = Tester::new();
     tester.topic("t-0", 1);

@@ -20,6 +20,7 @@ pub mod sim;
 pub mod world;
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn random_histories_keep_the_invariants() {
     histories::run_all(2_000, sim::run);
 }

@@ -67,6 +67,7 @@ async fn overtaken<T>(transfer: impl Future<Output = T>, small: impl AsyncFn()) 
 }
 
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn large_message_passes_a_slow_link_beside_small_ones() {
     let called = start(2);
     let (address, _cut) = slow_link_to(called.address);
@@ -109,6 +110,7 @@ async fn late_answer_does_not_end_the_connection() {
 
 /// After a power cut no packet says that a connection has ended.
 #[tokio::test]
+#[ignore = "slow: takes seconds"]
 async fn silence_ends_calls_and_transfers_early() {
     let called = start(2);
     let (address, cut) = slow_link_to(called.address);

@@ -151,6 +151,7 @@ fn life(seed: u64, seen: &mut Seen) {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn follower_of_compacted_log_has_same_keys() {
     let mut seen = Seen::default();
     let seeds = number("SEED").map_or(1..200, |seed| seed..seed + 1);

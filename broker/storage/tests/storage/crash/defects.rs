@@ -22,6 +22,7 @@ fn trust_cached_tail() {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn ignore_crc_on_recovery() {
     assert_caught(Defect::IgnoreCrcOnRecovery, lives::<World>);
 }

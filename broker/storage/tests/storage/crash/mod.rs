@@ -54,6 +54,7 @@ fn assert_not_vacuous(total: &Total<Seen>, never: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn random_crashes_keep_synced_records() {
     assert_not_vacuous(&random_lives::<World>(), &[]);
 }

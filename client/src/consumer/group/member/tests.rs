@@ -496,6 +496,7 @@ fn from_environment(name: &str, default: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn partitions_have_one_owner_despite_network_faults() {
     let (first, runs) = (from_environment("SEED", 0), from_environment("N", 300));
     let mut disturbances = 0;

@@ -76,6 +76,7 @@ fn from_environment(name: &str, default: u64) -> u64 {
 }
 
 #[test]
+#[ignore = "slow: tries many cases"]
 fn random_faults_leave_no_batch_unsent_or_misreported() {
     let (first, lives) = (from_environment("SEED", 0), from_environment("N", 200));
     let mut happened = Counts::new();

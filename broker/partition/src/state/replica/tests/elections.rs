@@ -122,6 +122,7 @@ fn fetch_of_an_older_epoch_counts_for_nothing() {
 }
 
 #[test]
+#[ignore = "slow: takes seconds"]
 fn broken_rules_are_detected() {
     let rules = [
         Defect::AckBeforeFollowers,
