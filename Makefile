@@ -34,8 +34,9 @@ run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
 	@$(BUILD)
 	@target/debug/thalweg serve
 
+# Many tests wait for clocks and disks, so two tests run for each core.
 test: ## the quick tests, with a short form of each proof: kill, cluster, simulator, Kafka's protocol
-	$(TEST)
+	RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$((2 * $$(nproc)))} $(TEST)
 
 test-slow: ## the other tests: long proofs, and those that need root or another program; TESTS='power_cut chaos' selects some
 	@CARGO="$(CARGO)" scripts/slow-tests.sh $(TESTS)

@@ -2,8 +2,7 @@
 # Gets programs from a Debian package for the tests that run them.
 #
 #   scripts/debian-package.sh prometheus prometheus promtool         fails (exit 1) when it cannot be had
-#   scripts/debian-package.sh --if-available kcat kcat               says so, and ends with exit 0: those tests then say
-#                                                                    that they did not run
+#   scripts/debian-package.sh --if-available kcat kcat               says so, and ends with exit 0
 #
 # Uses the programs on PATH. Otherwise unpacks the package, with the libraries that it lacks, into target/PACKAGE, where the
 # tests look next. Nothing is installed, because that may need other rights or start a service.

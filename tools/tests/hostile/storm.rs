@@ -11,7 +11,7 @@ use crate::generator::Generator;
 use crate::good::{self, Publisher, TARGET, TOPIC};
 use crate::kinds::Kind;
 
-/// The default in `make test`, which `N` multiplies.
+/// The default, which `N` multiplies.
 const FRAMES: u64 = 100_000;
 
 const ATTACKERS: u64 = 2;
