@@ -4,7 +4,7 @@
 //! Each decoder starts with files that this program and others really wrote (`protocol/tests/golden`,
 //! `broker/storage/tests/golden`, `broker/tests/golden`). A seeded generator mutates them. In most cases the checksums are
 //! then corrected, so that the decoder does not reject the input at once. `make fuzz SECONDS=60` divides this time among the
-//! decoders. In `make test`, each decoder runs a fixed number of times, which `N` multiplies. `SEED` selects other mutations.
+//! decoders. By default, each decoder runs a fixed number of times, which `N` multiplies. `SEED` selects other mutations.
 //! `docs/adr/0006-decoders-are-fuzzed-on-stable.md` explains why the fuzzer is not guided by coverage.
 #![allow(
     clippy::unwrap_used,
@@ -30,10 +30,10 @@ use crate::run::{Budget, Found, run_all};
 #[global_allocator]
 static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;
 
-/// Executions of each decoder in `make test`.
+/// Executions of each decoder by default.
 const EXECUTIONS: u64 = 20_000;
 
-/// Executions of each decoder that opens whole folders in `make test`.
+/// Executions of each decoder that opens whole folders by default.
 const FOLDER_EXECUTIONS: u64 = 300;
 
 #[test]

@@ -13,7 +13,7 @@ use thalweg_protocol::native::AuthenticateRequest;
 use crate::good;
 use crate::raw::{Raw, greeting, request};
 
-/// The default number of connections in `make test`. `CONNECTIONS` sets another.
+/// The default number of connections. `CONNECTIONS` sets another.
 const CONNECTIONS: u64 = 2_000;
 
 /// The memory limit for a connection without a handshake.

@@ -12,7 +12,7 @@ use thalweg_harness::{Broker, DEADLINE, number, say};
 
 use crate::GROWTH_KIB_MAX;
 
-/// The default in `make test`, which `N` multiplies.
+/// The default, which `N` multiplies.
 const CONNECTIONS: u64 = 3_000;
 
 /// More connections than the port accepts at once.

@@ -96,7 +96,7 @@ impl Partition {
     /// Appends a batch that has passed [`Partition::check`]. With `wait` the result has a future that completes when the
     /// batch is committed.
     ///
-    /// An unknown producer that seems to continue an older sequence has to repeat its batch first: see [`ResumedSequences`].
+    /// An unknown producer that seems to continue an older sequence has to repeat its batch first: see `ResumedSequences`.
     /// A batch that seems to be a duplicate may have to be compared with the stored one first: see
     /// [`Repetition`](thalweg_storage::Repetition).
     pub fn append(
