@@ -11,7 +11,7 @@ use thalweg_protocol::frame::{decode_request_header, response_frame};
 use thalweg_protocol::native::{ProbeResponse, Purpose, RequestHeader, ResponseHeader, Wire};
 use tokio::net::TcpStream;
 
-use super::access::BrokerAccess;
+use super::access::{Accepted, BrokerAccess};
 use super::authentication::{Acceptor, Distrust};
 use super::socket::FrameSocket;
 use crate::api::{Failure, Service};
@@ -43,7 +43,8 @@ async fn authenticate(
     let response = greeting.response(&BrokerIdentity::UNKNOWN, limits, mechanisms);
     let Greeting { mut frames, purpose, peer, .. } = greeting;
     let acceptor = Acceptor::new(&access.secret, peer.address.ip());
-    let mut caller = Unproved { acceptor, address: peer.address.ip(), purpose, access };
+    let mut caller =
+        Unproved { acceptor, address: peer.address.ip(), purpose, access, accepted: None };
     let mut socket = FrameSocket { stream, frames: &mut frames };
     socket.send(response).await?;
     loop {
@@ -74,6 +75,8 @@ struct Unproved<'a> {
     address: IpAddr,
     purpose: Purpose,
     access: &'a BrokerAccess,
+    /// The identity that the caller was told, with its server. Both stay, even if this broker joins a cluster meanwhile.
+    accepted: Option<&'a Accepted>,
 }
 
 impl Unproved<'_> {
@@ -96,7 +99,10 @@ impl Unproved<'_> {
         };
         // Report wrong settings at once, even while this broker is starting.
         self.acceptor.check(&request).map_err(|distrust| self.refuse(&distrust))?;
-        let accepted = self.access.accepted(self.purpose).await;
+        let accepted = match self.accepted {
+            Some(accepted) => accepted,
+            None => *self.accepted.insert(self.access.accepted(self.purpose).await),
+        };
         let identity = self.access.identity(accepted);
         let answer = self.acceptor.answer(&request, identity);
         let answer = answer.map_err(|distrust| self.refuse(&distrust))?;

@@ -92,7 +92,10 @@ async fn ask(address: &Address, credentials: &Credentials, within: Duration) -> 
         Ok((PeerIdentity { incarnation, .. }, ClusterReply::WithoutCluster(plan))) => {
             ListedBroker::Blank { incarnation, plan }
         }
-        Ok((PeerIdentity { cluster, broker, .. }, ClusterReply::Controller(view))) => {
+        // A broker of the earlier release names no cluster if it has joined its cluster during the authentication.
+        Ok((PeerIdentity { cluster, broker, .. }, ClusterReply::Controller(view)))
+            if cluster != ClusterId::NONE =>
+        {
             ListedBroker::Member { cluster, broker, last: view.last }
         }
         Ok((_, ClusterReply::Failed(failure))) => ListedBroker::Absent(failure.message),

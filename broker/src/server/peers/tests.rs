@@ -2,6 +2,7 @@
 
 mod errors;
 mod followers;
+mod forming;
 mod slow;
 mod voters;
 
@@ -43,7 +44,7 @@ struct Called {
     replies: Arc<Replies>,
     /// The incarnations of brokers that have disconnected.
     gone: mpsc::UnboundedReceiver<u64>,
-    _stop: DropGuard,
+    stop: DropGuard,
 }
 
 /// Responds to each call with the next reply, and to messages for a voter with the same message.
@@ -79,11 +80,16 @@ impl CallHandler for Replies {
 impl Called {
     /// Listens on a free port if `port` is 0, or on the port of an earlier broker.
     fn start(id: i32, cluster: ClusterId, secret: &ClusterSecret, port: u16) -> Self {
+        let called = Self::listen(id, secret, port);
+        called.join(id, cluster);
+        called
+    }
+
+    /// A broker that serves nobody yet.
+    fn listen(id: i32, secret: &ClusterSecret, port: u16) -> Self {
         let (sender, gone) = mpsc::unbounded_channel();
         let replies = Arc::new(Replies { next: Mutex::default(), gone: sender });
         let (tasks, stop, runtime) = (tasks(), CancellationToken::new(), Handle::current());
-        let handler = Arc::clone(&replies) as Arc<dyn CallHandler>;
-        let server = CallServer::new(handler, runtime.clone(), tasks.clone(), stop.clone());
         let config = BrokerConfig::default();
         let metrics = Metrics::new(&config);
         let incarnation = 1_000 + u64::try_from(id).unwrap();
@@ -92,9 +98,6 @@ impl Called {
             (access.incarnation(), access.secret().is_set()),
             (incarnation, secret.is_set())
         );
-        access.serve_calls(cluster, BrokerId::new(id), Arc::new(server));
-        let replicas = followers::replica_server(BrokerId::new(id), stop.clone());
-        access.serve_replicas(cluster, BrokerId::new(id), Arc::new(replicas));
         let access = Arc::new(access);
         let socket = bind(SocketAddr::from(([127, 0, 0, 1], port))).unwrap();
         let address = socket.local_addr().unwrap();
@@ -115,7 +118,17 @@ impl Called {
             stop: stop.clone(),
         };
         tasks.spawn("accept", &runtime, accept(socket, Arc::new(listener)));
-        Self { address, access, replies, gone, _stop: stop.drop_guard() }
+        Self { address, access, replies, gone, stop: stop.drop_guard() }
+    }
+
+    fn join(&self, id: i32, cluster: ClusterId) {
+        self.access.serve_calls(cluster, BrokerId::new(id), self.server(self.replies.clone()));
+        let replicas = followers::replica_server(BrokerId::new(id), self.stop.token().clone());
+        self.access.serve_replicas(cluster, BrokerId::new(id), Arc::new(replicas));
+    }
+
+    fn server(&self, handler: Arc<dyn CallHandler>) -> Arc<CallServer> {
+        Arc::new(CallServer::new(handler, Handle::current(), tasks(), self.stop.token().clone()))
     }
 
     fn will_answer(&self, reply: ClusterReply) {
