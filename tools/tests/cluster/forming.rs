@@ -8,7 +8,7 @@ use std::process::Stdio;
 use tempfile::TempDir;
 use thalweg_client::Client;
 use thalweg_harness::process::Process;
-use thalweg_harness::{ClosedPort, run, thalweg, until, wait};
+use thalweg_harness::{ClosedPort, run, say, thalweg, until, wait};
 
 use crate::brokers::{in_sync, voters};
 
@@ -55,6 +55,14 @@ impl Starting {
 
     fn log(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap()
+    }
+}
+
+impl Drop for Starting {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            say(&format!("{}:\n{}", self.log.display(), self.log()));
+        }
     }
 }
 

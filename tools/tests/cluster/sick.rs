@@ -104,7 +104,11 @@ async fn controller_with_a_blocked_port_is_replaced() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "slow: runs real processes"]
 async fn controller_with_a_slow_disk_is_replaced() {
-    let slow_down = |cluster: &Cluster, place| cluster.shim(place).delay_syncs(700);
+    let slow_down = |cluster: &Cluster, place| {
+        // Each small segment needs syncs of its own, so the disk would fall ever further behind and count as hanging.
+        cluster.run(&["topic", "alter", TOPIC, "--reset", "segment.bytes"]).good();
+        cluster.shim(place).delay_syncs(700);
+    };
     is_replaced(0, slow_down, "slow_disk", "its disk syncs far more slowly").await;
 }
 
