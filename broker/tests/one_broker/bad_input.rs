@@ -290,7 +290,7 @@ async fn idempotence_needs_acks_all() {
     let producer = client.producer().build().await.unwrap();
     publish(&producer, "strict", 0, &numbered("v", 1)).await;
     let topic = client.admin().describe_topic("strict").await.unwrap().id;
-    let batch = batch_of(77);
+    let batch = numbered_batch(77, 0);
     let mut raw = Raw::open(&fixture).await;
     raw.send(&request(3, &produce(topic, Acks::Leader, batch))).await;
     let (_, answer) = raw.answer::<ProduceResponse>().await.unwrap();
@@ -299,9 +299,14 @@ async fn idempotence_needs_acks_all() {
     assert!(error.message.contains("acks=all"), "{error}");
 }
 
-/// The first idempotent batch of this producer.
-fn batch_of(producer: i64) -> Bytes {
-    numbered_batch(producer, 0)
+/// Creates a topic, opens a connection, and gets a producer id there.
+async fn topic_and_producer(fixture: &Fixture) -> (TopicId, Raw, i64) {
+    create(&fixture.client(), "events", 1, &[]).await;
+    let topic = fixture.client().admin().describe_topic("events").await.unwrap().id;
+    let mut raw = Raw::open(fixture).await;
+    raw.send(&init_producer(2, -1, -1)).await;
+    let (_, given) = raw.answer::<InitProducerResponse>().await.unwrap();
+    (topic, raw, given.unwrap().producer.get())
 }
 
 /// A batch of one record.
@@ -315,12 +320,7 @@ fn numbered_batch(producer: i64, sequence: i32) -> Bytes {
 #[tokio::test]
 async fn unassigned_producer_ids_are_refused() {
     let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let topic = fixture.client().admin().describe_topic("events").await.unwrap().id;
-    let mut raw = Raw::open(&fixture).await;
-    raw.send(&init_producer(2, -1, -1)).await;
-    let (_, given) = raw.answer::<InitProducerResponse>().await.unwrap();
-    let id = given.unwrap().producer.get();
+    let (topic, mut raw, id) = topic_and_producer(&fixture).await;
     let refused = [
         (id + 1, 0, ErrorCode::UnknownProducer, "never assigned"),
         (i64::MAX, 0, ErrorCode::UnknownProducer, "never assigned"),
@@ -340,7 +340,7 @@ async fn unassigned_producer_ids_are_refused() {
         (id + 1, Some(ErrorCode::UnknownProducer)),
         (i64::MAX, Some(ErrorCode::UnknownProducer)),
     ] {
-        raw.send(&request(4, &produce(topic, Acks::All, batch_of(producer)))).await;
+        raw.send(&request(4, &produce(topic, Acks::All, numbered_batch(producer, 0)))).await;
         let (_, answer) = raw.answer::<ProduceResponse>().await.unwrap();
         let error = answer.unwrap().topics[0].partitions[0].error.clone();
         assert_eq!(error.as_ref().map(|error| error.code), expected, "{producer}: {error:?}");
@@ -350,12 +350,7 @@ async fn unassigned_producer_ids_are_refused() {
 #[tokio::test]
 async fn old_repetition_is_a_duplicate() {
     let fixture = Fixture::start();
-    create(&fixture.client(), "events", 1, &[]).await;
-    let topic = fixture.client().admin().describe_topic("events").await.unwrap().id;
-    let mut raw = Raw::open(&fixture).await;
-    raw.send(&init_producer(2, -1, -1)).await;
-    let (_, given) = raw.answer::<InitProducerResponse>().await.unwrap();
-    let id = given.unwrap().producer.get();
+    let (topic, mut raw, id) = topic_and_producer(&fixture).await;
     let mut errors = Vec::new();
     // The broker remembers five batches. When the first one is repeated, it is older than these.
     for sequence in [0, 1, 2, 3, 4, 5, 0] {
