@@ -7,7 +7,7 @@
 #   THALWEG=PATH scripts/bench-peers.sh      this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=300 WARM_UPS_MAX=1 scripts/bench-peers.sh    less of everything: to see whether it works
 #
-# All rows take about twenty minutes, in which nothing else should run on the machine, and 3 GB of disk.
+# All rows take about half an hour, in which nothing else should run on the machine, and 3 GB of disk.
 #
 # The same on both sides: record and batch bytes, partitions, acks=all, durability, and one client on the brokers' cores.
 # With three brokers a partition has a replica on each, and needs two of them for an answer. The brokers of both sides stay

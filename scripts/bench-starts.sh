@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures what a start, a stop, a kill and many partitions cost with the release build; takes about seven minutes.
+# Measures what a start, a stop, a kill and many partitions cost with the release build; takes about five minutes.
 #
 #   scripts/bench-starts.sh                     everything
 #   scripts/bench-starts.sh idle many restart   only these parts; `cluster` has three brokers
