@@ -107,10 +107,10 @@ bench: release ## what this machine can do, and what a broker makes of it
 		echo; target/release/thalweg bench $$workload --embedded --record-size 1024 --duration 10s || exit 1; \
 	done
 
-bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and twenty minutes
+bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and half an hour
 	@scripts/bench-peers.sh
 
-bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; seven minutes
+bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; five minutes
 	@scripts/bench-starts.sh
 
 bench-hostile: ## what malformed frames, stalled readers and a consumer of old records cost a producer; needs a quiet machine
