@@ -1,6 +1,9 @@
 # Kafka brokers in KRaft mode, each a process of its own. To be sourced.
 
 kafka_pids=()
+# The options of the JVM and further settings, as the benchmarks need them. Other scripts may replace them.
+kafka_options=(-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35)
+kafka_settings=(message.max.bytes=8388608 log.segment.delete.delay.ms=100 log.initial.task.delay.ms=100)
 
 # A port on which nobody listens.
 free_port() {
@@ -37,13 +40,10 @@ offsets.topic.replication.factor=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
 group.initial.rebalance.delay.ms=0
-message.max.bytes=8388608
-log.segment.delete.delay.ms=100
-log.initial.task.delay.ms=100
+$(printf '%s\n' "${kafka_settings[@]}")
 END
     kafka kafka.tools.StorageTool format --cluster-id dGhhbHdlZy1iZW5jaC1wZQ --config "$settings" >"$work/format.txt"
-    java -Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 \
-        -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$kafka_jars/*" kafka.Kafka "$settings" \
+    java "${kafka_options[@]}" -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp "$kafka_jars/*" kafka.Kafka "$settings" \
         >"$work/kafka-$1.txt" 2>&1 &
     kafka_pids+=($!)
     kafka_address+=${kafka_address:+,}$address

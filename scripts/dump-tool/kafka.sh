@@ -8,15 +8,16 @@ fetch_kafka() {
     done
     kafka_version=${KAFKA_VERSION:-$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$pom")}
     kafka_jars=$PWD/target/dump-tool/kafka-$kafka_version
-    [ -e "$kafka_jars/.complete" ] && return 0
+    cmp -s "$pom" "$kafka_jars/.complete" && return 0
     mkdir -p "$kafka_jars"
+    # Kafka 3 brings a logger that would compete with slf4j-simple.
     if ! mvn --quiet --batch-mode --file "$pom" "-Dkafka.version=$kafka_version" \
-        dependency:copy-dependencies -DincludeScope=runtime "-DoutputDirectory=$kafka_jars" \
-        >"$kafka_jars/maven.txt" 2>&1; then
+        dependency:copy-dependencies -DincludeScope=runtime -DexcludeArtifactIds=slf4j-reload4j \
+        "-DoutputDirectory=$kafka_jars" >"$kafka_jars/maven.txt" 2>&1; then
         missing="nothing fetched: Maven failed, see $kafka_jars/maven.txt"
         return 1
     fi
-    touch "$kafka_jars/.complete"
+    cp "$pom" "$kafka_jars/.complete"
 }
 
 # kafka <class or source file> <arguments>: warnings of Kafka's classes go to standard error.

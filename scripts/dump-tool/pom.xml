@@ -24,6 +24,11 @@
       <artifactId>kafka-tools</artifactId>
       <version>${kafka.version}</version>
     </dependency>
+    <dependency><!-- MirrorMaker 2 -->
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>connect-mirror</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
     <dependency><!-- so that warnings of Kafka's classes are seen, and count as complaints -->
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
