@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite
+.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -122,8 +122,9 @@ audit: ## licences and advisories; needs cargo-deny
 dump-tool: ## have Kafka's own tool read segments that we wrote, and our tool those that Kafka wrote; needs Java and Maven
 	@scripts/dump-tool.sh
 
-kafka-oracle: ## compare our codecs of Kafka's protocol with Kafka's own schemas and classes; needs Java and Maven
+kafka-oracle: ## compare our codecs of Kafka's protocol with Kafka's classes, and our topic settings with its brokers; needs Java and Maven
 	@scripts/kafka-oracle.sh
+	@scripts/kafka-oracle/settings.sh
 
 kafka-clients: ## twelve Kafka clients against a broker, which is also killed: make kafka-clients KILLS=20; see docs/testing.md
 	@KILLS=$(KILLS) scripts/kafka-clients.sh
@@ -136,3 +137,6 @@ kafka-tools: ## Kafka's own command-line tools against a broker of ours; needs J
 
 kafka-suite: ## librdkafka's own tests against brokers of ours; needs a C++ compiler: make kafka-suite TESTS='0030 0081'
 	@TESTS="$(TESTS)" scripts/kafka-suite.sh
+
+mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
+	@scripts/mirror-maker.sh
