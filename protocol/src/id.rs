@@ -1,5 +1,6 @@
 //! Identifiers of brokers, topics, partitions and producers.
 
+use std::borrow::Borrow;
 use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
@@ -257,6 +258,13 @@ impl FromStr for TopicName {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         Self::new(text)
+    }
+}
+
+/// Names are ordered and hashed like their texts.
+impl Borrow<str> for TopicName {
+    fn borrow(&self) -> &str {
+        &self.0
     }
 }
 

@@ -9,7 +9,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId,
 use thalweg_storage::defects::{Defect, planted};
 
 use crate::controller::{
-    self, BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic, Plan,
+    self, BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic, Placement, Plan,
     ProducerIdBlock, Refusal, Registration, ReplicaReport, Rules, TopicChange, TopicSelector,
 };
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
@@ -352,10 +352,10 @@ fn create_topics(
     validate_only: bool,
     random: Random<'_>,
 ) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
-    let mut plan = Plan::on(image);
+    let (mut plan, mut load) = (Plan::on(image), Placement::new(image));
     let topics = plan.each(topics, |now, topic| {
         let id = TopicId::from_bytes(random().to_be_bytes());
-        let (records, mut created) = controller::create(now, topic, id, rules)?;
+        let (records, mut created) = controller::create(now, topic, id, rules, &mut load)?;
         if validate_only {
             created.id = TopicId::NONE;
         }
@@ -371,9 +371,9 @@ fn alter_topics(
     changes: &[TopicChange],
     validate_only: bool,
 ) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
-    let mut plan = Plan::on(image);
-    let results =
-        plan.each(changes, |now, change| Ok((controller::alter(now, change, rules)?, ())))?;
+    let (mut plan, mut load) = (Plan::on(image), Placement::new(image));
+    let results = plan
+        .each(changes, |now, change| Ok((controller::alter(now, change, rules, &mut load)?, ())))?;
     let records = if validate_only { Vec::new() } else { plan.into_records() };
     Ok((records, ControllerResponse::Each { results }))
 }

@@ -51,6 +51,7 @@ pub(crate) use brokers::{
     assign_directories, change_fence, fence_together, register_directory, report_directories, stop,
 };
 pub(crate) use isr::change_isr;
+pub(crate) use placement::Placement;
 pub(crate) use plan::Plan;
 pub(crate) use producer_ids::reserve;
 pub(crate) use registration::{is_older_copy, predecessor, register};

@@ -12,8 +12,8 @@ use crate::metadata::image::{Broker, Image, Partition, Replica, Topic};
 use crate::metadata::record::QUORUM_SINCE;
 
 /// The load of each broker, updated with each placed partition.
-#[derive(Debug)]
-pub(super) struct Placement {
+#[derive(Clone, Debug)]
+pub(crate) struct Placement {
     brokers: Vec<Load>,
     /// For each first and second replica, the number of such partitions in the topic. The second replica leads when the first
     /// one fails.
@@ -41,15 +41,25 @@ struct Counts {
 }
 
 impl Placement {
-    /// The load according to the image, for placing the partitions of a new topic.
-    pub(super) fn new(image: &Image) -> Self {
+    /// The load according to the image, for placing the partitions of a new topic. Counts all partitions, so a request for many
+    /// topics calls it once and continues with [`recount`](Self::recount).
+    pub(crate) fn new(image: &Image) -> Self {
         let brokers = image.brokers().map(|broker| Load::none(image, broker)).collect();
         let mut placement = Self { brokers, successions: BTreeMap::new() };
-        for (_, partition) in image.partitions() {
-            let replicas: Vec<BrokerId> = partition.brokers().collect();
-            placement.count_in(&replicas, 1, |load| &mut load.in_cluster);
+        for topic in image.topics.values() {
+            placement.recount(&[], &topic.partitions);
         }
         placement
+    }
+
+    /// Updates the load of the cluster after the partitions of a topic have changed.
+    pub(super) fn recount(&mut self, before: &[Arc<Partition>], after: &[Arc<Partition>]) {
+        for (partitions, change) in [(before, -1), (after, 1)] {
+            for partition in partitions {
+                let replicas: Vec<BrokerId> = partition.brokers().collect();
+                self.count_in(&replicas, change, |load| &mut load.in_cluster);
+            }
+        }
     }
 
     /// The load according to the image, for adding partitions or replicas to one of its topics.

@@ -1,5 +1,7 @@
 //! Collects the records for a request, and the image that results from them.
 
+use std::sync::Arc;
+
 use super::{Each, Refusal};
 use crate::metadata::image::{Image, Partition, Topic};
 use crate::metadata::record::Record;
@@ -19,13 +21,21 @@ impl Plan {
         Self { image: image.clone(), records: Vec::new() }
     }
 
+    /// A plan whose image has no other topic, so that a change of this topic does not copy the list of all topics.
+    pub(super) fn on_topic(image: &Image, topic: &Arc<Topic>) -> Self {
+        let mut plan = Self::on(image);
+        plan.image.topics = Arc::new([(topic.id, Arc::clone(topic))].into());
+        plan.image.names = Arc::new([(topic.name.clone(), topic.id)].into());
+        plan
+    }
+
     /// The image that results from the records so far.
     pub(crate) const fn image(&self) -> &Image {
         &self.image
     }
 
     /// Adds records to the plan and applies them to its image. Refuses a kind of record that the metadata version lacks,
-    /// because that record would stop the brokers of an earlier release.
+    /// because that record would stop the brokers of an earlier release. After a refusal the plan must be discarded.
     pub(crate) fn add(&mut self, records: Vec<Record>) -> Result<(), Refusal> {
         let mut version = self.image.metadata_version();
         for record in &records {
@@ -37,7 +47,7 @@ impl Plan {
         }
         if !records.is_empty() {
             let (index, term) = (self.image.index(), self.image.term());
-            self.image = self.image.with_entry(index, term, &records)?;
+            self.image.apply_entry(index, term, &records)?;
             self.records.extend(records);
         }
         Ok(())

@@ -1,5 +1,6 @@
 //! Creates, changes and deletes topics.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use thalweg_protocol::{TopicId, TopicName};
@@ -16,12 +17,13 @@ use crate::metadata::record::{
     PartitionsAdded, Record, TopicConfigChanged, TopicCreated, TopicDeleted,
 };
 
-/// Creates a topic with the id `id`.
+/// Creates a topic with the id `id`. `load` is that of the image, and then includes the topic.
 pub(crate) fn create(
     image: &Image,
     asked: &NewTopic,
     id: TopicId,
     rules: &Rules,
+    load: &mut Placement,
 ) -> Result<(Vec<Record>, CreatedTopic), Refusal> {
     let name = TopicName::new(&asked.name)?;
     if name.as_str() == OFFSETS_TOPIC && !asked.internal {
@@ -30,18 +32,17 @@ pub(crate) fn create(
     if image.topic_named(name.as_str()).is_some() {
         return Err(Refusal::TopicExists { name });
     }
-    let has_same_metric_name =
-        |other: &&Arc<Topic>| metric_name(&other.name).eq(metric_name(&name));
     if asked.needs_metric_name
-        && let Some(other) = image.topics().find(has_same_metric_name)
+        && let Some(other) = with_same_metric_name(image, &name)
     {
-        return Err(Refusal::MetricName { name, other: other.name.clone() });
+        return Err(Refusal::MetricName { name, other: other.clone() });
     }
     let (has, max) = (image.topic_count(), rules.topics_max);
-    if has >= max {
+    // Groups must work in a cluster that has reached its limits.
+    if has >= max && !asked.internal {
         return Err(Refusal::TooManyTopics { name, has, max });
     }
-    let mut placement = Placement::new(image);
+    let mut placement = load.clone();
     let partitions = if asked.replicas.is_empty() {
         let partitions = asked.partitions.unwrap_or(rules.partitions_default);
         let count = check_partitions(image, &name, 0, partitions, rules)?;
@@ -56,6 +57,7 @@ pub(crate) fn create(
     };
     let replicas = replication_factor(&partitions);
     let configs = configs::of_new_topic(&name, Owner { replicas }, &asked.configs, rules)?;
+    load.recount(&[], &partitions);
     let created = CreatedTopic {
         id,
         name: name.clone(),
@@ -85,30 +87,46 @@ fn factor_of_new_topic(
     Ok(factor)
 }
 
-/// The topic's name in Kafka's metrics.
-fn metric_name(topic: &TopicName) -> impl Iterator<Item = u8> + '_ {
-    topic.as_str().bytes().map(|byte| if byte == b'.' { b'_' } else { byte })
+/// A topic whose name differs at most in dots and underscores, which Kafka's metrics do not tell apart. Extends only the
+/// spellings with which some name begins, so the search does not visit all topics.
+fn with_same_metric_name<'a>(image: &'a Image, name: &TopicName) -> Option<&'a TopicName> {
+    let first_from = |start: &str| {
+        let mut names = image.names.range::<str, _>((Bound::Included(start), Bound::Unbounded));
+        names.next().map(|(other, _)| other)
+    };
+    let mut words = name.as_str().split(['.', '_']);
+    let mut starts = vec![words.next()?.to_owned()];
+    for word in words {
+        let longer = starts.iter().flat_map(|it| [format!("{it}.{word}"), format!("{it}_{word}")]);
+        let is_used =
+            |start: &String| first_from(start).is_some_and(|it| it.as_str().starts_with(start));
+        starts = longer.filter(is_used).collect();
+    }
+    starts.iter().find_map(|whole| first_from(whole).filter(|it| it.as_str() == whole))
 }
 
-/// Changes a topic. Returns no records if nothing changes.
+/// Changes a topic. Returns no records if nothing changes. `load` is that of the image, and then includes the change.
 pub(crate) fn alter(
     image: &Image,
     asked: &TopicChange,
     rules: &Rules,
+    load: &mut Placement,
 ) -> Result<Vec<Record>, Refusal> {
     let topic = find(image, &asked.name)?;
     if topic.internal {
         check_internal(topic, asked)?;
     }
-    let mut plan = Plan::on(image);
+    let mut plan = Plan::on_topic(image, topic);
     if let Some(factor) = asked.replication_factor {
-        let factor = check_replication_factor(&topic.name, factor, &Placement::new(image))?;
+        let factor = check_replication_factor(&topic.name, factor, load)?;
         replicas::check_removal(topic, factor)?;
         plan.add(replicas::set_factor(image, topic, factor))?;
     }
     if let Some(partitions) = asked.partitions {
-        let topic = find(plan.image(), &asked.name)?;
-        let grown = grow(plan.image(), topic, partitions, asked, rules)?;
+        let changed = find(plan.image(), &asked.name)?;
+        let mut placement = load.clone();
+        placement.recount(&topic.partitions, &changed.partitions);
+        let grown = grow(plan.image(), changed, partitions, asked, rules, placement)?;
         plan.add(grown.into_iter().collect())?;
     }
     // Check this even if no settings change: the minimum must not exceed the new replication factor.
@@ -122,6 +140,7 @@ pub(crate) fn alter(
             replicas::await_syncs(&mut plan, topic.id)?;
         }
     }
+    load.recount(&topic.partitions, &find(plan.image(), &asked.name)?.partitions);
     Ok(plan.into_records())
 }
 
@@ -169,6 +188,7 @@ fn grow(
     count: i32,
     asked: &TopicChange,
     rules: &Rules,
+    mut placement: Placement,
 ) -> Result<Option<Record>, Refusal> {
     let has = topic.partitions.len();
     let to = check_partitions(image, &topic.name, has, count, rules)?;
@@ -179,7 +199,7 @@ fn grow(
         return Ok(None);
     }
     let replicas = replication_factor(&topic.partitions);
-    let mut placement = Placement::of_topic(image, topic);
+    placement.turn_to(topic);
     let partitions = if asked.new_replicas.is_empty() {
         let factor = i16::try_from(replicas).unwrap_or(i16::MAX);
         check_replication_factor(&topic.name, factor, &placement)?;
@@ -213,7 +233,7 @@ fn check_partitions(
         return Err(Refusal::Shrink { name: name.clone(), has, asked });
     }
     let (more, all, max) = (count - has, image.partition_count(), rules.partitions_max);
-    if more > max.saturating_sub(all) {
+    if more > max.saturating_sub(all) && name.as_str() != OFFSETS_TOPIC {
         return Err(Refusal::TooManyPartitions { name: name.clone(), asked: more, has: all, max });
     }
     Ok(count)

@@ -31,21 +31,33 @@ impl Image {
         records: &[Record],
     ) -> Result<Self, ReplayError> {
         let mut next = self.clone();
+        next.apply_entry(index, term, records)?;
+        Ok(next)
+    }
+
+    /// Like [`with_entry`](Self::with_entry), in place: only the parts that another image shares are copied. After an error the
+    /// image may be half changed and must be discarded.
+    pub(crate) fn apply_entry(
+        &mut self,
+        index: MetadataIndex,
+        term: Term,
+        records: &[Record],
+    ) -> Result<(), ReplayError> {
         for record in records {
-            let version = record.version_after(next.metadata_version);
+            let version = record.version_after(self.metadata_version);
             if (1..METADATA_VERSION).contains(&version) {
                 let stored = record.in_version(version);
-                next.replay(&stored.map_err(|_| ReplayError::Version { found: version })?)?;
+                self.replay(&stored.map_err(|_| ReplayError::Version { found: version })?)?;
             } else {
-                next.replay(record)?;
+                self.replay(record)?;
             }
         }
-        next.index = index;
-        next.term = term;
+        self.index = index;
+        self.term = term;
         if records.iter().any(Record::affects_plans) {
-            next.changed = index;
+            self.changed = index;
         }
-        Ok(next)
+        Ok(())
     }
 
     /// Applies one record. After an error the image may be half changed and must be discarded.

@@ -117,3 +117,37 @@ fn coordinators_spread_when_the_cluster_grows() {
     cluster.add_broker(3);
     assert_eq!(lists(&cluster), before, "a restart changes no order");
 }
+
+/// A request for many topics counts the load of the cluster only once.
+#[test]
+fn one_request_places_topics_like_many_requests() {
+    let topics: Vec<_> =
+        (0..12_i16).map(|n| new_topic(&format!("t{n}"), 1 + i32::from(n) % 4, 1 + n % 3)).collect();
+    let grow = |topic: &NewTopic| TopicChange {
+        name: topic.name.clone(),
+        partitions: Some(4),
+        replication_factor: Some(2),
+        ..TopicChange::default()
+    };
+    let [together, apart] = [topics.len(), 1].map(|at_once| {
+        let (mut cluster, validate_only) = (Cluster::of(5), false);
+        for topics in topics.chunks(at_once).map(<[_]>::to_vec) {
+            cluster.submit(&ControllerRequest::CreateTopics { topics, validate_only }).unwrap();
+        }
+        for changes in topics.chunks(at_once).map(|some| some.iter().map(grow).collect()) {
+            cluster.submit(&ControllerRequest::AlterTopics { changes, validate_only }).unwrap();
+        }
+        assert_eq!(cluster.image.partition_count(), 48);
+        cluster.image.topics
+    });
+    assert_eq!(together, apart);
+}
+
+#[test]
+fn groups_get_their_topic_in_a_full_cluster() {
+    let mut cluster = Cluster::of(1);
+    cluster.rules = Rules { topics_max: 1, partitions_max: 1, ..Rules::default() };
+    cluster.create(new_topic("t", 1, 1));
+    cluster.create(NewTopic { internal: true, ..new_topic(OFFSETS_TOPIC, 50, 1) });
+    assert_eq!(cluster.image.partition_count(), 51);
+}
