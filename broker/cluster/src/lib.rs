@@ -49,9 +49,9 @@ pub use controller::recover as plan_recovery;
 pub use controller::{
     BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, IsrMember, NewTopic,
     OFFSETS_TOPIC, ProducerIdBlock, Refusal, RegisteredDirectory, Registration, RemovalReason,
-    ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, UpgradeTimer, VoterSelection,
-    check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
-    stored_defaults,
+    ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, TopicSettings, UpgradeTimer,
+    VoterSelection, check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr,
+    plan_new_cluster,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,

@@ -339,7 +339,7 @@ impl ControllerRequest {
             }
             Self::Upgrade { version } => controller::upgrade(image, *version).map(done),
             Self::RemoveBroker { broker, accept_loss } => {
-                remove_broker(image, *broker, *accept_loss)
+                remove_broker(image, *broker, *accept_loss, rules)
             }
         }
     }
@@ -393,8 +393,9 @@ fn remove_broker(
     image: &Image,
     broker: BrokerId,
     accept_loss: bool,
+    rules: &Rules,
 ) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
-    let (records, removal) = controller::remove_broker(image, broker, accept_loss)?;
+    let (records, removal) = controller::remove_broker(image, broker, accept_loss, rules)?;
     Ok((records, ControllerResponse::BrokerRemoved { removal }))
 }
 

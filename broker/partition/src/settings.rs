@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_base::config::{self, BrokerConfig, StoredCompression, TopicConfig, TopicOverrides};
+use thalweg_base::config::{self, BrokerConfig, StoredCompression, TopicConfig};
 use thalweg_protocol::batch::{Compression, TimestampType};
 use thalweg_storage::{CompactionOptions, LogOptions};
 
@@ -28,8 +28,6 @@ pub struct Settings {
     pub durability: Durability,
     /// The longest time until a record of a `replicated` topic is synced. The flusher has a limit of its own.
     pub sync_within: Duration,
-    /// Nothing is committed while fewer replicas than this are in sync.
-    pub insync_replicas_min: usize,
     /// The largest batch, in bytes.
     pub batch_bytes_max: usize,
     /// Maximum number of bytes to which a compressed batch may decompress.
@@ -49,24 +47,35 @@ pub struct Settings {
 impl Settings {
     /// Resolves the settings: the topic's own ones, then the broker's defaults.
     pub fn of_topic(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Self {
-        let own = TopicOverrides::stored(own);
-        let topic = TopicConfig::resolve(&broker.topic_defaults, &own);
+        Self::new(broker, &TopicConfig::resolve(&broker.topic_defaults, own))
+    }
+
+    /// Like [`of_topic`](Self::of_topic), without the defaults that could disable an internal topic.
+    pub fn of_internal_topic(broker: &BrokerConfig, own: &BTreeMap<String, String>) -> Self {
+        Self::new(broker, &TopicConfig::resolve(&broker.topic_defaults.for_internal_topics(), own))
+    }
+
+    fn new(broker: &BrokerConfig, topic: &TopicConfig) -> Self {
         let durability = match topic.durability {
             config::Durability::Synced => Durability::Synced,
             config::Durability::Replicated => Durability::Replicated,
         };
-        let log = log_options(broker, &topic);
+        let log = log_options(broker, topic);
+        // The producer's timestamps do not matter if the broker replaces them.
+        let timestamp_limit = |ms| match log.timestamp_type {
+            TimestampType::CreateTime => ms,
+            TimestampType::LogAppendTime => i64::MAX,
+        };
         Self {
             durability,
             sync_within: Duration::from_millis(u64::try_from(topic.flush_ms).unwrap_or(u64::MAX)),
-            insync_replicas_min: usize::try_from(topic.min_insync_replicas).unwrap_or(1),
             batch_bytes_max: usize::try_from(log.batch_bytes_max).unwrap_or(usize::MAX),
             // A batch that would be allowed without compression is also allowed with it.
             uncompressed_bytes_max: usize::try_from(log.batch_bytes_max)
                 .map_or(usize::MAX, |bytes| bytes.max(UNCOMPRESSED_BYTES_MAX)),
             compression_ratio_max: COMPRESSION_RATIO_MAX,
-            timestamp_before_ms_max: topic.message_timestamp_before_max_ms,
-            timestamp_after_ms_max: topic.message_timestamp_after_max_ms,
+            timestamp_before_ms_max: timestamp_limit(topic.message_timestamp_before_max_ms),
+            timestamp_after_ms_max: timestamp_limit(topic.message_timestamp_after_max_ms),
             keys_required: topic.cleanup_policy.compacts(),
             codec: match topic.compression_type {
                 StoredCompression::Producer => None,
@@ -93,13 +102,14 @@ fn log_options(broker: &BrokerConfig, topic: &TopicConfig) -> LogOptions {
         lag_ms_max: topic.max_compaction_lag_ms,
         delete_retention_ms: topic.delete_retention_ms,
     });
+    let frame_bytes_max = u32::try_from(broker.limits.frame_bytes_max.bytes()).unwrap_or(u32::MAX);
     LogOptions {
         segment_bytes: topic.segment_bytes,
         segment_ms: compaction
             .map_or(topic.segment_ms, |it| topic.segment_ms.min(it.lag_ms_half())),
         index_interval_bytes: topic.index_interval_bytes,
-        // As in Kafka, a batch is never larger than a segment.
-        batch_bytes_max: topic.max_message_bytes.min(topic.segment_bytes),
+        // As in Kafka, a batch is never larger than a segment. The limit of requests also bounds what it may decompress to.
+        batch_bytes_max: topic.max_message_bytes.min(topic.segment_bytes).min(frame_bytes_max),
         retention_ms: (deletes && topic.retention_ms >= 0).then_some(topic.retention_ms),
         retention_bytes: u64::try_from(topic.retention_bytes).ok().filter(|_| deletes),
         compaction,

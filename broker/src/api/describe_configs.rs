@@ -1,5 +1,6 @@
 //! Describes the settings of topics and of this broker, with their sources.
 
+use std::iter::once;
 use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, ErrorCode};
@@ -7,72 +8,98 @@ use thalweg_protocol::{BrokerId, ErrorCode};
 use super::in_pool::answer_all;
 use super::named_topics::check_size;
 use super::{Call, Context, Failure, Services, Started, Wait};
-use crate::cluster::{Configs, Rules, stored_defaults};
-use crate::config::{BrokerConfig, DescribedSetting, SettingSource, TopicConfig};
+use crate::cluster::{Endpoint, Image, Rules, TopicSettings};
+use crate::config::{BrokerConfig, DescribedSetting};
 
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) resources: Vec<Resource>,
+    /// Whether the response will list, for each setting, the value of each source.
+    pub(crate) lists_sources: bool,
 }
 
 /// The owner of settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Resource {
-    Topic(String),
+    Topic {
+        name: String,
+        /// The names of the wanted settings; empty for all.
+        keys: Vec<String>,
+    },
     /// This broker, or [`BrokerId::NONE`]. Others have to be asked themselves.
     Broker(BrokerId),
 }
 
-/// The settings of each resource, in the order of the request.
 #[derive(Debug)]
 pub(crate) struct Response {
+    /// The settings of each resource, in the order of the request.
     pub(crate) settings: Vec<Result<Settings, Failure>>,
+    /// The part of `limits.answer_bytes_max` that is left for the texts that explain the settings.
+    pub(crate) doc_bytes_max: usize,
 }
 
 #[derive(Debug)]
 pub(crate) enum Settings {
     Topic(Vec<DescribedSetting>),
-    Broker {
-        config: Arc<BrokerConfig>,
-        /// The number of replicas that new topics get in this cluster.
-        replication_factor: usize,
-    },
+    Broker(BrokerSettings),
 }
 
-/// The approximate size of a setting in a response, with its description.
-const SETTING_BYTES: usize = 320;
+#[derive(Debug)]
+pub(crate) struct BrokerSettings {
+    pub(crate) config: Arc<BrokerConfig>,
+    /// The number of replicas that new topics get in this cluster.
+    pub(crate) replication_factor: usize,
+    /// The addresses that clients get for its listeners.
+    pub(crate) endpoints: Vec<Endpoint>,
+}
 
-/// More settings than a resource has.
-const SETTINGS_MAX: usize = 100;
+/// Upper estimates of sizes in a response: a resource without its name and settings, all settings of a broker, and a
+/// setting or one of its sources without name and value.
+const RESOURCE_BYTES: usize = 64;
+const BROKER_BYTES: usize = 8 * 1024;
+const SETTING_BYTES: usize = 12;
 
 impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
-        answer_all(services, self.resources.len(), move |services| {
-            check_size(services, self.resources.iter().map(|_| SETTINGS_MAX * SETTING_BYTES))?;
-            let settings = self.resources.iter().map(|resource| describe(services, resource));
-            Ok(Response { settings: settings.collect() })
-        })
+        answer_all(services, self.resources.len(), move |services| answer(services, &self))
     }
 }
 
-fn describe(services: &Services, resource: &Resource) -> Result<Settings, Failure> {
+fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
     let image = services.metadata.image();
+    let (mut settings, mut bytes) = (Vec::new(), 0);
+    for resource in &request.resources {
+        let described = describe(services, &image, resource);
+        bytes += size(resource, &described, request.lists_sources);
+        // Check after each resource: a short request can name one many times.
+        check_size(services, once(bytes))?;
+        settings.push(described);
+    }
+    let bytes_max = usize::try_from(services.config.limits.answer_bytes_max.bytes());
+    Ok(Response { settings, doc_bytes_max: bytes_max.unwrap_or(usize::MAX).saturating_sub(bytes) })
+}
+
+fn describe(services: &Services, image: &Image, resource: &Resource) -> Result<Settings, Failure> {
     let me = services.table.me();
     match resource {
-        Resource::Topic(name) => {
+        Resource::Topic { name, keys } => {
             let topic = image.topic_named(name).ok_or_else(|| {
                 Failure::new(ErrorCode::UnknownTopic, format!("there is no topic {name:?}"))
             })?;
-            let replicas = topic.partitions.first().map_or(1, |first| first.replicas.len());
-            Ok(Settings::Topic(topic_settings(&services.config, replicas, &topic.configs)))
+            let settings = TopicSettings::of(topic, &services.config.topic_defaults);
+            let mut described = settings.sources.describe_for_kafka();
+            described.retain(|it| keys.is_empty() || keys.iter().any(|key| key == it.key));
+            described.shrink_to_fit();
+            Ok(Settings::Topic(described))
         }
         Resource::Broker(broker) if [me, BrokerId::NONE].contains(broker) => {
             let config = Arc::clone(&services.config);
             let replication_factor = Rules::of(&config).replication_factor(image.brokers().len());
-            Ok(Settings::Broker { config, replication_factor })
+            let endpoints = image.broker(me).map(|it| it.endpoints.clone()).unwrap_or_default();
+            Ok(Settings::Broker(BrokerSettings { config, replication_factor, endpoints }))
         }
         Resource::Broker(broker) => {
             let message = format!("this is broker {me}; ask broker {broker} for its settings");
@@ -81,23 +108,21 @@ fn describe(services: &Services, resource: &Resource) -> Result<Settings, Failur
     }
 }
 
-/// All settings of a topic with `replicas` replicas, which stores `configs`. Settings that the controller has added to
-/// each such topic count as defaults.
-pub(crate) fn topic_settings(
-    config: &BrokerConfig,
-    replicas: usize,
-    configs: &Configs,
-) -> Vec<DescribedSetting> {
-    let added = stored_defaults(replicas, &config.topic_defaults);
-    let is_chosen = |(key, value): &(&String, &String)| added.get(*key) != Some(*value);
-    let chosen = configs.iter().filter(is_chosen).map(|(key, value)| (key.clone(), value.clone()));
-    let chosen: Configs = chosen.collect();
-    let mut settings = TopicConfig::describe_with_kafkas(&config.topic_defaults, &chosen);
-    for setting in settings.iter_mut().filter(|it| it.source != SettingSource::Topic) {
-        // The default of `min.insync.replicas` depends on the number of replicas.
-        if let Some(value) = added.get(setting.key) {
-            setting.value.clone_from(value);
-        }
-    }
-    settings
+/// The approximate size of a resource in a response, without the texts that explain its settings.
+fn size(resource: &Resource, described: &Result<Settings, Failure>, lists_sources: bool) -> usize {
+    let of_setting = |setting: &DescribedSetting| {
+        let entry = |value: &String| SETTING_BYTES + setting.key.len() + value.len();
+        let sources = once(&setting.value).chain(setting.fallbacks.iter().map(|(_, value)| value));
+        entry(&setting.value) + if lists_sources { sources.map(entry).sum::<usize>() } else { 0 }
+    };
+    let name = match resource {
+        Resource::Topic { name, .. } => name.len(),
+        Resource::Broker(_) => 0,
+    };
+    let content = match described {
+        Ok(Settings::Topic(settings)) => settings.iter().map(of_setting).sum(),
+        Ok(Settings::Broker(_)) => BROKER_BYTES,
+        Err(failure) => failure.message.len(),
+    };
+    RESOURCE_BYTES + name + content
 }

@@ -7,8 +7,8 @@ use thalweg_protocol::TopicPartition;
 use super::in_pool::answer_all;
 use super::named_topics::{Missing, by_name, check_size, count, size};
 use super::{Call, Context, Failure, Services, Started, Wait};
-use crate::cluster::{Partition, Topic};
-use crate::config::{DescribedSetting, TopicConfig};
+use crate::cluster::{Partition, Topic, TopicSettings};
+use crate::config::DescribedSetting;
 use crate::partition::Description as LogDescription;
 
 /// Topic names; `None` for all topics.
@@ -36,8 +36,8 @@ pub(crate) struct PartitionDescription {
     pub(crate) log: Result<LogDescription, Failure>,
 }
 
-/// The approximate size of a setting and its source in a response.
-const SETTING_BYTES: usize = 64;
+/// The size of a setting in a response, without its name, value and documentation.
+const SETTING_BYTES: usize = 8;
 
 impl Call for Request {
     type Response = Response;
@@ -51,8 +51,19 @@ impl Call for Request {
 
 fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
     let topics = by_name(&services.metadata.image(), request.names.as_deref());
-    let settings = topics.iter().flatten().next().map_or(0, |topic| configs(services, topic).len());
-    check_size(services, topics.iter().map(|topic| size(topic, settings * SETTING_BYTES)))?;
+    let typical =
+        topics.iter().flatten().next().map(|it| configs(services, it)).unwrap_or_default();
+    let setting_bytes =
+        typical.iter().map(|it| SETTING_BYTES + it.key.len() + it.value.len()).sum();
+    let doc_bytes: usize = typical.iter().map(|it| it.doc.len()).sum();
+    let check = |bytes| check_size(services, topics.iter().map(|topic| size(topic, bytes)));
+    check(setting_bytes)?;
+    // The documentation is the same for each topic, and would be most of a response with thousands.
+    let has_docs = check(setting_bytes + doc_bytes).is_ok();
+    let shown = |setting: DescribedSetting| DescribedSetting {
+        doc: if has_docs { setting.doc } else { "" },
+        ..setting
+    };
     let describe = |topic: Arc<Topic>| Description {
         partitions: topic
             .partitions
@@ -66,7 +77,7 @@ fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
                 partition: Arc::clone(partition),
             })
             .collect(),
-        configs: configs(services, &topic),
+        configs: configs(services, &topic).into_iter().map(shown).collect(),
         topic,
     };
     Ok(Response { topics: topics.into_iter().map(|topic| topic.map(describe)).collect() })
@@ -74,5 +85,5 @@ fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
 
 /// All settings of the topic, with their sources.
 fn configs(services: &Services, topic: &Topic) -> Vec<DescribedSetting> {
-    TopicConfig::describe(&services.config.topic_defaults, &topic.configs)
+    TopicSettings::of(topic, &services.config.topic_defaults).sources.describe()
 }

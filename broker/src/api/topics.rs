@@ -9,7 +9,9 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::cluster::request::{AlterTopics, DeleteTopics};
-use crate::cluster::{CreatedTopic, Each, Image, NewTopic, Refusal, TopicChange, TopicSelector};
+use crate::cluster::{
+    CreatedTopic, Each, Image, NewTopic, Refusal, TopicChange, TopicSelector, TopicSettings,
+};
 use crate::config::{BrokerConfig, LikelySeconds};
 use crate::partition::refusal_of_all;
 
@@ -94,6 +96,7 @@ async fn create(
             && !validate_only
         {
             warn_of_seconds(&name, &likely_seconds);
+            warn_of_minimum(&services, &name);
             wait_until_served(&services, topic.id, deadline).await?;
         }
         topics.push((name, created));
@@ -257,11 +260,11 @@ async fn alter(
         .iter()
         .map(|topic| find_seconds(topic.configs.iter().map(|(key, change)| (key, change.text()))))
         .collect();
+    let affects_minimum: Vec<_> = request.topics.iter().map(affects_minimum).collect();
     let adds_partitions = request.topics.iter().any(|topic| topic.partitions.is_some());
     let no_space = no_space(&services).filter(|_| adds_partitions);
     let validate_only = request.validate_only || no_space.is_some();
-    let request = AlterTopics { changes: request.topics, validate_only };
-    let results = services.metadata.execute(request, context.timeout).await?;
+    let results = alter_in_parts(&services, request.topics, validate_only, deadline).await?;
     if let Some(failure) = no_space {
         let refused =
             |result: Result<_, Refusal>| Err(result.err().map_or(failure.clone(), Failure::from));
@@ -271,9 +274,15 @@ async fn alter(
     if !validate_only {
         // Otherwise this broker could treat the client's next batch by the old settings.
         wait_until_applied(&services, deadline).await;
-        for ((name, result), likely_seconds) in names.iter().zip(&results).zip(&likely_seconds) {
+        let warnings = likely_seconds.iter().zip(affects_minimum);
+        for ((name, result), (likely_seconds, affects_minimum)) in
+            names.iter().zip(&results).zip(warnings)
+        {
             if result.is_ok() {
                 warn_of_seconds(name, likely_seconds);
+                if affects_minimum {
+                    warn_of_minimum(&services, name);
+                }
             }
             let id = services.metadata.image().topic_named(name).map(|topic| topic.id);
             if let Some(id) = id {
@@ -282,6 +291,47 @@ async fn alter(
         }
     }
     Ok(outcomes(names, results))
+}
+
+/// The most topics in one request to the controller. A mirroring tool names every setting of every topic: at once, that would
+/// exceed the size of a call between brokers, and hold up the controller's other decisions.
+const ALTERED_TOPICS_MAX: usize = 1_000;
+
+async fn alter_in_parts(
+    services: &Services,
+    changes: Vec<TopicChange>,
+    validate_only: bool,
+    deadline: Instant,
+) -> Result<Each<()>, Failure> {
+    let mut results = Vec::with_capacity(changes.len());
+    let mut rest = changes.into_iter();
+    while rest.len() > 0 {
+        let changes = rest.by_ref().take(ALTERED_TOPICS_MAX).collect();
+        let left = deadline.saturating_duration_since(Instant::now());
+        results
+            .extend(services.metadata.execute(AlterTopics { changes, validate_only }, left).await?);
+    }
+    Ok(results)
+}
+
+fn affects_minimum(change: &TopicChange) -> bool {
+    change.replication_factor.is_some()
+        || change.configs.iter().any(|(key, _)| key == "min.insync.replicas")
+}
+
+/// Logs a warning if the topic's records get fewer copies than `min.insync.replicas` asks for.
+fn warn_of_minimum(services: &Services, topic: &str) {
+    let image = services.metadata.image();
+    let Some(found) = image.topic_named(topic) else { return };
+    let minimum = TopicSettings::of(found, &services.config.topic_defaults).minimum();
+    let replicas = found.replication_factor();
+    if minimum > replicas {
+        tracing::warn!(
+            topic,
+            "min.insync.replicas={minimum} counts as {replicas}, the number of replicas; `thalweg topic alter \
+             {topic} --replication-factor {minimum}` adds more"
+        );
+    }
 }
 
 /// The settings whose numbers are probably in seconds instead of milliseconds.

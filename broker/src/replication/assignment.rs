@@ -363,7 +363,8 @@ impl Assignment {
     }
 
     fn settings(&self, topic: &Topic) -> Settings {
-        Settings::of_topic(&self.options.config, &topic.configs)
+        let resolve = if topic.internal { Settings::of_internal_topic } else { Settings::of_topic };
+        resolve(&self.options.config, &topic.configs)
     }
 
     fn offline(&mut self, wanted: &Wanted, reason: String) {

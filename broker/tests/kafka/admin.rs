@@ -1,5 +1,7 @@
 //! Topics, settings and log directories, as admin clients and tools use them.
 
+mod settings;
+
 use thalweg_protocol::kafka::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterableConfig,
 };
@@ -41,6 +43,12 @@ const GROUP: i8 = 32;
 const OF_TOPIC: i8 = 1;
 const OF_BROKER: i8 = 4;
 const DEFAULT: i8 = 5;
+
+/// The operations of an incremental change.
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+const APPEND: i8 = 2;
+const SUBTRACT: i8 = 3;
 
 /// A topic with the broker's defaults and these settings.
 fn topic(name: &str, configs: &[(&str, &str)]) -> CreatableTopic {
@@ -157,9 +165,9 @@ async fn topics_need_distinct_names_in_metrics() {
 #[tokio::test]
 async fn unusual_cleanup_policies() {
     let (_fixture, mut client) = start_connected().await;
-    for (name, policy, stored) in [("kept", "", ""), ("repeated", "delete,delete", "delete")] {
+    for (name, policy) in [("kept", ""), ("repeated", "delete,delete")] {
         created(&mut client, name, &[("cleanup.policy", policy)]).await;
-        assert_eq!(changed(&mut client, name).await, format!("cleanup.policy={stored}"));
+        assert_eq!(changed(&mut client, name).await, format!("cleanup.policy={policy}"));
         // Only compacted topics need keys.
         assert_eq!(client.produce(7, name, batch(&["a"])).await.error_code, ErrorCode::NONE);
     }
@@ -301,10 +309,6 @@ async fn change(
 
 #[tokio::test]
 async fn incremental_changes_of_lists_and_single_settings() {
-    const SET: i8 = 0;
-    const DELETE: i8 = 1;
-    const APPEND: i8 = 2;
-    const SUBTRACT: i8 = 3;
     let (_fixture, mut client) = start_connected().await;
     created(&mut client, "events", &[("retention.ms", "1000")]).await;
     let policy = "cleanup.policy";
@@ -367,8 +371,7 @@ async fn settings_that_only_kafka_has() {
     let (_fixture, mut client) = start_connected().await;
     let harmless = [("flush.messages", "1"), ("segment.index.bytes", "1048576")];
     created(&mut client, "events", &harmless).await;
-    // `flush.messages` is another name of `durability`.
-    let expected = "durability=synced flush.messages=1 segment.index.bytes=1048576";
+    let expected = "flush.messages=1 segment.index.bytes=1048576";
     assert_eq!(changed(&mut client, "events").await, expected);
     for (setting, words) in [
         (("remote.storage.enable", "true"), "all records stay on the disks"),
@@ -394,6 +397,7 @@ async fn debezium_reads_the_replication_factor_of_the_broker() {
     );
     assert_eq!(config(&broker, "num.partitions").config_source, OF_BROKER);
     assert_eq!(value("log.retention.ms"), "604800000");
+    assert_eq!(value("advertised.listeners"), format!("PLAINTEXT://{}", fixture.address()));
     assert!(broker.configs.iter().all(|config| config.read_only));
     assert!(broker.configs.is_sorted_by(|a, b| a.name < b.name), "each name appears once");
     let other = describe(&mut client, BROKER, "2", None).await;

@@ -5,7 +5,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::AlterTopic;
 
-use super::describe::insync_replicas_min;
+use super::describe::{MINIMUM, insync_replicas_min, note_minimum};
 use super::seconds::note_seconds;
 use crate::complete;
 use crate::connect::Connect;
@@ -47,6 +47,7 @@ impl AlterArgs {
             ));
         }
         note_seconds(self.configs.iter().map(|(key, value)| (key, value)), console);
+        let sets_minimum = self.configs.iter().any(|(key, _)| key == MINIMUM);
         let admin = self.connect.client()?.admin();
         let mut change = AlterTopic::new(&self.name);
         if let Some(count) = self.partitions {
@@ -73,10 +74,16 @@ impl AlterArgs {
             return done(console, &self.name, "could alter");
         }
         done(console, &self.name, "altered")?;
+        if !sets_minimum && self.replication_factor.is_none() {
+            return Ok(());
+        }
+        // The change is complete, so ignore errors and leave out details that are not available.
+        let described = admin.describe_topic(&self.name).await.ok();
+        if let Some(topic) = &described {
+            note_minimum(topic, console);
+        }
         if let Some(factor) = self.replication_factor.filter(|_| !console.is_json()) {
-            // The change is complete, so ignore errors and leave out details that are not available.
-            let described = admin.describe_topic(&self.name).await;
-            let needed = described.as_ref().map(insync_replicas_min).ok();
+            let needed = described.as_ref().map(insync_replicas_min);
             console.line(&copies(&self.name, factor, needed))?;
         }
         Ok(())

@@ -4,7 +4,7 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_client::{Admin, AdminError, CreatedTopic, DescribedTopic, ErrorCode, NewTopic};
 
-use super::describe::insync_replicas_min;
+use super::describe::{insync_replicas_min, note_minimum};
 use super::list::Shown;
 use super::seconds::note_seconds;
 use crate::connect::Connect;
@@ -116,6 +116,9 @@ impl CreateArgs {
                 "warning: nothing can be written to topic {}: {error}; `thalweg cluster status` shows the disks",
                 created.name
             ));
+        }
+        if let Some(topic) = &described {
+            note_minimum(topic, console);
         }
         if console.is_json() {
             let CreatedTopic { name, id, partitions, replication_factor } = created;

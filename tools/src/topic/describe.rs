@@ -61,6 +61,8 @@ struct ShownConfig {
     doc: String,
 }
 
+pub(super) const MINIMUM: &str = "min.insync.replicas";
+
 const fn source(source: ConfigSource) -> &'static str {
     match source {
         ConfigSource::Default => "default",
@@ -75,7 +77,10 @@ impl DescribeArgs {
         let mut topic = admin.describe_topic(&self.name).await?;
         let insync_replicas_min = insync_replicas_min(&topic);
         if !self.all && !console.is_json() {
-            topic.configs.retain(|config| config.source != ConfigSource::Default);
+            // These decide when a write is acknowledged, so show their defaults, too.
+            let is_replicated = replication_factor(&topic) > 1;
+            let is_vital = |key: &str| key == MINIMUM || (key == "durability" && is_replicated);
+            topic.configs.retain(|it| it.source != ConfigSource::Default || is_vital(&it.key));
         }
         if console.is_json() {
             describe_json(topic, console)
@@ -132,9 +137,28 @@ fn describe_json(topic: DescribedTopic, console: &mut Console) -> Result<(), Fai
 
 /// The number of replicas that must be in sync for writes with `acks=all`.
 pub(super) fn insync_replicas_min(topic: &DescribedTopic) -> usize {
-    let mut configs = topic.configs.iter();
-    let minimum = configs.find(|config| config.key == "min.insync.replicas");
+    configured_minimum(topic).min(replication_factor(topic))
+}
+
+/// Warns if `min.insync.replicas` asks for more copies than the topic can have.
+pub(super) fn note_minimum(topic: &DescribedTopic, console: &Console) {
+    let (name, minimum, replicas) =
+        (&topic.name, configured_minimum(topic), replication_factor(topic));
+    if minimum > replicas {
+        console.note(&format!(
+            "warning: {MINIMUM}={minimum} counts as {replicas}, the number of replicas of topic {name}; \
+             `thalweg topic alter {name} --replication-factor {minimum}` adds more"
+        ));
+    }
+}
+
+fn configured_minimum(topic: &DescribedTopic) -> usize {
+    let minimum = topic.configs.iter().find(|config| config.key == MINIMUM);
     minimum.and_then(|config| config.value.parse().ok()).unwrap_or(1)
+}
+
+fn replication_factor(topic: &DescribedTopic) -> usize {
+    topic.partitions.iter().map(|partition| partition.replicas.len()).max().unwrap_or(1)
 }
 
 /// Describes the problem of a partition; empty if there is none.

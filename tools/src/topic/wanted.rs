@@ -92,7 +92,7 @@ fn parse(text: &str) -> Result<Vec<WantedTopic>, String> {
         topics.push(WantedTopic {
             partitions: it.partitions,
             replication_factor: it.replication_factor,
-            configs: (*configs).clone(),
+            configs: (*configs.normalized()).clone(),
             name: it.name,
         });
     }

@@ -29,8 +29,8 @@ pub use groups::{GroupRetention, GroupsConfig};
 pub use likely_seconds::LikelySeconds;
 pub use listener::{Address, AddressError, Listener, Protocol, Voter};
 pub use overlay::Sources;
-pub use topic::{TopicConfig, TopicFacts};
-pub use topic_description::{DescribedSetting, SettingSource};
+pub use topic::TopicConfig;
+pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,

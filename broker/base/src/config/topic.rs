@@ -10,20 +10,19 @@ use super::topic_values::{
     Unit,
 };
 
-/// Properties against which a topic's settings are checked.
-#[derive(Clone, Copy, Debug)]
-pub struct TopicFacts {
-    /// The number of replicas of each partition; `None` skips the check of `min.insync.replicas`.
-    pub replication_factor: Option<i32>,
-    /// The maximum size of a request to the broker, in bytes.
-    pub frame_bytes_max: u64,
-}
+pub(super) const DURABILITY: &str = "durability";
+
+/// The smallest `segment.bytes`, as in Kafka 3.
+pub(super) const SEGMENT_BYTES_MIN: i64 = 14;
 
 /// The declaration of one topic setting.
 pub(super) struct TopicKey {
     pub(super) name: &'static str,
     pub(super) kind: SettingType,
+    /// The lines of its description.
     pub(super) doc: &'static [&'static str],
+    /// The same as one line.
+    pub(super) summary: &'static str,
     /// The allowed values, in words.
     pub(super) allowed: &'static str,
     /// Reads and checks a value, and returns it in normal form.
@@ -56,6 +55,7 @@ macro_rules! topic_settings {
                 name: $key,
                 kind: <$type as TopicValue>::TYPE,
                 doc: &[$($doc),+],
+                summary: concat!($($doc),+),
                 allowed: $allowed,
                 normal: |raw| {
                     let value = read::<$type>(raw, Unit::$unit, $range.into())?;
@@ -145,13 +145,15 @@ topic_settings! {
     /// ms. By default only the share counts.
     max_compaction_lag_ms: i64 = "max.compaction.lag.ms", i64::MAX, Ms (1, i64::MAX),
         "a time of 1 ms or more (such as 86400000 or 1d)";
-    /// The largest batch that a producer may send, in bytes, as it is stored; segment.bytes bounds it, too.
-    max_message_bytes: u32 = "max.message.bytes", 1_048_588, Bytes (128, I32_MAX),
-        "a size from 128 to 2147483647 bytes (such as 1048588 or 1MiB)";
-    /// Records with timestamps further ahead of the broker's clock are refused, in ms.
+    /// The largest batch that a producer may send, in bytes, as it is stored. It must also fit into a segment and
+    /// into a request (`limits.frame_bytes_max`).
+    max_message_bytes: u32 = "max.message.bytes", 1_048_588, Bytes (0, I32_MAX),
+        "a size from 0 to 2147483647 bytes (such as 1048588 or 1MiB)";
+    /// Records with timestamps further ahead of the broker's clock are refused, in ms. Only for `CreateTime`.
     message_timestamp_after_max_ms: i64 = "message.timestamp.after.max.ms", HOUR_MS, Ms (0, i64::MAX),
         "a time of 0 ms or more (such as 3600000 or 1h)";
-    /// Records with timestamps further behind the broker's clock are refused, in ms. The default accepts all.
+    /// Records with timestamps further behind the broker's clock are refused, in ms. Only for `CreateTime`. The default
+    /// accepts all.
     message_timestamp_before_max_ms: i64 = "message.timestamp.before.max.ms", i64::MAX,
         Ms (0, i64::MAX), "a time of 0 ms or more (such as 604800000 or 7d)";
     /// Whether timestamps are the producer's, or the broker's at the append.
@@ -164,23 +166,23 @@ topic_settings! {
     min_compaction_lag_ms: i64 = "min.compaction.lag.ms", 0, Ms (0, i64::MAX),
         "a time of 0 ms or more (such as 60000 or 1min)";
     /// The minimum number of in-sync replicas for acks=all. With fewer, such batches are refused. If it is set nowhere, a new
-    /// topic with three or more replicas gets 2.
-    min_insync_replicas: i32 = "min.insync.replicas", 1, Count (1, 100),
-        "a whole number from 1 to 100";
+    /// topic with three or more replicas gets 2. A value above the number of replicas counts as that number.
+    min_insync_replicas: i32 = "min.insync.replicas", 1, Count (1, I32_MAX),
+        "a whole number from 1 to 2147483647";
     /// Whether disk blocks for segments are preallocated, in growing steps.
     preallocate: bool = "preallocate", true, Count ANY, "true or false";
     /// How long an idle idempotent producer is remembered, in ms.
     producer_id_expiration_ms: i64 = "producer.id.expiration.ms", DAY_MS, Ms (1, i64::MAX),
         "a time of 1 ms or more (such as 86400000 or 1d)";
-    /// The size above which a partition's oldest segments are deleted, in bytes; -1 means no limit.
-    retention_bytes: i64 = "retention.bytes", -1, Bytes (-1, i64::MAX),
+    /// The size above which a partition's oldest segments are deleted, in bytes; a negative number means no limit.
+    retention_bytes: i64 = "retention.bytes", -1, Bytes ANY,
         "a size of 0 bytes or more (such as 10GiB), or -1 for no bound";
     /// The time since its last append after which a segment is deleted, in ms; -1 means no limit.
     retention_ms: i64 = "retention.ms", 7 * DAY_MS, Ms (-1, i64::MAX),
         "a time of 0 ms or more (such as 604800000 or 7d), or -1 for no bound";
     /// The size at which a segment is closed and the next one started, in bytes.
-    segment_bytes: u32 = "segment.bytes", 1_073_741_824, Bytes (1_024, I32_MAX),
-        "a size from 1024 to 2147483647 bytes (such as 1073741824 or 1GiB)";
+    segment_bytes: u32 = "segment.bytes", 1_073_741_824, Bytes (SEGMENT_BYTES_MIN, I32_MAX),
+        "a size from 14 to 2147483647 bytes (such as 1073741824 or 1GiB)";
     /// The age at which a segment is closed and the next one started, in ms.
     segment_ms: i64 = "segment.ms", 7 * DAY_MS, Ms (1, i64::MAX),
         "a time of 1 ms or more (such as 604800000 or 7d)";

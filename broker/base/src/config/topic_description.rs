@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::topic::{TOPIC_KEYS, TopicConfig, TopicKey};
+use super::topic::{DURABILITY, TOPIC_KEYS, TopicConfig, TopicKey};
 use super::topic_entries::TopicOverrides;
-use super::topic_kafka::{Class, KAFKA_KEYS, KafkaKey};
+use super::topic_kafka::{FLUSH_MESSAGES, KAFKA_KEYS, KafkaKey};
 use super::topic_values::SettingType;
 
 /// The source of a topic setting's value.
@@ -29,87 +29,103 @@ pub struct DescribedSetting {
     pub fallbacks: Vec<(SettingSource, String)>,
     pub kind: SettingType,
     /// The text that explains it.
-    pub doc: String,
+    pub doc: &'static str,
 }
 
-impl TopicConfig {
-    /// All settings with values and sources, and those that only Kafka has if the topic sets them. Ordered by name.
-    pub fn describe(
-        broker: &TopicOverrides,
-        own: &BTreeMap<String, String>,
-    ) -> Vec<DescribedSetting> {
-        let mut described = Self::describe_with_kafkas(broker, own);
-        let is_ours = |name| TOPIC_KEYS.iter().any(|key| key.name == name);
-        described.retain(|setting| is_ours(setting.key) || own.contains_key(setting.key));
-        described
+/// All sources of a topic's settings. A later field takes precedence over an earlier one.
+#[derive(Clone, Debug, Default)]
+pub struct TopicSources {
+    /// The broker's `[topic_defaults]`.
+    pub broker: TopicOverrides,
+    /// Defaults that the topic keeps when those of the broker change.
+    pub kept: BTreeMap<String, String>,
+    /// The settings that were set for the topic.
+    pub own: TopicOverrides,
+}
+
+impl TopicSources {
+    /// The effective settings.
+    pub fn resolve(&self) -> TopicConfig {
+        let mut config = TopicConfig::resolve(&self.broker, &self.kept);
+        config.apply(&self.own);
+        config
     }
 
-    /// Like [`describe`](Self::describe), with all settings that only Kafka has.
-    pub fn describe_with_kafkas(
-        broker: &TopicOverrides,
-        own: &BTreeMap<String, String>,
+    /// All settings with their effective values in normal form, and those that only Kafka has if the topic sets them. Ordered by
+    /// name.
+    pub fn describe(&self) -> Vec<DescribedSetting> {
+        self.describe_with(|key| self.own.contains_key(key.name), &self.own.normalized())
+    }
+
+    /// Like [`describe`](Self::describe), with all settings that Kafka 4 lists. The topic's own values are as they were
+    /// written, because tools compare them with their files.
+    pub fn describe_for_kafka(&self) -> Vec<DescribedSetting> {
+        let is_listed = |key: &KafkaKey| key.default.is_some() || self.own.contains_key(key.name);
+        self.describe_with(is_listed, &self.own)
+    }
+
+    fn describe_with(
+        &self,
+        is_listed: impl Fn(&KafkaKey) -> bool,
+        own: &TopicOverrides,
     ) -> Vec<DescribedSetting> {
-        let config = Self::resolve(broker, own);
-        let ours = TOPIC_KEYS.iter().map(|key| describe_ours(key, &config, broker, own));
-        let mut described: Vec<_> = ours.collect();
-        let kafkas = KAFKA_KEYS.iter().map(|key| describe_kafkas(key, &described, own));
-        let kafkas: Vec<_> = kafkas.collect();
-        described.extend(kafkas);
+        let config = self.resolve();
+        let ours = TOPIC_KEYS.iter().map(|key| self.describe_ours(key, &config));
+        let kafkas = KAFKA_KEYS.iter().filter(|key| is_listed(key));
+        let kafkas = kafkas.map(|key| self.describe_kafkas(key, &config));
+        let mut described: Vec<_> = ours.chain(kafkas).collect();
+        for setting in &mut described {
+            if let Some(value) = own.get(setting.key) {
+                setting.value.clone_from(value);
+            }
+        }
         described.sort_by_key(|setting| setting.key);
         described
     }
-}
 
-fn describe_ours(
-    key: &TopicKey,
-    config: &TopicConfig,
-    broker: &TopicOverrides,
-    own: &BTreeMap<String, String>,
-) -> DescribedSetting {
-    let of_broker = broker.get(key.name).map(|value| (SettingSource::Broker, value.clone()));
-    let default = (SettingSource::Default, (key.default)());
-    let mut fallbacks: Vec<_> = of_broker.into_iter().chain([default]).collect();
-    let source =
-        if own.contains_key(key.name) { SettingSource::Topic } else { fallbacks.remove(0).0 };
-    DescribedSetting {
-        key: key.name,
-        value: config.text(key.name).unwrap_or_default(),
-        source,
-        fallbacks,
-        kind: key.kind,
-        doc: key.doc.concat().trim().to_owned(),
-    }
-}
-
-/// Describes one of Kafka's settings. `ours` contains the settings that it may be another name of.
-fn describe_kafkas(
-    key: &KafkaKey,
-    ours: &[DescribedSetting],
-    own: &BTreeMap<String, String>,
-) -> DescribedSetting {
-    let default = (SettingSource::Default, key.default.to_owned());
-    // The value that applies, and those that would apply without it.
-    let values: Vec<_> = if let Class::Same { other, values } = key.class {
-        let translate = |value: &String| {
-            let found = values.iter().find(|(_, there)| there == value);
-            found.map_or(key.default, |(here, _)| *here).to_owned()
+    fn describe_ours(&self, key: &TopicKey, config: &TopicConfig) -> DescribedSetting {
+        let of_broker = self.of_broker(key.name).map(|it| (SettingSource::Broker, it.clone()));
+        let default = || (SettingSource::Default, (key.default)());
+        let (source, fallbacks) = if self.own.contains_key(key.name) {
+            (SettingSource::Topic, of_broker.into_iter().chain([default()]).collect())
+        } else if of_broker.is_some() {
+            (SettingSource::Broker, vec![default()])
+        } else {
+            (SettingSource::Default, Vec::new())
         };
-        let other = ours.iter().filter(|setting| setting.key == other);
-        let all = other
-            .flat_map(|it| [(it.source, it.value.clone())].into_iter().chain(it.fallbacks.clone()));
-        all.map(|(source, value)| (source, translate(&value))).collect()
-    } else {
-        let of_topic = own.get(key.name).map(|value| (SettingSource::Topic, value.clone()));
-        of_topic.into_iter().chain([default.clone()]).collect()
-    };
-    let mut fallbacks = values.into_iter();
-    let (source, value) = fallbacks.next().unwrap_or(default);
-    DescribedSetting {
-        key: key.name,
-        value,
-        source,
-        fallbacks: fallbacks.collect(),
-        kind: key.kind,
-        doc: key.doc.to_owned(),
+        DescribedSetting {
+            key: key.name,
+            value: config.text(key.name).unwrap_or_default(),
+            source,
+            fallbacks,
+            kind: key.kind,
+            doc: key.summary.trim(),
+        }
+    }
+
+    fn describe_kafkas(&self, key: &KafkaKey, config: &TopicConfig) -> DescribedSetting {
+        let mut described = DescribedSetting {
+            key: key.name,
+            value: key.default.unwrap_or_default().to_owned(),
+            source: SettingSource::Default,
+            fallbacks: Vec::new(),
+            kind: key.kind(),
+            doc: key.doc,
+        };
+        if self.own.contains_key(key.name) {
+            described.source = SettingSource::Topic;
+            described.fallbacks.extend(key.default.map(|it| (SettingSource::Default, it.into())));
+        } else if key.name == FLUSH_MESSAGES {
+            described.value = config.durability.flush_messages().to_string();
+            if self.of_broker(DURABILITY).is_some() && !self.own.contains_key(DURABILITY) {
+                described.source = SettingSource::Broker;
+            }
+        }
+        described
+    }
+
+    /// The broker's default, unless the topic keeps another.
+    fn of_broker(&self, name: &str) -> Option<&String> {
+        self.broker.get(name).filter(|value| self.kept.get(name).is_none_or(|kept| kept == *value))
     }
 }

@@ -1,21 +1,23 @@
 //! Explicitly set topic settings as checked text, the form in which the metadata log stores them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 
 use super::error::TopicConfigError;
 use super::nearest::nearest;
 use super::setting::{Raw, Refused};
-use super::topic::{TOPIC_KEYS, TopicKey};
-use super::topic_kafka::KafkaKey;
-use super::topic_values::SettingType;
+use super::topic::{DURABILITY, TOPIC_KEYS, TopicConfig, TopicKey};
+use super::topic_kafka::{FLUSH_MESSAGES, KAFKA_KEYS, KafkaKey};
+use super::topic_values::{Durability, SettingType};
 
-/// Settings of older releases of Kafka that have another name now.
-const ALTERNATIVES: &[(&str, &str)] =
-    &[("message.timestamp.difference.max.ms", "message.timestamp.before.max.ms")];
+/// The longest value, in bytes: the most that every version of Kafka's protocol can return.
+const VALUE_BYTES_MAX: usize = 32_767;
 
 /// The explicitly set settings of a topic, or of the broker for all topics. Names are known and values within their
-/// ranges, in the format of Kafka's tools. Contains no defaults. A topic may also set what only Kafka has.
+/// ranges. Contains no defaults. A topic may also set what only Kafka has.
+///
+/// A topic's values are kept as they were written. Only numbers with units are converted, because Kafka's clients could not
+/// read them.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct TopicOverrides {
     entries: BTreeMap<String, String>,
@@ -26,7 +28,7 @@ impl TopicOverrides {
         Self { entries: BTreeMap::new() }
     }
 
-    /// Checks each setting separately. [`super::TopicConfig::check`] checks their combination.
+    /// Checks each setting separately. [`TopicConfig::check`] checks their combination.
     pub fn from_entries<'a>(
         entries: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, TopicConfigError> {
@@ -35,8 +37,37 @@ impl TopicOverrides {
 
     /// Wraps settings from the metadata log. Names and values that this release does not know are kept without effect,
     /// so that a later release still finds them.
-    pub fn stored(entries: &BTreeMap<String, String>) -> Self {
-        Self { entries: entries.clone() }
+    pub const fn stored(entries: BTreeMap<String, String>) -> Self {
+        Self { entries }
+    }
+
+    /// Whether a topic setting has this name.
+    pub fn is_known(name: &str) -> bool {
+        Named::find(name).is_some()
+    }
+
+    /// The same settings, each value in its one normal spelling.
+    #[must_use]
+    pub fn normalized(&self) -> Self {
+        let normal = |(name, value): (&String, &String)| {
+            let normal = Named::find(name).and_then(|key| key.normal(value));
+            (name.clone(), normal.unwrap_or_else(|| value.clone()))
+        };
+        Self { entries: self.entries.iter().map(normal).collect() }
+    }
+
+    /// The part of the broker's defaults that applies to internal topics: the safety of records, and the size of segments
+    /// unless that is tiny. Other defaults could keep groups from storing their offsets, or keep the log from being compacted.
+    #[must_use]
+    pub fn for_internal_topics(&self) -> Self {
+        let segment_bytes_min = TopicConfig::default().max_message_bytes;
+        let mut entries = self.entries.clone();
+        entries.retain(|name, value| match name.as_str() {
+            DURABILITY | "flush.ms" | "min.insync.replicas" | "preallocate" => true,
+            "segment.bytes" => value.parse().is_ok_and(|bytes: u32| bytes >= segment_bytes_min),
+            _ => false,
+        });
+        Self { entries }
     }
 
     /// Applies all `changes` or none, and returns the result. `None` removes a setting, so that its default applies.
@@ -45,64 +76,77 @@ impl TopicOverrides {
         changes: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
     ) -> Result<Self, TopicConfigError> {
         let mut changed = self.clone();
-        let mut seen = Vec::new();
+        let mut set = BTreeSet::new();
         for (name, value) in changes {
-            let Some(value) = value else {
-                // This also removes settings that this release does not know.
-                if changed.entries.remove(name).is_none() {
-                    let stored_as = find(name)?.stored_as();
-                    // Otherwise this would undo a change of the same setting under its other name.
-                    if seen.contains(&stored_as) {
-                        return Err(TopicConfigError::Twice(stored_as));
-                    }
-                    changed.entries.remove(stored_as);
-                }
-                continue;
-            };
-            let key = find(name)?;
-            if seen.contains(&key.stored_as()) {
-                return Err(TopicConfigError::Twice(key.stored_as()));
+            if let Some(&earlier) = set.get(name) {
+                return Err(TopicConfigError::Twice(earlier));
             }
-            seen.push(key.stored_as());
-            let value = key.read(value)?;
-            changed.entries.insert(key.stored_as().to_owned(), value);
+            if let Some(value) = value {
+                let key = Named::require(name)?;
+                set.insert(key.name());
+                changed.entries.insert(name.to_owned(), key.read(value)?);
+            } else if changed.entries.remove(name).is_none() {
+                // Only now, so that settings that this release does not know can be removed.
+                Named::require(name)?;
+            }
         }
+        changed.reconcile_flushing(&set)?;
         Ok(changed)
     }
 
-    /// The list `name` after `edit` has changed it, or `None` if that makes no difference. A list that is not set here
-    /// begins with its default; `broker` has those of the broker.
+    /// Resolves a contradiction between `durability=replicated` and a limit in `flush.messages`: the one in `set` replaces
+    /// the other.
+    fn reconcile_flushing(&mut self, set: &BTreeSet<&str>) -> Result<(), TopicConfigError> {
+        let text = |name: &str| self.entries.get(name).map(|value| value.trim());
+        let messages = text(FLUSH_MESSAGES).and_then(|text| text.parse().ok());
+        let durability: Option<Durability> = text(DURABILITY).and_then(|text| text.parse().ok());
+        if messages.map(Durability::of_flush_messages) != Some(Durability::Synced)
+            || durability != Some(Durability::Replicated)
+        {
+            return Ok(());
+        }
+        if set.contains(DURABILITY) && set.contains(FLUSH_MESSAGES) {
+            return Err(TopicConfigError::Together(
+                "flush.messages asks for syncs, which durability=replicated does not wait for: set only one of them"
+                    .to_owned(),
+            ));
+        }
+        self.entries.remove(if set.contains(DURABILITY) { FLUSH_MESSAGES } else { DURABILITY });
+        Ok(())
+    }
+
+    /// The list `name` after `edit` has changed it. A list that is not set here begins with its default; `broker` has
+    /// those of the broker.
     pub fn edited_list(
         &self,
         name: &str,
         broker: &Self,
         edit: &ListEdit<'_>,
-    ) -> Result<Option<String>, TopicConfigError> {
-        let key = find(name)?;
+    ) -> Result<String, TopicConfigError> {
+        let key = Named::require(name)?;
         if key.kind() != SettingType::List {
-            return Err(TopicConfigError::NotList(key.stored_as()));
+            return Err(TopicConfigError::NotList(key.name()));
         }
         let current = self.get(name).or_else(|| broker.get(name)).cloned();
         let current = current.unwrap_or_else(|| key.default());
         let words = |text| str::split(text, ',').map(str::trim).filter(|word| !word.is_empty());
-        let before: Vec<&str> = words(&current).collect();
-        let mut after = before.clone();
+        let mut list: Vec<&str> = words(&current).collect();
         match edit {
             ListEdit::Append(more) => {
-                for word in words(more) {
-                    if !after.contains(&word) {
-                        after.push(word);
-                    }
-                }
+                let mut present: BTreeSet<&str> = list.iter().copied().collect();
+                list.extend(words(more).filter(|word| present.insert(word)));
             }
-            ListEdit::Subtract(fewer) => after.retain(|word| !words(fewer).any(|it| it == *word)),
+            ListEdit::Subtract(fewer) => {
+                let removed: BTreeSet<&str> = words(fewer).collect();
+                list.retain(|word| !removed.contains(word));
+            }
         }
-        Ok((after != before).then(|| after.join(",")))
+        Ok(list.join(","))
     }
 
     /// Sets one of the broker's defaults for topics.
     pub(super) fn set(&mut self, name: &str, raw: &Raw) -> Result<(), Refused> {
-        let Ok(Named::Ours(key)) = find(name) else { return Err(Refused::Unknown) };
+        let Some(Named::Ours(key)) = Named::find(name) else { return Err(Refused::Unknown) };
         let value = (key.normal)(raw).ok_or_else(|| Refused::Value(key.allowed.to_owned()))?;
         self.entries.insert(key.name.to_owned(), value);
         Ok(())
@@ -134,53 +178,68 @@ enum Named {
 }
 
 impl Named {
-    /// The name under which the value is stored.
-    const fn stored_as(self) -> &'static str {
+    fn all() -> impl Iterator<Item = Self> {
+        TOPIC_KEYS.iter().map(Self::Ours).chain(KAFKA_KEYS.iter().map(Self::Kafkas))
+    }
+
+    fn find(name: &str) -> Option<Self> {
+        Self::all().find(|key| key.name() == name)
+    }
+
+    /// Like [`find`](Self::find), with an error that suggests a similar name.
+    fn require(name: &str) -> Result<Self, TopicConfigError> {
+        Self::find(name).ok_or_else(|| TopicConfigError::Unknown {
+            key: name.to_owned(),
+            nearest: nearest(name, Self::all().map(Self::name)),
+        })
+    }
+
+    const fn name(self) -> &'static str {
         match self {
             Self::Ours(key) => key.name,
-            Self::Kafkas(key) => key.stored_as(),
+            Self::Kafkas(key) => key.name,
         }
     }
 
     const fn kind(self) -> SettingType {
         match self {
             Self::Ours(key) => key.kind,
-            Self::Kafkas(key) => key.kind,
+            Self::Kafkas(key) => key.kind(),
         }
     }
 
     fn default(self) -> String {
         match self {
             Self::Ours(key) => (key.default)(),
-            Self::Kafkas(key) => key.default.to_owned(),
+            Self::Kafkas(key) => key.default.unwrap_or_default().to_owned(),
+        }
+    }
+
+    fn normal(self, value: &str) -> Option<String> {
+        match self {
+            Self::Ours(key) => (key.normal)(&Raw::Loose(value.to_owned())),
+            Self::Kafkas(key) => key.normal(value),
+        }
+    }
+
+    fn allowed(self) -> String {
+        match self {
+            Self::Ours(key) => key.allowed.to_owned(),
+            Self::Kafkas(key) => key.allowed(),
         }
     }
 
     /// Checks a value, and returns it as it is stored.
     fn read(self, value: &str) -> Result<String, TopicConfigError> {
-        match self {
-            Self::Ours(key) => {
-                let raw = Raw::Loose(value.to_owned());
-                (key.normal)(&raw).ok_or_else(|| TopicConfigError::Value {
-                    key: key.name,
-                    found: raw.format_value(),
-                    allowed: key.allowed.to_owned(),
-                })
-            }
-            Self::Kafkas(key) => key.read(value),
+        let refuse = |found, allowed| TopicConfigError::Value { key: self.name(), found, allowed };
+        if value.len() > VALUE_BYTES_MAX {
+            let found = format!("a text of {} bytes", value.len());
+            return Err(refuse(found, format!("one of at most {VALUE_BYTES_MAX} bytes")));
         }
+        let normal =
+            self.normal(value).ok_or_else(|| refuse(format!("{value:?}"), self.allowed()))?;
+        let is_number = matches!(self.kind(), SettingType::Int | SettingType::Long);
+        let has_unit = is_number && value.trim().parse::<i64>().is_err();
+        Ok(if has_unit { normal } else { value.to_owned() })
     }
-}
-
-fn find(name: &str) -> Result<Named, TopicConfigError> {
-    let ours = TOPIC_KEYS.iter().find(|key| key.name == name).map(Named::Ours);
-    let found = ours.or_else(|| KafkaKey::find(name).map(Named::Kafkas));
-    found.ok_or_else(|| TopicConfigError::Unknown {
-        key: name.to_owned(),
-        nearest: ALTERNATIVES
-            .iter()
-            .find(|(older, _)| *older == name)
-            .map(|(_, ours)| *ours)
-            .or_else(|| nearest(name, TOPIC_KEYS.iter().map(|key| key.name))),
-    })
 }

@@ -1,114 +1,128 @@
-//! The topic settings that only Kafka has. Its clients and tools may use them, as far as their promises are kept.
+//! The topic settings that only Kafka 3 or 4 has. Its clients and tools may use them, as far as their promises are kept.
+//!
+//! Most have no effect. `topic_resolution.rs` applies the three that stand for settings of Thalweg.
 
-use super::error::TopicConfigError;
 use super::topic_values::SettingType;
 
-/// The treatment of a setting.
+pub(super) const FLUSH_MESSAGES: &str = "flush.messages";
+pub(super) const INTERNAL_SEGMENT_BYTES: &str = "internal.segment.bytes";
+pub(super) const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
+
+/// The allowed values of a setting.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Class {
-    /// Another setting has the same meaning and is stored instead. Pairs of a value here and the value there.
-    Same { other: &'static str, values: &'static [(&'static str, &'static str)] },
-    /// Nobody can tell the difference: stored and shown, without effect. Numbers must be in this range.
-    Harmless { min: i64, max: i64 },
-    /// Thalweg does not have the feature. Only the default is accepted; the text says why.
-    Unsupported(&'static str),
+enum Values {
+    /// A number of 32 bits, from the first to the second.
+    Int(i32, i32),
+    /// A number of 64 bits, from this one on.
+    Long(i64),
+    Boolean,
+    /// Only `false`, because Thalweg lacks the feature. The text says what happens instead.
+    Off(&'static str),
+    /// `*`, or a list of `partition:broker`.
+    Replicas,
+    /// A release of Kafka, such as `2.8` or `3.0-IV1`.
+    Release,
 }
 
 /// One of Kafka's settings.
 #[derive(Debug)]
 pub(super) struct KafkaKey {
     pub(super) name: &'static str,
-    pub(super) kind: SettingType,
-    /// Kafka's default.
-    pub(super) default: &'static str,
-    pub(super) class: Class,
+    values: Values,
+    /// `None` if Kafka 4 does not list the setting. It is then described only for topics that set it.
+    pub(super) default: Option<&'static str>,
     pub(super) doc: &'static str,
 }
 
-const LONG_MAX: &str = "9223372036854775807";
-const NO_TIERS: &str = "all records stay on the disks of the brokers";
+const NO_THROTTLE: &str = "Without effect: in-sync replicas are never slowed down.";
+const NO_TIERS: &str = "Without effect, as in Kafka without tiered storage.";
+const ONE_FORMAT: &str = "Without effect: all batches have the format of Kafka 0.11 and later.";
 
 /// The settings ordered by name.
 #[rustfmt::skip]
 pub(super) const KAFKA_KEYS: &[KafkaKey] = &[
-    harmless("compression.lz4.level", SettingType::Int, "9", (1, 17), "Without effect: Thalweg compresses lz4 at its fastest level."),
-    harmless("file.delete.delay.ms", SettingType::Long, "60000", (0, i64::MAX), "Without effect: a deleted segment frees its space once nobody reads it."),
-    KafkaKey {
-        name: "flush.messages",
-        kind: SettingType::Long,
-        default: LONG_MAX,
-        class: Class::Same { other: "durability", values: &[("1", "synced"), (LONG_MAX, "replicated")] },
-        doc: "Another name of durability: 1 means synced, 9223372036854775807 means replicated.",
-    },
-    harmless("follower.replication.throttled.replicas", SettingType::List, "", (0, 0), "Without effect: in-sync replicas are never slowed down."),
-    harmless("leader.replication.throttled.replicas", SettingType::List, "", (0, 0), "Without effect: in-sync replicas are never slowed down."),
-    unsupported("local.retention.bytes", SettingType::Long, "-2", NO_TIERS),
-    unsupported("local.retention.ms", SettingType::Long, "-2", NO_TIERS),
-    unsupported("remote.log.copy.disable", SettingType::Boolean, "false", NO_TIERS),
-    unsupported("remote.log.delete.on.disable", SettingType::Boolean, "false", NO_TIERS),
-    unsupported("remote.storage.enable", SettingType::Boolean, "false", NO_TIERS),
-    harmless("segment.index.bytes", SettingType::Int, "10485760", (4, 2_147_483_647), "Without effect: indexes grow with their segments."),
-    harmless("segment.jitter.ms", SettingType::Long, "0", (0, i64::MAX), "Without effect: a segment is closed when segment.ms or segment.bytes is reached."),
+    key("compression.lz4.level", Values::Int(1, 17), Some("9"), "Without effect: Thalweg compresses lz4 at its fastest level."),
+    key("file.delete.delay.ms", Values::Long(0), Some("60000"), "Without effect: a deleted segment frees its space once nobody reads it."),
+    key(FLUSH_MESSAGES, Values::Long(1), Some("1"), "9223372036854775807 means durability=replicated, any other value durability=synced."),
+    key("follower.replication.throttled.replicas", Values::Replicas, Some(""), NO_THROTTLE),
+    key(INTERNAL_SEGMENT_BYTES, Values::Int(i32::MIN, i32::MAX), None, "Replaces segment.bytes, if it is in the range of that setting."),
+    key("leader.replication.throttled.replicas", Values::Replicas, Some(""), NO_THROTTLE),
+    key("local.retention.bytes", Values::Long(-2), Some("-2"), NO_TIERS),
+    key("local.retention.ms", Values::Long(-2), Some("-2"), NO_TIERS),
+    key("message.downconversion.enable", Values::Boolean, None, ONE_FORMAT),
+    key("message.format.version", Values::Release, None, ONE_FORMAT),
+    key(TIMESTAMP_DIFFERENCE, Values::Long(0), None, "The limit for timestamps in each direction for which the topic sets no other, in ms."),
+    key("remote.log.copy.disable", Values::Boolean, Some("false"), NO_TIERS),
+    key("remote.log.delete.on.disable", Values::Boolean, Some("false"), NO_TIERS),
+    key("remote.storage.enable", Values::Off("all records stay on the disks of the brokers"), Some("false"), "Tiered storage, which Thalweg does not have. Only false is accepted."),
+    key("segment.index.bytes", Values::Int(4, i32::MAX), Some("10485760"), "Without effect: indexes grow with their segments."),
+    key("segment.jitter.ms", Values::Long(0), Some("0"), "Without effect: a segment is closed when segment.ms or segment.bytes is reached."),
 ];
 
-const fn harmless(
+const fn key(
     name: &'static str,
-    kind: SettingType,
-    default: &'static str,
-    (min, max): (i64, i64),
+    values: Values,
+    default: Option<&'static str>,
     doc: &'static str,
 ) -> KafkaKey {
-    KafkaKey { name, kind, default, class: Class::Harmless { min, max }, doc }
-}
-
-const fn unsupported(
-    name: &'static str,
-    kind: SettingType,
-    default: &'static str,
-    reason: &'static str,
-) -> KafkaKey {
-    let doc = "Tiered storage, which Thalweg does not have. Only the default is accepted.";
-    KafkaKey { name, kind, default, class: Class::Unsupported(reason), doc }
+    KafkaKey { name, values, default, doc }
 }
 
 impl KafkaKey {
-    pub(super) fn find(name: &str) -> Option<&'static Self> {
-        KAFKA_KEYS.iter().find(|key| key.name == name)
-    }
-
-    /// The setting under which a value is stored.
-    pub(super) const fn stored_as(&self) -> &'static str {
-        match self.class {
-            Class::Same { other, .. } => other,
-            Class::Harmless { .. } | Class::Unsupported(_) => self.name,
+    pub(super) const fn kind(&self) -> SettingType {
+        match self.values {
+            Values::Int(..) => SettingType::Int,
+            Values::Long(_) => SettingType::Long,
+            Values::Boolean | Values::Off(_) => SettingType::Boolean,
+            Values::Replicas => SettingType::List,
+            Values::Release => SettingType::Text,
         }
     }
 
-    /// Checks a value, and returns it as it is stored.
-    pub(super) fn read(&self, value: &str) -> Result<String, TopicConfigError> {
+    /// Reads and checks a value, and returns it in normal form.
+    pub(super) fn normal(&self, value: &str) -> Option<String> {
         let text = value.trim();
-        let (stored, allowed) = match self.class {
-            Class::Same { other, values } => {
-                let found = values.iter().find(|(here, _)| *here == text);
-                let allowed =
-                    values.iter().map(|(here, there)| format!("{here} for {other}={there}"));
-                let allowed = allowed.collect::<Vec<_>>().join(" or ");
-                (found.map(|(_, there)| (*there).to_owned()), allowed)
-            }
-            Class::Harmless { .. } if self.kind == SettingType::List => return Ok(text.to_owned()),
-            Class::Harmless { min, max } => {
-                let is_valid = text.parse().is_ok_and(|number: i64| (min..=max).contains(&number));
-                (is_valid.then(|| text.to_owned()), format!("a whole number from {min} to {max}"))
-            }
-            Class::Unsupported(reason) => {
-                let is_default = text.eq_ignore_ascii_case(self.default);
-                (is_default.then(|| self.default.to_owned()), format!("{}: {reason}", self.default))
-            }
+        let number = |min: i64, max: i64| {
+            let number = text.parse::<i64>().ok()?;
+            (min..=max).contains(&number).then(|| number.to_string())
         };
-        stored.ok_or_else(|| TopicConfigError::Value {
-            key: self.name,
-            found: format!("{value:?}"),
-            allowed,
-        })
+        let word = |words: &[&str]| {
+            words.iter().find(|word| word.eq_ignore_ascii_case(text)).map(|word| (*word).to_owned())
+        };
+        match self.values {
+            Values::Int(min, max) => number(min.into(), max.into()),
+            Values::Long(min) => number(min, i64::MAX),
+            Values::Boolean => word(&["true", "false"]),
+            Values::Off(_) => word(&["false"]),
+            Values::Replicas => is_replica_list(text).then(|| text.to_owned()),
+            Values::Release => is_release(text).then(|| text.to_owned()),
+        }
     }
+
+    /// The allowed values, in words.
+    pub(super) fn allowed(&self) -> String {
+        match self.values {
+            Values::Int(min, max) => format!("a whole number from {min} to {max}"),
+            Values::Long(min) => format!("a whole number from {min} to {}", i64::MAX),
+            Values::Boolean => "true or false".to_owned(),
+            Values::Off(instead) => format!("false: {instead}"),
+            Values::Replicas => "\"*\" or a list of partition:broker (such as 0:1,1:2)".to_owned(),
+            Values::Release => "a release of Kafka (such as 2.8 or 3.0-IV1)".to_owned(),
+        }
+    }
+}
+
+fn is_replica_list(text: &str) -> bool {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
+    let is_replica = |item: &str| {
+        let pair = item.split_once(':');
+        pair.is_some_and(|(partition, broker)| is_number(partition) && is_number(broker))
+    };
+    let items = || text.split(',').map(str::trim).filter(|item| !item.is_empty());
+    items().eq(["*"]) || items().all(is_replica)
+}
+
+/// Only the beginning is checked, because the value has no effect.
+const fn is_release(text: &str) -> bool {
+    matches!(text.as_bytes(), [b'0'..=b'4', b'.', b'0'..=b'9', ..])
 }

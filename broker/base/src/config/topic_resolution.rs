@@ -2,37 +2,55 @@
 
 use std::collections::BTreeMap;
 
-use super::broker::BrokerConfig;
 use super::error::TopicConfigError;
-use super::topic::{TopicConfig, TopicFacts};
+use super::topic::{DURABILITY, SEGMENT_BYTES_MIN, TopicConfig};
 use super::topic_entries::TopicOverrides;
+use super::topic_kafka::{FLUSH_MESSAGES, INTERNAL_SEGMENT_BYTES, TIMESTAMP_DIFFERENCE};
+use super::topic_values::Durability;
 
 impl TopicConfig {
     /// The effective settings of a topic: its own, or the broker's, or the defaults. Never fails, so that topics of
     /// other releases can always be opened.
     pub fn resolve(broker: &TopicOverrides, own: &BTreeMap<String, String>) -> Self {
         let mut config = Self::default();
-        config.overlay(broker);
-        config.overlay(own);
+        config.apply(broker);
+        config.apply(own);
         config
     }
 
-    /// Checks the settings in a request for a topic: names, values, and their combination.
-    pub fn check_entries(
-        broker: &BrokerConfig,
-        own: &BTreeMap<String, String>,
-        replication_factor: Option<i32>,
-    ) -> Result<(), TopicConfigError> {
-        let entries = own.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-        let own = TopicOverrides::from_entries(entries)?;
-        let frame_bytes_max = broker.limits.frame_bytes_max.bytes();
-        Self::resolve(&broker.topic_defaults, &own)
-            .check(&TopicFacts { replication_factor, frame_bytes_max })
+    /// Applies `entries`, including those of Kafka's settings that stand for others.
+    pub(super) fn apply(&mut self, entries: &BTreeMap<String, String>) {
+        self.overlay(entries);
+        let number = |name: &str| entries.get(name)?.trim().parse::<i64>().ok();
+        if let Some(messages) = number(FLUSH_MESSAGES)
+            && !entries.contains_key(DURABILITY)
+        {
+            self.durability = Durability::of_flush_messages(messages);
+        }
+        if let Some(difference_ms) = number(TIMESTAMP_DIFFERENCE) {
+            let is_open = |name| number(name).is_none_or(|ms| ms == i64::MAX);
+            if is_open("message.timestamp.before.max.ms") {
+                self.message_timestamp_before_max_ms = difference_ms;
+            }
+            if is_open("message.timestamp.after.max.ms") {
+                self.message_timestamp_after_max_ms = difference_ms;
+            }
+        }
+        let segment_bytes = number(INTERNAL_SEGMENT_BYTES).filter(|it| *it >= SEGMENT_BYTES_MIN);
+        if let Some(bytes) = segment_bytes.and_then(|bytes| u32::try_from(bytes).ok()) {
+            self.segment_bytes = bytes;
+        }
     }
 
-    /// Checks that the settings are compatible with each other and with the broker. Called before a topic is created or
-    /// changed.
-    pub fn check(&self, facts: &TopicFacts) -> Result<(), TopicConfigError> {
-        super::validate::topic(self, facts)
+    /// Checks that the settings are compatible with each other. Called before a topic is created or changed.
+    pub fn check(&self) -> Result<(), TopicConfigError> {
+        let (min, max) = (self.min_compaction_lag_ms, self.max_compaction_lag_ms);
+        if min <= max {
+            return Ok(());
+        }
+        Err(TopicConfigError::Together(format!(
+            "min.compaction.lag.ms is {min}, more than max.compaction.lag.ms, {max}: records would have to \
+             be removed before they may be",
+        )))
     }
 }

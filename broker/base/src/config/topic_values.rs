@@ -50,6 +50,21 @@ pub enum Durability {
     Replicated,
 }
 
+impl Durability {
+    /// The durability that keeps the promise of this value of Kafka's `flush.messages`.
+    pub const fn of_flush_messages(messages: i64) -> Self {
+        if messages == i64::MAX { Self::Replicated } else { Self::Synced }
+    }
+
+    /// The value of Kafka's `flush.messages` with the same meaning.
+    pub const fn flush_messages(self) -> i64 {
+        match self {
+            Self::Synced => 1,
+            Self::Replicated => i64::MAX,
+        }
+    }
+}
+
 /// The compression of stored batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoredCompression {
@@ -178,9 +193,14 @@ impl TopicValue for Ratio {
             Raw::Integer(0) => 0.0,
             Raw::Integer(1) => 1.0,
             Raw::Other(text) => text.parse().ok()?,
-            other => other.text()?.parse().ok()?,
+            other => {
+                // Kafka reads numbers as Java does, which allows a suffix for the type.
+                let text = other.text()?;
+                text.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(text).parse().ok()?
+            }
         };
-        (0.0..=1.0).contains(&share).then_some(Self(share))
+        // -0 is in the range, too.
+        (0.0..=1.0).contains(&share).then_some(Self(share.abs()))
     }
 
     fn text(&self) -> String {

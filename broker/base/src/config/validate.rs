@@ -1,12 +1,8 @@
 //! Checks settings that are valid separately, but not in combination.
 
 use super::broker::BrokerConfig;
-use super::error::TopicConfigError;
 use super::listener::Protocol;
-use super::topic::{TopicConfig, TopicFacts};
-
-/// The size of a produce request besides its batch, in bytes: header, topic, partition, and a reserve.
-const REQUEST_BYTES_BESIDE_BATCH: u64 = 4_096;
+use super::topic::TopicConfig;
 
 /// The errors in the combination of a broker's settings, as sentences.
 pub(super) fn broker(config: &BrokerConfig) -> Vec<String> {
@@ -32,14 +28,7 @@ pub(super) fn broker(config: &BrokerConfig) -> Vec<String> {
     join(config, &mut wrong);
     listeners(config, &mut wrong);
     let defaults = TopicConfig::resolve(&config.topic_defaults, &super::TopicOverrides::new());
-    let facts = TopicFacts {
-        // 1 means that the number of brokers decides.
-        replication_factor: i32::try_from(config.default_replication_factor)
-            .ok()
-            .filter(|factor| *factor > 1),
-        frame_bytes_max: limits.frame_bytes_max.bytes(),
-    };
-    if let Err(error) = topic(&defaults, &facts) {
+    if let Err(error) = defaults.check() {
         wrong.push(format!("topic_defaults: {error}"));
     }
     wrong
@@ -109,34 +98,4 @@ fn listeners(config: &BrokerConfig, wrong: &mut Vec<String>) {
     {
         wrong.push(format!("http_address: {http} is already the address of a listener"));
     }
-}
-
-/// Checks that a topic's settings are compatible with each other and with the broker.
-pub(super) fn topic(config: &TopicConfig, facts: &TopicFacts) -> Result<(), TopicConfigError> {
-    let batch_bytes_max = u64::from(config.max_message_bytes);
-    let wrong = if batch_bytes_max + REQUEST_BYTES_BESIDE_BATCH > facts.frame_bytes_max {
-        format!(
-            "max.message.bytes is {batch_bytes_max}, but the broker takes requests of at most {} bytes \
-             (limits.frame_bytes_max), of which {REQUEST_BYTES_BESIDE_BATCH} are reserved for the \
-             rest of the request",
-            facts.frame_bytes_max,
-        )
-    } else if let Some(replicas) = facts.replication_factor
-        && config.min_insync_replicas > replicas
-    {
-        format!(
-            "min.insync.replicas is {}, more than the {replicas} replicas of each partition: acks=all would \
-             always be refused",
-            config.min_insync_replicas,
-        )
-    } else if config.min_compaction_lag_ms > config.max_compaction_lag_ms {
-        format!(
-            "min.compaction.lag.ms is {}, more than max.compaction.lag.ms, {}: records would have to \
-             be removed before they may be",
-            config.min_compaction_lag_ms, config.max_compaction_lag_ms,
-        )
-    } else {
-        return Ok(());
-    };
-    Err(TopicConfigError::Together(wrong))
 }

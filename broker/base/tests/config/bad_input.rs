@@ -109,7 +109,7 @@ fn values_out_of_range() {
     );
     option_is_refused(
         "topic_defaults.min.insync.replicas=0",
-        "topic_defaults.min.insync.replicas cannot be \"0\"; allowed is a whole number from 1 to 100",
+        "topic_defaults.min.insync.replicas cannot be \"0\"; allowed is a whole number from 1 to 2147483647",
     );
 }
 
@@ -207,7 +207,7 @@ fn contradicting_settings_are_explained() {
         "http_address: 127.0.0.1:9092 is already the address of a listener",
     );
     check(
-        &["default_replication_factor=2", "topic_defaults.min.insync.replicas=3"],
-        "topic_defaults: min.insync.replicas is 3, more than the 2 replicas of each partition",
+        &["topic_defaults.min.compaction.lag.ms=2", "topic_defaults.max.compaction.lag.ms=1"],
+        "topic_defaults: min.compaction.lag.ms is 2, more than max.compaction.lag.ms, 1",
     );
 }

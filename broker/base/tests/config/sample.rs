@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use thalweg_base::config::{BrokerConfig, TopicConfig, TopicOverrides};
+use thalweg_base::config::{BrokerConfig, TopicOverrides, TopicSources};
 
 fn path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../config/broker.toml")
@@ -64,7 +64,7 @@ fn uncommented_sample_equals_the_defaults() {
     let defaults = BrokerConfig::default();
     let topics = config.topic_defaults.clone();
     assert_eq!(BrokerConfig { topic_defaults: TopicOverrides::new(), ..config }, defaults);
-    let described = TopicConfig::describe(&TopicOverrides::new(), &TopicOverrides::new());
+    let described = TopicSources::default().describe();
     assert_eq!(topics.len(), described.len());
     for setting in described {
         assert_eq!(topics[setting.key], setting.value, "{}", setting.key);

@@ -3,12 +3,16 @@
 use std::collections::BTreeMap;
 
 use thalweg_base::config::{
-    BrokerConfig, CleanupPolicy, Durability, ListEdit, SettingSource, SettingType, TimestampType,
-    TopicConfig, TopicOverrides,
+    CleanupPolicy, Durability, ListEdit, SettingSource, SettingType, TimestampType, TopicConfig,
+    TopicOverrides, TopicSources,
 };
 
 fn overrides(entries: &[(&str, &str)]) -> TopicOverrides {
     TopicOverrides::from_entries(entries.iter().copied()).unwrap()
+}
+
+fn resolved(entries: &[(&str, &str)]) -> TopicConfig {
+    TopicConfig::resolve(&TopicOverrides::new(), &overrides(entries))
 }
 
 fn refusal(key: &str, value: &str) -> String {
@@ -25,7 +29,7 @@ fn precedence_of_topic_broker_defaults() {
     assert_eq!(config.durability, Durability::Replicated);
     assert_eq!(config.max_message_bytes, 1_048_588);
 
-    let described = TopicConfig::describe(&broker, &own);
+    let described = TopicSources { broker, own, ..TopicSources::default() }.describe();
     let of = |key: &str| {
         let setting = described.iter().find(|setting| setting.key == key).unwrap();
         (setting.value.as_str(), setting.source)
@@ -68,7 +72,7 @@ fn defaults_equal_those_of_kafka() {
         ("segment.ms", "604800000"),
         ("unclean.leader.election.enable", "false"),
     ];
-    let described = TopicConfig::describe(&TopicOverrides::new(), &TopicOverrides::new());
+    let described = TopicSources::default().describe();
     for (key, value) in kafkas {
         let setting = described.iter().find(|setting| setting.key == key).expect(key);
         assert_eq!(setting.value, value, "{key}");
@@ -86,7 +90,8 @@ fn values_in_the_notation_of_kafka_tools() {
     ]);
     assert_eq!(own["retention.ms"], "604800000");
     assert_eq!(own["retention.bytes"], "10737418240");
-    assert_eq!(own["preallocate"], "false");
+    assert_eq!(own["preallocate"], "FALSE");
+    assert_eq!(own.normalized()["preallocate"], "false");
     let config = TopicConfig::resolve(&TopicOverrides::new(), &own);
     assert_eq!(config.message_timestamp_type, TimestampType::LogAppendTime);
 }
@@ -98,18 +103,12 @@ fn invalid_topic_settings_are_explained() {
         "there is no topic setting \"retension.ms\"; did you mean \"retention.ms\"?"
     );
     assert_eq!(
-        refusal("message.timestamp.difference.max.ms", "1"),
-        "there is no topic setting \"message.timestamp.difference.max.ms\"; did you mean \
-         \"message.timestamp.before.max.ms\"?"
-    );
-    assert_eq!(
         refusal("remote.storage.enable", "true"),
         "remote.storage.enable cannot be \"true\"; allowed is false: all records stay on the disks of the brokers"
     );
     assert_eq!(
-        refusal("flush.messages", "1000"),
-        "flush.messages cannot be \"1000\"; allowed is 1 for durability=synced or 9223372036854775807 for \
-         durability=replicated"
+        refusal("leader.replication.throttled.replicas", &"0:1,".repeat(10_000)),
+        "leader.replication.throttled.replicas cannot be a text of 40000 bytes; allowed is one of at most 32767 bytes"
     );
     assert_eq!(
         refusal("retention.ms", "-2"),
@@ -118,7 +117,7 @@ fn invalid_topic_settings_are_explained() {
     );
     assert_eq!(
         refusal("segment.bytes", "2147483648"),
-        "segment.bytes cannot be \"2147483648\"; allowed is a size from 1024 to 2147483647 bytes (such as \
+        "segment.bytes cannot be \"2147483648\"; allowed is a size from 14 to 2147483647 bytes (such as \
          1073741824 or 1GiB)"
     );
     assert_eq!(
@@ -139,6 +138,12 @@ fn invalid_topic_settings_are_explained() {
         ("min.cleanable.dirty.ratio", "1.5"),
         ("min.cleanable.dirty.ratio", "NaN"),
         ("preallocate", "1"),
+        ("flush.messages", "0"),
+        ("segment.bytes", "13"),
+        ("local.retention.ms", "-3"),
+        ("message.format.version", "latest"),
+        ("follower.replication.throttled.replicas", "*,0:1"),
+        ("follower.replication.throttled.replicas", "0"),
         ("durability", "Synced"),
         ("message.timestamp.type", "createtime"),
     ] {
@@ -167,56 +172,123 @@ fn cleanup_policies() {
 }
 
 #[test]
-fn settings_that_only_kafka_has() {
-    // Another name of a setting is stored under the name that Thalweg uses.
-    let own = overrides(&[("flush.messages", "1"), ("segment.jitter.ms", "5000")]);
-    assert_eq!(own, overrides(&[("durability", "synced"), ("segment.jitter.ms", "5000")]));
-    let twice = [("flush.messages", "1"), ("durability", "replicated")];
-    let error = TopicOverrides::from_entries(twice).unwrap_err();
-    assert_eq!(error.to_string(), "durability is given twice");
+fn spellings_of_kafka_have_their_effect() {
+    let config = resolved(&[
+        ("preallocate", " FALSE "),
+        ("retention.ms", "+007"),
+        ("min.cleanable.dirty.ratio", "2.5e-1d"),
+        ("compression.type", " zstd"),
+    ]);
+    assert_eq!((config.preallocate, config.retention_ms), (false, 7));
+    assert_eq!(config.min_cleanable_dirty_ratio.ppm(), 250_000);
+    assert_eq!(config.compression_type.to_string(), "zstd");
+    let zero = resolved(&[("min.cleanable.dirty.ratio", "-0.0")]);
+    assert_eq!(zero.min_cleanable_dirty_ratio.ppm(), 0);
+}
 
-    let none = TopicOverrides::new();
-    let described = TopicConfig::describe_with_kafkas(&none, &own);
-    assert!(described.is_sorted_by_key(|setting| setting.key));
-    let of = |key: &str| {
-        let setting = described.iter().find(|setting| setting.key == key).unwrap();
-        (setting.value.as_str(), setting.source)
-    };
-    assert_eq!(of("flush.messages"), ("1", SettingSource::Topic));
-    assert_eq!(of("segment.jitter.ms"), ("5000", SettingSource::Topic));
-    assert_eq!(of("file.delete.delay.ms"), ("60000", SettingSource::Default));
+const NEVER: &str = "9223372036854775807";
 
-    // Other descriptions contain only those that are set.
-    let described = TopicConfig::describe(&none, &own);
-    let has = |key: &str| described.iter().any(|setting| setting.key == key);
-    assert_eq!((has("segment.jitter.ms"), has("flush.messages")), (true, false));
-
-    let reset = own.with_changes([("flush.messages", None), ("segment.jitter.ms", None)]);
-    assert_eq!(reset.unwrap(), none);
+#[test]
+fn flush_messages_gets_the_durability_that_it_needs() {
+    let broker = overrides(&[("durability", "replicated")]);
+    for (own, expected) in [
+        (vec![("flush.messages", "1")], Durability::Synced),
+        (vec![("flush.messages", "10000")], Durability::Synced),
+        (vec![("flush.messages", NEVER), ("durability", "synced")], Durability::Synced),
+    ] {
+        assert_eq!(TopicConfig::resolve(&broker, &overrides(&own)).durability, expected, "{own:?}");
+    }
+    assert_eq!(resolved(&[("flush.messages", NEVER)]).durability, Durability::Replicated);
 }
 
 #[test]
-fn defaults_of_settings_that_only_kafka_has_are_accepted() {
-    let none = TopicOverrides::new();
-    let described = TopicConfig::describe_with_kafkas(&none, &none);
-    let all = described.iter().map(|setting| (setting.key, setting.value.as_str()));
-    // One is another name of durability.
-    let all = all.filter(|(key, _)| *key != "flush.messages");
-    TopicOverrides::from_entries(all).unwrap();
+fn later_of_contradicting_flush_settings_counts() {
+    let both = [("flush.messages", "5"), ("durability", "replicated")];
+    let error = TopicOverrides::from_entries(both).unwrap_err().to_string();
+    assert!(error.ends_with("set only one of them"), "{error}");
+    for [earlier, later] in [both, [both[1], both[0]]] {
+        let changed = overrides(&[earlier]).with_changes([(later.0, Some(later.1))]);
+        assert_eq!(changed.unwrap(), overrides(&[later]));
+    }
+    let synced = overrides(&[("durability", "synced")]);
+    assert_eq!(synced.with_changes([("flush.messages", None)]).unwrap(), synced);
+}
+
+#[test]
+fn timestamp_difference_limits_both_directions() {
+    let limits = |more: &[(&str, &str)]| {
+        let config = resolved(&[&[("message.timestamp.difference.max.ms", "5")], more].concat());
+        (config.message_timestamp_before_max_ms, config.message_timestamp_after_max_ms)
+    };
+    assert_eq!(limits(&[]), (5, 5));
+    assert_eq!(limits(&[("message.timestamp.before.max.ms", "9")]), (9, 5));
+    assert_eq!(limits(&[("message.timestamp.after.max.ms", "9")]), (5, 9));
+    assert_eq!(limits(&[("message.timestamp.after.max.ms", NEVER)]), (5, 5));
+}
+
+#[test]
+fn internal_segment_bytes_replace_segment_bytes() {
+    let bytes = |value| resolved(&[("internal.segment.bytes", value)]).segment_bytes;
+    assert_eq!((bytes("200"), bytes("-1")), (200, 1 << 30));
+}
+
+#[test]
+fn internal_topics_take_only_harmless_defaults() {
+    let safety = [("durability", "replicated"), ("min.insync.replicas", "3")];
+    let harmful = [
+        ("max.message.bytes", "0"),
+        ("segment.bytes", "14"),
+        ("segment.ms", "1"),
+        ("min.cleanable.dirty.ratio", "1"),
+        ("delete.retention.ms", "0"),
+    ];
+    let all = overrides(&[safety.as_slice(), harmful.as_slice()].concat());
+    assert_eq!(all.for_internal_topics(), overrides(&safety));
+    let large = overrides(&[("segment.bytes", "64MiB")]);
+    assert_eq!(large.for_internal_topics(), large);
+}
+
+#[test]
+fn settings_that_only_kafka_has() {
+    let own = overrides(&[("flush.messages", "+10"), ("message.format.version", "2.8")]);
+    let sources = TopicSources { own, ..TopicSources::default() };
+    let described = sources.describe_for_kafka();
+    assert!(described.is_sorted_by_key(|setting| setting.key));
+    let of = |key: &str| {
+        let setting = described.iter().find(|setting| setting.key == key)?;
+        Some((setting.value.as_str(), setting.source))
+    };
+    assert_eq!(of("flush.messages"), Some(("+10", SettingSource::Topic)));
+    assert_eq!(of("durability"), Some(("synced", SettingSource::Default)));
+    assert_eq!(of("message.format.version"), Some(("2.8", SettingSource::Topic)));
+    assert_eq!(of("file.delete.delay.ms"), Some(("60000", SettingSource::Default)));
+    assert_eq!(of("message.downconversion.enable"), None);
+
+    // Other descriptions contain only those that are set, in normal form.
+    let described = sources.describe();
+    let value = |key: &str| Some(described.iter().find(|it| it.key == key)?.value.as_str());
+    assert_eq!((value("flush.messages"), value("segment.jitter.ms")), (Some("10"), None));
+}
+
+#[test]
+fn all_described_defaults_can_be_set_together() {
+    let described = TopicSources::default().describe_for_kafka();
+    let all: Vec<_> = described.iter().map(|it| (it.key, it.value.as_str())).collect();
+    assert_eq!(resolved(&all), TopicConfig::default());
 }
 
 #[test]
 fn edited_lists() {
-    let check = |own: &[(&str, &str)], edit: ListEdit<'_>, expected: Option<&str>| {
+    let check = |own: &[(&str, &str)], edit: ListEdit<'_>, expected: &str| {
         let edited = overrides(own).edited_list("cleanup.policy", &TopicOverrides::new(), &edit);
-        assert_eq!(edited.unwrap().as_deref(), expected, "{own:?} {edit:?}");
+        assert_eq!(edited.unwrap(), expected, "{own:?} {edit:?}");
     };
     let compacted = [("cleanup.policy", "compact")];
-    check(&[], ListEdit::Append("compact"), Some("delete,compact"));
-    check(&[], ListEdit::Append("delete"), None);
-    check(&compacted, ListEdit::Append(" delete , compact "), Some("compact,delete"));
-    check(&compacted, ListEdit::Subtract("delete"), None);
-    check(&compacted, ListEdit::Subtract("compact"), Some(""));
+    check(&[], ListEdit::Append("compact"), "delete,compact");
+    check(&[], ListEdit::Append("delete"), "delete");
+    check(&compacted, ListEdit::Append(" delete , compact "), "compact,delete");
+    check(&compacted, ListEdit::Subtract("delete"), "compact");
+    check(&compacted, ListEdit::Subtract("compact"), "");
     let none = TopicOverrides::new();
     let number = none.edited_list("retention.ms", &none, &ListEdit::Append("1")).unwrap_err();
     assert!(number.to_string().starts_with("retention.ms is not a list"), "{number}");
@@ -243,7 +315,7 @@ fn settings_of_later_releases_are_preserved() {
         ("tiered.storage".to_owned(), "yes".to_owned()),
         ("durability".to_owned(), "quantum".to_owned()),
     ]);
-    let own = TopicOverrides::stored(&stored);
+    let own = TopicOverrides::stored(stored);
     let config = TopicConfig::resolve(&TopicOverrides::new(), &own);
     assert_eq!(config.retention_ms, 1_000);
     assert_eq!(config.durability, Durability::Synced);
@@ -255,23 +327,11 @@ fn settings_of_later_releases_are_preserved() {
 
 #[test]
 fn contradicting_topic_settings_are_refused() {
-    let broker = BrokerConfig::default();
-    let check = |entries: &[(&str, &str)], replicas: i32| {
-        let own = entries.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
-        TopicConfig::check_entries(&broker, &own.collect(), Some(replicas))
-            .map_err(|error| error.to_string())
+    let check = |max| {
+        resolved(&[("min.compaction.lag.ms", "60000"), ("max.compaction.lag.ms", max)]).check()
     };
-    assert_eq!(check(&[], 1), Ok(()));
-    assert_eq!(check(&[("segment.bytes", "1024")], 1), Ok(()));
-    assert_eq!(check(&[("max.message.bytes", "104853504")], 1), Ok(()));
-    let error = check(&[("max.message.bytes", "104853505")], 1).unwrap_err();
-    assert!(error.starts_with("max.message.bytes is 104853505, but the broker takes"), "{error}");
-    assert_eq!(check(&[("min.insync.replicas", "2")], 2), Ok(()));
-    let error = check(&[("min.insync.replicas", "3")], 2).unwrap_err();
-    assert!(error.starts_with("min.insync.replicas is 3, more than the 2 replicas"), "{error}");
-    let lags = |max| [("min.compaction.lag.ms", "60000"), ("max.compaction.lag.ms", max)];
-    assert_eq!(check(&lags("60000"), 1), Ok(()));
-    let error = check(&lags("59999"), 1).unwrap_err();
+    assert_eq!(check("60000"), Ok(()));
+    let error = check("59999").unwrap_err().to_string();
     assert!(
         error.starts_with("min.compaction.lag.ms is 60000, more than max.compaction"),
         "{error}"

@@ -2,22 +2,26 @@
 
 use std::collections::BTreeMap;
 
-use thalweg_base::config::{
-    Durability, ListEdit, TopicConfig, TopicConfigError, TopicFacts, TopicOverrides,
-};
+use thalweg_base::config::{Durability, ListEdit, TopicConfig, TopicConfigError, TopicSources};
 use thalweg_protocol::TopicName;
 
 use super::topic_requests::SettingChange;
-use super::{Refusal, Rules, TopicChange};
-use crate::metadata::image::{Configs, MIN_INSYNC_REPLICAS, Topic};
+use super::topic_settings::{DURABILITY, TopicSettings};
+use super::{NewTopic, Refusal, Rules, TopicChange};
+use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
+use crate::metadata::record::{OPERATIONS_SINCE, Record, TopicConfigChanged};
 
-const DURABILITY: &str = "durability";
+/// The new values of settings; `None` restores the default.
+type Values<'a> = Vec<(&'a str, Option<String>)>;
 
-/// Properties of the topic that its settings are checked against.
+/// Properties of the topic and its cluster that the settings depend on.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Owner {
-    /// The number of replicas of each partition.
-    pub(super) replicas: usize,
+struct Owner<'a> {
+    name: &'a TopicName,
+    internal: bool,
+    /// The number of replicas of each partition, after the request.
+    replicas: usize,
+    metadata_version: u16,
 }
 
 /// Whether a record of the topic is committed only after it was synced.
@@ -26,129 +30,145 @@ pub(super) fn waits_for_syncs(topic: &Topic, rules: &Rules) -> bool {
     config.durability == Durability::Synced
 }
 
-/// The change that stores this `min.insync.replicas`.
-pub(super) fn minimum(minimum: usize) -> BTreeMap<String, Option<String>> {
-    BTreeMap::from([(MIN_INSYNC_REPLICAS.to_owned(), Some(minimum.to_string()))])
-}
-
-/// The changes that store the settings which a topic must have, if it lacks any.
-pub(super) fn missing(topic: &Topic, rules: &Rules) -> Option<BTreeMap<String, Option<String>>> {
-    let stored = TopicOverrides::stored(&topic.configs);
-    let complete = Owner::of(topic).complete(&stored, &rules.topic_defaults).ok()?;
-    let changes = difference(&topic.configs, Configs::clone(&complete));
-    (!changes.is_empty()).then_some(changes)
-}
-
-/// Checks and completes the settings of a new topic.
+/// Checks the settings of a new topic, and returns them as they are stored.
 pub(super) fn of_new_topic(
+    image: &Image,
     name: &TopicName,
-    owner: Owner,
-    given: &[(String, String)],
+    replicas: usize,
+    asked: &NewTopic,
     rules: &Rules,
 ) -> Result<Configs, Refusal> {
-    let given = given.iter().map(|(key, value)| (key.as_str(), value.as_str()));
-    let settings = TopicOverrides::from_entries(given).and_then(|settings| {
-        owner.check(&owner.complete(&settings, &rules.topic_defaults)?, rules)
-    });
-    settings.map_err(|reason| Refusal::Config { name: name.clone(), reason })
+    let (internal, metadata_version) = (asked.internal, image.metadata_version());
+    let values = asked.configs.iter().map(|(key, value)| (key.as_str(), Some(value.clone())));
+    let settings = TopicSettings::new(&rules.topic_defaults, internal);
+    Owner { name, internal, replicas, metadata_version }.change(settings, values.collect(), rules)
 }
 
-/// The effective changes that a request makes to a topic's settings.
-pub(super) fn changes(
+/// Checks the settings that `topic` has after a request which leaves it `replicas` replicas, and returns them as they are
+/// stored.
+pub(super) fn altered(
+    image: &Image,
     topic: &Topic,
+    replicas: usize,
     asked: &TopicChange,
     rules: &Rules,
-) -> Result<BTreeMap<String, Option<String>>, Refusal> {
-    let owner = Owner::of(topic);
-    let before = if asked.replaces_configs {
-        TopicOverrides::new()
+) -> Result<Configs, Refusal> {
+    let (internal, metadata_version) = (topic.internal, image.metadata_version());
+    let owner = Owner { name: &topic.name, internal, replicas, metadata_version };
+    let settings = if asked.replaces_configs {
+        TopicSettings::new(&rules.topic_defaults, internal)
     } else {
-        TopicOverrides::stored(&topic.configs)
+        TopicSettings::of(topic, &rules.topic_defaults)
     };
-    let after = apply(&before, &asked.configs, rules)
-        .and_then(|settings| owner.check(&owner.complete(&settings, &rules.topic_defaults)?, rules))
-        .map_err(|reason| Refusal::Config { name: topic.name.clone(), reason })?;
-    Ok(difference(&topic.configs, after))
+    let values = new_values(&settings.sources, &asked.configs).map_err(|it| owner.refuse(it))?;
+    owner.change(settings, values, rules)
 }
 
-fn apply(
-    settings: &TopicOverrides,
-    changes: &[(String, SettingChange)],
-    rules: &Rules,
-) -> Result<TopicOverrides, TopicConfigError> {
-    let mut values = Vec::with_capacity(changes.len());
-    for (name, change) in changes {
-        let edit = match change {
-            SettingChange::Set { value } => {
-                values.push((name.as_str(), Some(value.clone())));
-                continue;
-            }
-            SettingChange::Reset => {
-                values.push((name.as_str(), None));
-                continue;
-            }
-            SettingChange::Append { values } => ListEdit::Append(values),
-            SettingChange::Subtract { values } => ListEdit::Subtract(values),
-        };
-        let edited = settings.edited_list(name, &rules.topic_defaults, &edit)?;
-        values.extend(edited.map(|value| (name.as_str(), Some(value))));
-    }
-    settings.with_changes(values.iter().map(|(name, value)| (*name, value.as_deref())))
-}
-
-/// The settings that the controller stores for a topic if its creator names none: see `Owner::complete`.
-pub fn stored_defaults(replicas: usize, topic_defaults: &TopicOverrides) -> Configs {
-    let completed = Owner { replicas }.complete(&TopicOverrides::new(), topic_defaults);
-    completed.map(|settings| Configs::clone(&settings)).unwrap_or_default()
-}
-
-/// The changes from `before` to `after`.
-fn difference(before: &Configs, after: Configs) -> BTreeMap<String, Option<String>> {
-    let gone = before.keys().filter(|key| !after.contains_key(*key));
+/// The record that changes the stored settings of `topic` to `after`; `None` if they are the same.
+pub(super) fn record(topic: &Topic, after: &Configs) -> Option<Record> {
+    let gone = topic.configs.keys().filter(|key| !after.contains_key(*key));
     let mut changes: BTreeMap<_, _> = gone.map(|key| (key.clone(), None)).collect();
-    let set = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
-    changes.extend(set.map(|(key, value)| (key, Some(value))));
-    changes
+    let set = after.iter().filter(|(key, value)| topic.configs.get(*key) != Some(*value));
+    changes.extend(set.map(|(key, value)| (key.clone(), Some(value.clone()))));
+    (!changes.is_empty()).then(|| TopicConfigChanged { topic: topic.id, changes }.into())
 }
 
-impl Owner {
-    fn of(topic: &Topic) -> Self {
-        let first = topic.partitions.first();
-        Self { replicas: first.map_or(1, |partition| partition.replicas.len()) }
+fn new_values<'a>(
+    sources: &TopicSources,
+    changes: &'a [(String, SettingChange)],
+) -> Result<Values<'a>, TopicConfigError> {
+    let mut new_values = Vec::with_capacity(changes.len());
+    for (name, change) in changes {
+        let edited = |edit| sources.own.edited_list(name, &sources.broker, &edit);
+        let value = match change {
+            SettingChange::Set { value } => Some(value.clone()),
+            SettingChange::Reset => None,
+            SettingChange::Append { values } => Some(edited(ListEdit::Append(values))?),
+            SettingChange::Subtract { values } => Some(edited(ListEdit::Subtract(values))?),
+        };
+        new_values.push((name.as_str(), value));
     }
+    Ok(new_values)
+}
 
-    /// Adds the settings that must not depend on the configuration of the broker that reads them, because they decide when
-    /// a record is committed and who has it: `min.insync.replicas`, and `durability` if there are several replicas. A later
-    /// change of the defaults then changes no topic without the checks of `topic alter`.
-    ///
-    /// The values are the broker's defaults for all topics, or else the minimum for this number of replicas.
-    fn complete(
+impl Owner<'_> {
+    /// Applies `values`, checks the result, and returns it as it is stored.
+    fn change(
         self,
-        settings: &TopicOverrides,
-        topic_defaults: &TopicOverrides,
-    ) -> Result<TopicOverrides, TopicConfigError> {
-        let default = || Rules::insync_replicas_min(self.replicas).to_string();
-        let minimum = topic_defaults.get(MIN_INSYNC_REPLICAS).cloned().unwrap_or_else(default);
-        let defaults = TopicConfig::resolve(topic_defaults, &Configs::new());
-        let durability = match defaults.durability {
-            Durability::Synced => "synced",
-            Durability::Replicated => "replicated",
-        };
-        let mut needed = vec![(MIN_INSYNC_REPLICAS, Some(minimum.as_str()))];
-        if self.replicas > 1 {
-            needed.push((DURABILITY, Some(durability)));
+        mut settings: TopicSettings,
+        mut values: Values<'_>,
+        rules: &Rules,
+    ) -> Result<Configs, Refusal> {
+        let is_upgraded = self.metadata_version >= OPERATIONS_SINCE;
+        if !is_upgraded {
+            values = values.into_iter().map(flush_messages_as_durability).collect();
         }
-        needed.retain(|(key, _)| !settings.contains_key(*key));
-        settings.with_changes(needed)
+        let changes = values.iter().map(|(name, value)| (*name, value.as_deref()));
+        let sources = &mut settings.sources;
+        sources.own = sources.own.with_changes(changes).map_err(|reason| self.refuse(reason))?;
+        // A setting that is reset gets today's default.
+        sources.kept.retain(|kept, _| values.iter().all(|(name, _)| name != kept));
+        settings.keep_defaults(self.replicas);
+        settings.sources.resolve().check().map_err(|reason| self.refuse(reason))?;
+        if !is_upgraded && let Some(setting) = self.needs_upgrade(&settings, rules) {
+            let (found, needed) = (self.metadata_version, OPERATIONS_SINCE);
+            let name = self.name.clone();
+            return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
+        }
+        Ok(settings.to_stored(self.replicas, self.metadata_version))
     }
 
-    /// Checks that the settings are compatible, and returns them.
-    fn check(self, settings: &TopicOverrides, rules: &Rules) -> Result<Configs, TopicConfigError> {
-        let facts = TopicFacts {
-            replication_factor: i32::try_from(self.replicas).ok(),
-            frame_bytes_max: rules.frame_bytes_max,
-        };
-        TopicConfig::resolve(&rules.topic_defaults, settings).check(&facts)?;
-        Ok(Configs::clone(settings))
+    fn refuse(self, reason: TopicConfigError) -> Refusal {
+        Refusal::Config { name: self.name.clone(), reason }
+    }
+
+    /// A setting, as text, that the releases before [`OPERATIONS_SINCE`] refuse, and would ignore or misread if it were stored.
+    fn needs_upgrade(self, settings: &TopicSettings, rules: &Rules) -> Option<String> {
+        let (minimum, replicas) = (settings.minimum(), self.replicas);
+        // Groups need their topic whatever the default is.
+        if minimum > replicas && !self.internal {
+            return Some(format!(
+                "{MIN_INSYNC_REPLICAS}={minimum} with a replication factor of {replicas}"
+            ));
+        }
+        let own = settings.sources.own.normalized();
+        let found = own.iter().find(|(name, value)| !is_known_before_upgrade(name, value, rules));
+        found.map(|(name, value)| format!("{name}={value}"))
+    }
+}
+
+/// Before [`OPERATIONS_SINCE`], `flush.messages` is only another name of `durability`, with two values.
+fn flush_messages_as_durability((name, value): (&str, Option<String>)) -> (&str, Option<String>) {
+    if name != "flush.messages" {
+        return (name, value);
+    }
+    let Some(text) = value else { return (DURABILITY, None) };
+    match text.trim().parse() {
+        Ok(messages @ (1 | i64::MAX)) => {
+            (DURABILITY, Some(Durability::of_flush_messages(messages).to_string()))
+        }
+        _ => (name, Some(text)),
+    }
+}
+
+/// Whether the releases before [`OPERATIONS_SINCE`] accept this value, which is in normal form.
+fn is_known_before_upgrade(name: &str, value: &str, rules: &Rules) -> bool {
+    // They reserve this much of a request for everything but the batch.
+    const REQUEST_BYTES_BESIDE_BATCH: i64 = 4_096;
+    let frame_bytes_max = i64::try_from(rules.frame_bytes_max).unwrap_or(i64::MAX);
+    let is_within = |min, max| value.parse().is_ok_and(|number: i64| (min..=max).contains(&number));
+    match name {
+        "flush.messages"
+        | "internal.segment.bytes"
+        | "message.downconversion.enable"
+        | "message.format.version"
+        | "message.timestamp.difference.max.ms" => false,
+        "local.retention.bytes" | "local.retention.ms" => value == "-2",
+        "max.message.bytes" => is_within(128, frame_bytes_max - REQUEST_BYTES_BESIDE_BATCH),
+        MIN_INSYNC_REPLICAS => is_within(1, 100),
+        "remote.log.copy.disable" | "remote.log.delete.on.disable" => value == "false",
+        "retention.bytes" => is_within(-1, i64::MAX),
+        "segment.bytes" => is_within(1_024, i64::MAX),
+        _ => true,
     }
 }

@@ -23,13 +23,13 @@ mod rules;
 #[cfg(test)]
 mod tests;
 mod topic_requests;
+mod topic_settings;
 mod topics;
 mod trouble;
 mod versions;
 mod voters;
 
 pub use brokers::{CreatedReplica, ReplicaReport};
-pub use configs::stored_defaults;
 pub use election::is_healthy;
 pub use isr::{IsrChange, IsrMember, RemovalReason};
 pub use new_cluster::plan_new_cluster;
@@ -43,6 +43,7 @@ pub use rules::Rules;
 pub use topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
+pub use topic_settings::TopicSettings;
 pub use trouble::may_join_isr;
 pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;

@@ -9,8 +9,8 @@ use thalweg_protocol::{BrokerId, ClusterId, DirectoryId};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Refusal, configs, producer_ids};
-use crate::metadata::image::{Image, Replica, Topic};
+use super::{Refusal, producer_ids};
+use crate::metadata::image::{Image, MIN_INSYNC_REPLICAS, Replica, Topic};
 use crate::metadata::record::{BrokerRegistered, ClusterCreated, Record, TopicConfigChanged};
 
 /// The records that lead from the empty image to cluster `cluster`, with `broker` as its only broker. A partition of which
@@ -26,7 +26,8 @@ pub fn plan_new_cluster(
     let mut plan = Plan::on(image);
     plan.change_partitions(|_| true, |_, _, draft| keep_only(broker, draft))?;
     let lower_minimum = |topic: &Arc<Topic>| {
-        Record::from(TopicConfigChanged { topic: topic.id, changes: configs::minimum(1) })
+        let changes = [(MIN_INSYNC_REPLICAS.to_owned(), Some(1.to_string()))].into();
+        Record::from(TopicConfigChanged { topic: topic.id, changes })
     };
     let needs_others = image.topics().filter(|topic| topic.insync_replicas_min() > 1);
     plan.add(needs_others.map(lower_minimum).collect())?;

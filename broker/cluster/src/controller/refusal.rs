@@ -77,6 +77,11 @@ pub enum Refusal {
         /// The setting, its value, and the valid values.
         reason: TopicConfigError,
     },
+    /// A broker of an earlier release could not follow the setting.
+    #[error(
+        "topic {name}: {setting} needs metadata version {needed}, but the cluster has version {found}: once all brokers run this release, raise it with `thalweg cluster upgrade`; no broker can be downgraded after that"
+    )]
+    ConfigNotUpgraded { name: TopicName, setting: String, found: u16, needed: u16 },
     /// The broker belongs to another cluster.
     #[error("broker {broker} belongs to cluster {found}, this is cluster {expected}")]
     ForeignCluster {
@@ -267,7 +272,7 @@ impl Refusal {
             }
             Self::ReplicationFactor { .. } => ErrorCode::InvalidReplicationFactor,
             Self::Placement { .. } => ErrorCode::InvalidPlacement,
-            Self::Config { .. } => ErrorCode::InvalidConfig,
+            Self::Config { .. } | Self::ConfigNotUpgraded { .. } => ErrorCode::InvalidConfig,
             Self::Internal { .. }
             | Self::ForeignCluster { .. }
             | Self::BrokerId { .. }

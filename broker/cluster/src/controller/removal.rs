@@ -6,7 +6,7 @@ use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
 use super::plan::Plan;
 use super::versions::require_version;
-use super::{Refusal, election, replicas};
+use super::{Refusal, Rules, election, replicas};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Image, Partition, RemovedBroker, Replica};
 use crate::metadata::record::{BrokerRemoved, QUORUM_SINCE, Record, VotersChosen};
@@ -31,6 +31,7 @@ pub(crate) fn remove_broker(
     image: &Image,
     broker: BrokerId,
     accept_loss: bool,
+    rules: &Rules,
 ) -> Result<(Vec<Record>, BrokerRemoval), Refusal> {
     let Some(known) = image.broker(broker) else {
         // The request may be a repetition, because its response was lost.
@@ -57,6 +58,7 @@ pub(crate) fn remove_broker(
     let removed = RemovedBroker { id: broker, epoch, directories };
     plan.add(vec![BrokerRemoved { removed }.into()])?;
     let (replaced, not_replaced) = replace_replicas(&mut plan, broker)?;
+    replicas::limit_minimums(&mut plan, image, rules)?;
     let removal = BrokerRemoval { is_done: true, replaced, not_replaced, last_copies };
     Ok((plan.into_records(), removal))
 }

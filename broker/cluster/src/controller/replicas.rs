@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
+use thalweg_base::config::TopicOverrides;
+use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
 
 use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
 use super::plan::Plan;
+use super::topic_settings::TopicSettings;
 use super::{Each, OFFSETS_TOPIC, Refusal, Rules, configs, election};
-use crate::metadata::image::{Image, Partition, Replica, Topic};
-use crate::metadata::record::{Record, TopicConfigChanged};
+use crate::metadata::image::{Configs, Image, Partition, Replica, Topic};
+use crate::metadata::record::{OPERATIONS_SINCE, Record};
 
 /// Refuses to remove replicas of a partition without a leader: the ones to remove may have records that the others lack.
 pub(super) fn check_removal(topic: &Topic, factor: usize) -> Result<(), Refusal> {
@@ -70,50 +72,73 @@ pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(),
         return Ok(());
     }
     plan.add(set_factor(plan.image(), &topic, factor))?;
-    let grown = plan.image().topic(topic.id);
-    let changes = grown.and_then(|topic| configs::missing(topic, rules));
-    let changed = |changes| TopicConfigChanged { topic: topic.id, changes }.into();
-    plan.add(changes.map(changed).into_iter().collect())
+    // `raise_internal_minimum` follows, once the new replicas are in sync.
+    let mut settings = TopicSettings::of(&topic, &rules.topic_defaults);
+    settings.keep_defaults(factor);
+    let configs = settings.to_stored(topic.insync_replicas_min(), plan.image().metadata_version());
+    plan.add(configs::record(&topic, &configs).into_iter().collect())
 }
 
-/// Raises `min.insync.replicas` of an internal topic that got more replicas, once every partition has as many in-sync
+/// Raises `min.insync.replicas` of an internal topic that got more replicas, as far as every partition has in-sync
 /// replicas. Earlier, writes would be refused.
 pub(super) fn raise_internal_minimum(plan: &mut Plan) -> Result<(), Refusal> {
     let Some(topic) = plan.image().topic_named(OFFSETS_TOPIC) else { return Ok(()) };
-    let factor = topic.partitions.first().map_or(1, |partition| partition.replicas.len());
-    let minimum = Rules::insync_replicas_min(factor);
-    let in_sync = topic.partitions.iter().map(|partition| partition.isr.len()).min();
-    if topic.insync_replicas_min() >= minimum || in_sync < Some(minimum) {
+    // Only the stored settings matter here.
+    let mut settings = TopicSettings::of(topic, &TopicOverrides::new());
+    settings.raise_minimum(Rules::insync_replicas_min(topic.replication_factor()));
+    let in_sync = topic.partitions.iter().map(|partition| partition.isr.len());
+    let minimum = in_sync.fold(settings.minimum(), usize::min);
+    if topic.insync_replicas_min() >= minimum {
         return Ok(());
     }
-    let changes = configs::minimum(minimum);
-    plan.add(vec![TopicConfigChanged { topic: topic.id, changes }.into()])
+    let configs = settings.to_stored(minimum, plan.image().metadata_version());
+    plan.add(configs::record(topic, &configs).into_iter().collect())
 }
 
-/// Handles a change of a topic's `min.insync.replicas`. If the ISR has enough members, records may be committed without the
-/// eligible replicas, which are then no longer eligible. Without a leader nothing is committed, so they remain eligible.
-pub(super) fn minimum_changed(plan: &mut Plan, topic: TopicId) -> Result<(), Refusal> {
-    let Some(topic) = plan.image().topic(topic).cloned() else { return Ok(()) };
+/// Lowers the `min.insync.replicas` in force of the topics that have lost so many replicas since `before` that they have fewer.
+pub(super) fn limit_minimums(
+    plan: &mut Plan,
+    before: &Image,
+    rules: &Rules,
+) -> Result<(), Refusal> {
+    let version = plan.image().metadata_version();
+    // An earlier version cannot store the value that applies again with more replicas.
+    if version < OPERATIONS_SINCE {
+        return Ok(());
+    }
     let mut records = Vec::new();
-    for partition in topic.partitions.iter().filter(|one| one.leader != BrokerId::NONE) {
-        let mut draft = PartitionDraft::new(&topic, partition);
-        draft.set_isr(partition.isr.clone(), &[]);
-        records.extend(draft.finish());
+    for topic in plan.image().topics() {
+        let factor = topic.replication_factor();
+        if let Some(old) = before.topic(topic.id).filter(|_| topic.insync_replicas_min() > factor) {
+            let configs = TopicSettings::of(old, &rules.topic_defaults).to_stored(factor, version);
+            records.extend(reconfigure(topic, configs, rules));
+        }
     }
     plan.add(records)
 }
 
-/// Handles the change of a topic from `replicated` to `synced`. Until a replica has synced its log, a power loss can cost it
-/// committed records. The controller may learn of that only after the topic has become `synced`.
-pub(super) fn await_syncs(plan: &mut Plan, topic: TopicId) -> Result<(), Refusal> {
-    let Some(topic) = plan.image().topic(topic).cloned() else { return Ok(()) };
-    let mut records = Vec::new();
-    for partition in &topic.partitions {
-        let mut draft = PartitionDraft::new(&topic, partition);
-        draft.await_sync();
+/// The records that replace the stored settings of a topic, and adjust its partitions to them.
+pub(super) fn reconfigure(topic: &Topic, configs: Configs, rules: &Rules) -> Vec<Record> {
+    let Some(record) = configs::record(topic, &configs) else { return Vec::new() };
+    let changed = Topic { configs: Arc::new(configs), ..topic.clone() };
+    let becomes_synced =
+        configs::waits_for_syncs(&changed, rules) && !configs::waits_for_syncs(topic, rules);
+    let mut records = vec![record];
+    for partition in &changed.partitions {
+        let mut draft = PartitionDraft::new(&changed, partition);
+        // If the ISR has enough members for a new minimum, records may be committed without the eligible replicas, which are
+        // then no longer eligible. Without a leader nothing is committed, so they remain eligible.
+        if partition.leader != BrokerId::NONE {
+            draft.set_isr(partition.isr.clone(), &[]);
+        }
+        // Until a replica has synced its log, a power loss can cost it committed records. The controller may learn of that
+        // only after the topic has become `synced`.
+        if becomes_synced {
+            draft.await_sync();
+        }
         records.extend(draft.finish());
     }
-    plan.add(records)
+    records
 }
 
 /// Orders a broker to create the folders of lost replicas again and to copy them from their leaders. An empty list

@@ -25,7 +25,7 @@ pub struct Rules {
     pub partitions_per_topic_max: i32,
     /// The maximum number of partitions of all topics together.
     pub partitions_max: usize,
-    /// The maximum size of a request to a broker, in bytes. A topic's batches must fit.
+    /// The maximum size of a request to a broker, in bytes. Up to metadata version 3, `max.message.bytes` must fit.
     pub frame_bytes_max: u64,
     /// Defaults for topic settings.
     pub topic_defaults: TopicOverrides,

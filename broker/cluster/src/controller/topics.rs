@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use thalweg_protocol::{TopicId, TopicName};
 
-use super::configs::Owner;
 use super::placement::{Placement, index};
 use super::plan::Plan;
 use super::topic_requests::{
@@ -13,9 +12,7 @@ use super::topic_requests::{
 };
 use super::{Refusal, Rules, configs, manual_placement, replicas};
 use crate::metadata::image::{Image, Partition, Topic};
-use crate::metadata::record::{
-    PartitionsAdded, Record, TopicConfigChanged, TopicCreated, TopicDeleted,
-};
+use crate::metadata::record::{PartitionsAdded, Record, TopicCreated, TopicDeleted};
 
 /// Creates a topic with the id `id`. `load` is that of the image, and then includes the topic.
 pub(crate) fn create(
@@ -56,7 +53,7 @@ pub(crate) fn create(
         manual_placement::place(&name, &placement, 0, &lists, None)?
     };
     let replicas = replication_factor(&partitions);
-    let configs = configs::of_new_topic(&name, Owner { replicas }, &asked.configs, rules)?;
+    let configs = configs::of_new_topic(image, &name, replicas, asked, rules)?;
     load.recount(&[], &partitions);
     let created = CreatedTopic {
         id,
@@ -129,18 +126,11 @@ pub(crate) fn alter(
         let grown = grow(plan.image(), changed, partitions, asked, rules, placement)?;
         plan.add(grown.into_iter().collect())?;
     }
-    // Check this even if no settings change: the minimum must not exceed the new replication factor.
-    let changes = configs::changes(find(plan.image(), &asked.name)?, asked, rules)?;
-    if !changes.is_empty() {
-        plan.add(vec![TopicConfigChanged { topic: topic.id, changes }.into()])?;
-        replicas::minimum_changed(&mut plan, topic.id)?;
-        let is_synced =
-            |image| find(image, &asked.name).map(|it| configs::waits_for_syncs(it, rules));
-        if is_synced(plan.image())? && !is_synced(image)? {
-            replicas::await_syncs(&mut plan, topic.id)?;
-        }
-    }
-    load.recount(&topic.partitions, &find(plan.image(), &asked.name)?.partitions);
+    // Plan this even if no settings change: the minimum in force depends on the number of replicas.
+    let altered = Arc::clone(find(plan.image(), &asked.name)?);
+    let configs = configs::altered(image, topic, altered.replication_factor(), asked, rules)?;
+    plan.add(replicas::reconfigure(&altered, configs, rules))?;
+    load.recount(&topic.partitions, &altered.partitions);
     Ok(plan.into_records())
 }
 
@@ -168,7 +158,9 @@ fn check_internal(topic: &Topic, asked: &TopicChange) -> Result<(), Refusal> {
         return Err(internal("given more partitions"));
     }
     let changes_policy = match asked.configs.iter().find(|(key, _)| key == "cleanup.policy") {
-        Some((_, change)) => !matches!(change, SettingChange::Set { value } if value == "compact"),
+        Some((_, change)) => {
+            !matches!(change, SettingChange::Set { value } if value.trim() == "compact")
+        }
         None => asked.replaces_configs,
     };
     if changes_policy {

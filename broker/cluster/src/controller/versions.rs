@@ -11,11 +11,11 @@ use thalweg_base::Monotonic;
 use thalweg_protocol::BrokerId;
 
 use super::plan::Plan;
+use super::topic_settings::TopicSettings;
 use super::{Refusal, Rules, configs};
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::record::{
     ControllerChanged, METADATA_VERSION, MetadataVersionRaised, QUORUM_SINCE, Record,
-    TopicConfigChanged,
 };
 
 /// Raises the version, at most to [`QUORUM_SINCE`], when `broker` registers with support for versions up to `supported`.
@@ -36,8 +36,8 @@ pub(super) fn raise_to_quorum(
     if image.metadata_version() == 1 {
         records.push(ControllerChanged { controller: broker }.into());
         records.extend(image.topics().filter_map(|topic| {
-            let changes = configs::missing(topic, rules)?;
-            Some(TopicConfigChanged { topic: topic.id, changes }.into())
+            let settings = TopicSettings::of(topic, &rules.topic_defaults);
+            configs::record(topic, &settings.to_stored(topic.replication_factor(), version))
         }));
     }
     records

@@ -36,7 +36,7 @@ impl PartitionEpoch {
 /// The name of the setting that [`Topic::insync_replicas_min`] reads.
 pub(crate) const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
-/// A topic's settings that differ from the defaults, by name.
+/// A topic's stored settings, by name. `controller/topic_settings.rs` explains the entries.
 pub type Configs = BTreeMap<String, String>;
 
 fields! {
@@ -215,18 +215,22 @@ pub struct Topic {
     pub name: TopicName,
     /// Whether it belongs to the brokers, like `__consumer_offsets`.
     pub internal: bool,
-    /// Its settings that differ from the defaults.
     pub configs: Arc<Configs>,
     /// Its partitions; the position equals the index.
     pub partitions: Vec<Arc<Partition>>,
 }
 
 impl Topic {
-    /// `min.insync.replicas` as stored with the topic. Leader and controller must decide by the same value, so it
+    /// The `min.insync.replicas` that is in force. Leader and controller must decide by the same value, so it
     /// always comes from the image.
     pub fn insync_replicas_min(&self) -> usize {
         let stored = self.configs.get(MIN_INSYNC_REPLICAS);
         stored.and_then(|text| text.parse().ok()).unwrap_or(1)
+    }
+
+    /// The number of replicas of each partition. After the removal of a broker, some partitions may have fewer.
+    pub fn replication_factor(&self) -> usize {
+        self.partitions.iter().map(|partition| partition.replicas.len()).max().unwrap_or(1)
     }
 
     pub fn partition(&self, index: PartitionIndex) -> Option<&Arc<Partition>> {

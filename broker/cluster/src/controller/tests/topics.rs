@@ -1,5 +1,7 @@
 //! Topics: creation, changes, deletion, and refusals with code and message.
 
+mod settings;
+
 use thalweg_protocol::ErrorCode;
 
 use super::*;
@@ -62,7 +64,7 @@ fn refused_topics() {
         (new_topic("t", 1, -1), ErrorCode::InvalidReplicationFactor, "factor -1"),
         (new_topic("t", 1, 3), ErrorCode::InvalidReplicationFactor, "1 to 2"),
         (twice, ErrorCode::InvalidConfig, "twice"),
-        (with_config("min.insync.replicas", "2"), ErrorCode::InvalidConfig, "min.insync.replicas"),
+        (with_config("min.insync.replicas", "0"), ErrorCode::InvalidConfig, "min.insync.replicas"),
         (with_config("retention.sm", "1"), ErrorCode::InvalidConfig, "retention.sm"),
     ];
     for (asked, code, words) in table {
@@ -137,22 +139,6 @@ fn partitions_only_grow() {
     assert!(!cluster.image.topic_named("t").unwrap().configs.contains_key("retention.ms"));
     let unknown = TopicChange { name: "u".to_owned(), ..change(None, &[]) };
     assert_eq!(alter(&mut cluster, unknown).unwrap_err().code(), ErrorCode::UnknownTopic);
-}
-
-#[test]
-fn minimum_is_stored_and_never_above_the_factor() {
-    let mut cluster = Cluster::of(3);
-    cluster.create(new_topic("t", 1, 2));
-    let minimum = "min.insync.replicas";
-    let refusal = alter(&mut cluster, change(None, &[(minimum, Some("3"))])).unwrap_err();
-    assert_eq!(refusal.code(), ErrorCode::InvalidConfig);
-    alter(&mut cluster, change(None, &[(minimum, Some("2"))])).unwrap();
-    assert_eq!(cluster.image.topic_named("t").unwrap().insync_replicas_min(), 2);
-    let fewer = TopicChange { replication_factor: Some(1), ..change(None, &[]) };
-    assert_eq!(alter(&mut cluster, fewer).unwrap_err().code(), ErrorCode::InvalidConfig);
-    // Reset the setting to the default, which is stored too.
-    alter(&mut cluster, change(None, &[(minimum, None)])).unwrap();
-    assert_eq!(cluster.image.topic_named("t").unwrap().configs.get(minimum).unwrap(), "1");
 }
 
 #[test]
@@ -242,7 +228,7 @@ fn altered(
     let configs = configs.collect();
     alter(cluster, TopicChange { configs, replaces_configs, ..change(None, &[]) })?;
     let stored = &cluster.image.topic_named("t").unwrap().configs;
-    let stored = stored.iter().filter(|(key, _)| *key != "min.insync.replicas");
+    let stored = stored.iter().filter(|(key, _)| !key.starts_with("min.insync.replicas"));
     Ok(stored.map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(" "))
 }
 
@@ -259,7 +245,7 @@ fn replaced_and_edited_settings() {
     check(false, &[("segment.ms", set("7"))], "retention.ms=5 segment.ms=7");
     check(true, &[("segment.ms", set("8"))], "segment.ms=8");
     check(true, &[], "");
-    check(false, &[("cleanup.policy", append("delete"))], "");
+    check(false, &[("cleanup.policy", append("delete"))], "cleanup.policy=delete");
     check(false, &[("cleanup.policy", append("compact"))], "cleanup.policy=delete,compact");
     check(false, &[("cleanup.policy", subtract("delete"))], "cleanup.policy=compact");
 

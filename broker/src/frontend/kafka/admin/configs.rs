@@ -12,7 +12,7 @@ use thalweg_protocol::kafka::incremental_alter_configs::{
     IncrementalAlterConfigsResponse,
 };
 use thalweg_protocol::kafka::{self, ApiKey};
-use thalweg_protocol::{BrokerId, ErrorCode};
+use thalweg_protocol::{BrokerId, ErrorCode, TopicName};
 
 use super::entries::{Entries, check_distinct};
 use super::settings;
@@ -20,6 +20,7 @@ use crate::api::Failure;
 use crate::api::describe_configs::{Request, Resource, Response, Settings};
 use crate::api::topics::{Alter, Outcomes};
 use crate::cluster::{SettingChange, TopicChange};
+use crate::config::TopicOverrides;
 use crate::frontend::kafka::error::error_code;
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply, error_codes};
@@ -36,25 +37,44 @@ impl Translate for DescribeConfigsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let Self { resources, include_synonyms, include_documentation } = self;
         let resources = resources.into_iter().map(|resource| {
-            let found = find(resource.resource_type, &resource.resource_name);
+            let found = find(&resource);
             (resource, found)
         });
         let (entries, resources) = Entries::split(resources);
         let respond = move |result: Result<Response, Failure>| {
+            let doc_bytes_max = result.as_ref().map_or(0, |response| response.doc_bytes_max);
+            let doc_bytes_left = include_documentation.then_some(doc_bytes_max);
+            let mut details = Details { has_synonyms: include_synonyms, doc_bytes_left };
             let results = entries.join(result.map(|response| response.settings));
             let error_codes = error_codes(&results);
-            let mut results: Vec<_> = results.into_iter().map(describe).collect();
-            for config in results.iter_mut().flat_map(|result| &mut result.configs) {
-                if !include_synonyms {
-                    config.synonyms.clear();
-                }
-                if !include_documentation {
-                    config.documentation = None;
-                }
-            }
+            let results = results.into_iter().map(|it| details.trim(describe(it))).collect();
             Reply::new(error_codes, DescribeConfigsResponse { results, ..Default::default() })
         };
-        context.begin(Request { resources }, respond)
+        context.begin(Request { resources, lists_sources: include_synonyms }, respond)
+    }
+}
+
+/// The optional parts of a response.
+struct Details {
+    has_synonyms: bool,
+    /// `None` if no documentation is wanted, or no more fits. It is the same for every topic, so a client can do without it.
+    doc_bytes_left: Option<usize>,
+}
+
+impl Details {
+    /// Removes the parts that the response does not get.
+    fn trim(&mut self, mut resource: DescribedResource) -> DescribedResource {
+        for config in &mut resource.configs {
+            if !self.has_synonyms {
+                config.synonyms = Vec::new();
+            }
+            let bytes = config.documentation.as_ref().map_or(0, String::len);
+            self.doc_bytes_left = self.doc_bytes_left.and_then(|left| left.checked_sub(bytes));
+            if self.doc_bytes_left.is_none() {
+                config.documentation = None;
+            }
+        }
+        resource
     }
 }
 
@@ -72,9 +92,14 @@ fn describe(
     DescribedResource { error_code, error_message, resource_type, resource_name, configs }
 }
 
-fn find(resource_type: i8, name: &str) -> Result<Resource, Failure> {
+fn find(resource: &DescribeConfigsResource) -> Result<Resource, Failure> {
+    let (resource_type, name) = (resource.resource_type, &resource.resource_name);
     match resource_type {
-        TOPIC => Ok(Resource::Topic(name.to_owned())),
+        TOPIC => {
+            check_name(name)?;
+            let keys = resource.configuration_keys.clone().unwrap_or_default();
+            Ok(Resource::Topic { name: name.clone(), keys })
+        }
         // Asks for what all brokers have in common.
         BROKER if name.is_empty() => Ok(Resource::Broker(BrokerId::NONE)),
         // Every group has the settings of the broker, even before it exists.
@@ -87,18 +112,22 @@ fn find(resource_type: i8, name: &str) -> Result<Resource, Failure> {
     }
 }
 
+fn check_name(topic: &str) -> Result<(), Failure> {
+    let name = TopicName::new(topic);
+    name.map(drop).map_err(|error| Failure::new(ErrorCode::InvalidTopicName, error.to_string()))
+}
+
 fn refuse(message: String) -> Failure {
     Failure::new(ErrorCode::InvalidRequest, message)
 }
 
 /// The settings with these names, or all of them.
 fn list(resource_type: i8, settings: Settings, keys: Option<&[String]>) -> Vec<DescribedConfig> {
-    let mut configs: Vec<_> = match settings {
-        Settings::Topic(settings) => settings.into_iter().map(settings::of_topic).collect(),
-        Settings::Broker { config, .. } if resource_type == GROUP => settings::of_group(&config),
-        Settings::Broker { config, replication_factor } => {
-            settings::of_broker(&config, replication_factor)
-        }
+    let mut configs = match settings {
+        // The handler has chosen them.
+        Settings::Topic(settings) => return settings.into_iter().map(settings::of_topic).collect(),
+        Settings::Broker(broker) if resource_type == GROUP => settings::of_group(&broker.config),
+        Settings::Broker(broker) => settings::of_broker(broker),
     };
     if let Some(keys) = keys.filter(|keys| !keys.is_empty()) {
         configs.retain(|config| keys.contains(&config.name));
@@ -142,8 +171,12 @@ fn change(
 ) -> (Owner, Result<TopicChange, Failure>) {
     let (resource_type, name) = &owner;
     let change = match *resource_type {
-        TOPIC => configs.collect::<Result<Vec<_>, _>>().and_then(|configs| {
+        TOPIC => configs.collect::<Result<Vec<_>, _>>().and_then(|mut configs| {
+            check_name(name)?;
             check_distinct(configs.iter().map(|(name, _)| name))?;
+            // Mirroring tools delete every setting that their source does not set, including those of other releases.
+            configs
+                .retain(|(key, change)| change.text().is_some() || TopicOverrides::is_known(key));
             let name = name.clone();
             Ok(TopicChange { name, configs, replaces_configs, ..TopicChange::default() })
         }),
@@ -181,7 +214,7 @@ fn alter<R: kafka::Request>(
     validate_only: bool,
     response: impl FnOnce(Vec<AlterConfigsResult>) -> R::Response + Send + 'static,
 ) -> IncomingRequest {
-    let (entries, topics) = Entries::split(resources);
+    let (entries, topics) = Entries::split_distinct(resources);
     let respond = move |result: Result<Outcomes, Failure>| {
         let results = entries.join(result.map(Outcomes::into_results));
         let error_codes = error_codes(&results);

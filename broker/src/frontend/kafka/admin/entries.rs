@@ -1,6 +1,7 @@
 //! The entries of a request that may be invalid one by one. Its response has a result for each, in the same order.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
+use std::hash::Hash;
 
 use thalweg_protocol::ErrorCode;
 
@@ -28,6 +29,29 @@ impl<K> Entries<K> {
         let keys = entries.map(|(key, value)| (key, value.map(|value| valid.push(value))));
         let keys = keys.collect();
         (Self(keys), valid)
+    }
+
+    /// Like [`split`](Self::split), but a key that occurs several times gets one entry, which is refused. Otherwise clients that
+    /// look up results by key would see only one of the results.
+    pub(super) fn split_distinct<T>(
+        entries: impl Iterator<Item = (K, Result<T, Failure>)>,
+    ) -> (Self, Vec<T>)
+    where
+        K: Clone + Eq + Hash,
+    {
+        let entries: Vec<_> = entries.collect();
+        let mut counts: HashMap<K, usize> = HashMap::new();
+        for (key, _) in &entries {
+            *counts.entry(key.clone()).or_default() += 1;
+        }
+        Self::split(entries.into_iter().filter_map(|(key, value)| {
+            let count = counts.remove(&key)?;
+            if count == 1 {
+                return Some((key, value));
+            }
+            let message = format!("the request names it {count} times; name it once");
+            Some((key, Err(Failure::new(ErrorCode::InvalidRequest, message))))
+        }))
     }
 
     /// Adds the results of the valid entries. If the request failed as a whole, each of them has that error.

@@ -2,10 +2,10 @@
 
 use thalweg_protocol::kafka::describe_configs::{ConfigSynonym, DescribedConfig};
 
-use crate::api::describe_configs::topic_settings;
+use crate::api::describe_configs::BrokerSettings;
 use crate::base::Millis;
-use crate::cluster::Configs;
-use crate::config::{BrokerConfig, DescribedSetting, SettingSource, SettingType};
+use crate::cluster::{Configs, TopicSettings};
+use crate::config::{Address, BrokerConfig, DescribedSetting, SettingSource, SettingType};
 
 /// The numbers of sources on the wire.
 const TOPIC: i8 = 1;
@@ -81,7 +81,7 @@ pub(super) fn of_topic(setting: DescribedSetting) -> DescribedConfig {
         is_sensitive: false,
         synonyms: synonyms.collect(),
         config_type: kind(setting.kind),
-        documentation: Some(setting.doc),
+        documentation: Some(setting.doc.to_owned()),
     }
 }
 
@@ -106,7 +106,7 @@ const BROKER_SETTINGS: &[BrokerSetting] = &[
         ms(it.groups.classic_session_timeout_ms_min)
     }),
     ("listeners", SettingType::List, |it| {
-        join(it.listeners.iter().map(|listener| format!("PLAINTEXT://{}", listener.address)))
+        listeners(it.listeners.iter().map(|listener| listener.address.clone()))
     }),
     ("log.cleaner.enable", SettingType::Boolean, |_| true.to_string()),
     ("log.dirs", SettingType::List, |it| join(it.data_dirs.iter().map(|dir| dir.display()))),
@@ -130,25 +130,29 @@ const BROKER_SETTINGS: &[BrokerSetting] = &[
 ];
 
 /// The settings of this broker, which Kafka's tools can read but not change: its own, and its defaults for topics.
-///
-/// `replication_factor` is the one that new topics get in this cluster.
-pub(super) fn of_broker(config: &BrokerConfig, replication_factor: usize) -> Vec<DescribedConfig> {
+pub(super) fn of_broker(broker: BrokerSettings) -> Vec<DescribedConfig> {
+    let BrokerSettings { config, replication_factor, endpoints } = broker;
     let defaults = BrokerConfig::default();
     let own = BROKER_SETTINGS.iter().map(|(name, kind, value)| {
-        let is_default = value(config) == value(&defaults);
+        let is_default = value(&config) == value(&defaults);
         let from = if is_default { SettingSource::Default } else { SettingSource::Broker };
-        read_only(name, value(config), from, *kind)
+        read_only(name, value(&config), from, *kind)
     });
     let factor = replication_factor.to_string();
     let factor =
         read_only("default.replication.factor", factor, SettingSource::Default, SettingType::Int);
-    let of_topics = topic_settings(config, replication_factor, &Configs::new());
-    let of_topics = of_topics.into_iter().map(|setting| {
+    let advertised = endpoints.into_iter().map(|it| Address { host: it.host, port: it.port });
+    let advertised = listeners(advertised);
+    let advertised =
+        read_only("advertised.listeners", advertised, SettingSource::Broker, SettingType::List);
+    let of_topics =
+        TopicSettings::of_stored(&Configs::new(), replication_factor, &config.topic_defaults);
+    let of_topics = of_topics.sources.describe_for_kafka().into_iter().map(|setting| {
         let described =
             read_only(broker_name(setting.key), setting.value, setting.source, setting.kind);
-        DescribedConfig { documentation: Some(setting.doc), ..described }
+        DescribedConfig { documentation: Some(setting.doc.to_owned()), ..described }
     });
-    let mut configs: Vec<_> = own.chain([factor]).chain(of_topics).collect();
+    let mut configs: Vec<_> = own.chain([factor, advertised]).chain(of_topics).collect();
     configs.sort_by(|a, b| a.name.cmp(&b.name));
     configs
 }
@@ -183,6 +187,10 @@ fn read_only(
 
 fn ms(time: Millis) -> String {
     time.ms().to_string()
+}
+
+fn listeners(addresses: impl Iterator<Item = Address>) -> String {
+    join(addresses.map(|address| format!("PLAINTEXT://{address}")))
 }
 
 fn join(items: impl IntoIterator<Item = impl ToString>) -> String {

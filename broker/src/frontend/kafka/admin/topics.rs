@@ -19,9 +19,8 @@ use thalweg_protocol::{ErrorCode, TopicId};
 use super::entries::{Entries, check_distinct};
 use super::settings;
 use crate::api::Failure;
-use crate::api::describe_configs::topic_settings;
 use crate::api::topics::{Alter, Create, Created, Delete, Deleted, DeletedTopic, Outcomes};
-use crate::cluster::{self, NewTopic, TopicChange, TopicSelector};
+use crate::cluster::{self, NewTopic, TopicChange, TopicSelector, TopicSettings};
 use crate::config::BrokerConfig;
 use crate::frontend::kafka::error::{error_code, kafka_error};
 use crate::frontend::kafka::request::{RequestContext, Translate};
@@ -35,7 +34,7 @@ impl Translate for CreateTopicsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let topics = self.topics.into_iter();
         let (entries, topics) =
-            Entries::split(topics.map(|topic| (topic.name.clone(), new_topic(topic))));
+            Entries::split_distinct(topics.map(|topic| (topic.name.clone(), new_topic(topic))));
         let request = Create { topics, validate_only: self.validate_only };
         let respond = move |result: Result<Created, Failure>| {
             let created = result.map(|Created { topics, config }| {
@@ -72,8 +71,8 @@ fn new_topic(topic: CreatableTopic) -> Result<NewTopic, Failure> {
 
 fn created_topic(topic: &cluster::CreatedTopic, config: &BrokerConfig) -> CreatedTopic {
     let replicas = usize::try_from(topic.replication_factor).unwrap_or(1);
-    let settings = topic_settings(config, replicas, &topic.configs);
-    let configs = settings.into_iter().map(|setting| CreatedConfig {
+    let settings = TopicSettings::of_stored(&topic.configs, replicas, &config.topic_defaults);
+    let configs = settings.sources.describe_for_kafka().into_iter().map(|setting| CreatedConfig {
         name: setting.key.to_owned(),
         value: Some(setting.value),
         config_source: settings::source(setting.source),
@@ -146,8 +145,9 @@ fn deleted_topic(
 impl Translate for CreatePartitionsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let topics = self.topics.into_iter();
-        let (entries, topics) =
-            Entries::split(topics.map(|topic| (topic.name.clone(), Ok(more_partitions(topic)))));
+        let (entries, topics) = Entries::split_distinct(
+            topics.map(|topic| (topic.name.clone(), Ok(more_partitions(topic)))),
+        );
         let respond = move |result: Result<Outcomes, Failure>| {
             let results = entries.join(result.map(Outcomes::into_results));
             let error_codes = error_codes(&results);

@@ -1,0 +1,119 @@
+//! The form in which the metadata stores a topic's settings.
+//!
+//! Most settings are stored as they were set. Two must not depend on the configuration of the broker that reads them, because
+//! they decide when a record is committed and who has it: `min.insync.replicas`, and `durability` if there are several
+//! replicas. Their names always hold the value in force, and a second entry says where that value comes from:
+//!
+//! ```text
+//! min.insync.replicas          1        in force: at most the number of replicas
+//! min.insync.replicas:set      2        as it was set
+//! durability                   synced   in force
+//! durability:default           synced   the default when the topic was created, or when the setting was reset
+//! ```
+//!
+//! Before [`OPERATIONS_SINCE`] there is no second entry, and values are stored in normal form. A value then counts as set if
+//! it differs from the default.
+
+use thalweg_base::config::{TopicConfig, TopicOverrides, TopicSources};
+
+use super::Rules;
+use crate::metadata::image::{Configs, MIN_INSYNC_REPLICAS, Topic};
+use crate::metadata::record::OPERATIONS_SINCE;
+
+pub(super) const DURABILITY: &str = "durability";
+
+/// The suffixes of the second entry.
+const SET: &str = ":set";
+const DEFAULT: &str = ":default";
+
+/// The settings of a topic, separated by their sources.
+#[derive(Clone, Debug)]
+pub struct TopicSettings {
+    pub sources: TopicSources,
+}
+
+impl TopicSettings {
+    /// The settings of a topic that sets nothing, before it keeps any default.
+    pub(super) fn new(topic_defaults: &TopicOverrides, internal: bool) -> Self {
+        let broker =
+            if internal { topic_defaults.for_internal_topics() } else { topic_defaults.clone() };
+        Self { sources: TopicSources { broker, ..TopicSources::default() } }
+    }
+
+    pub fn of(topic: &Topic, topic_defaults: &TopicOverrides) -> Self {
+        Self::new(topic_defaults, topic.internal).read(&topic.configs, topic.replication_factor())
+    }
+
+    /// The settings of a client's topic with `replicas` replicas, for which `stored` is in the metadata.
+    pub fn of_stored(stored: &Configs, replicas: usize, topic_defaults: &TopicOverrides) -> Self {
+        Self::new(topic_defaults, false).read(stored, replicas)
+    }
+
+    fn read(mut self, stored: &Configs, replicas: usize) -> Self {
+        self.keep_defaults(replicas);
+        let (mut own, kept) = (stored.clone(), &mut self.sources.kept);
+        for name in [MIN_INSYNC_REPLICAS, DURABILITY] {
+            if let Some(default) = own.remove(&format!("{name}{DEFAULT}")) {
+                own.remove(name);
+                kept.insert(name.to_owned(), default);
+            } else if let Some(set) = own.remove(&format!("{name}{SET}")) {
+                own.insert(name.to_owned(), set);
+            } else if own.get(name) == kept.get(name) {
+                own.remove(name);
+            }
+        }
+        kept.retain(|name, _| !own.contains_key(name));
+        self.sources.own = TopicOverrides::stored(own);
+        self
+    }
+
+    /// Fixes the defaults that a topic with `replicas` replicas must keep, unless it has them or sets them. A later change
+    /// of the broker's defaults then changes no topic without the checks of `topic alter`.
+    pub(super) fn keep_defaults(&mut self, replicas: usize) {
+        let TopicSources { broker, kept, own } = &mut self.sources;
+        let minimum = broker.get(MIN_INSYNC_REPLICAS).cloned();
+        let minimum = minimum.unwrap_or_else(|| Rules::insync_replicas_min(replicas).to_string());
+        kept.entry(MIN_INSYNC_REPLICAS.to_owned()).or_insert(minimum);
+        if replicas > 1 {
+            let durability = TopicConfig::resolve(broker, &Configs::new()).durability;
+            kept.entry(DURABILITY.to_owned()).or_insert_with(|| durability.to_string());
+        }
+        kept.retain(|name, _| !own.contains_key(name));
+    }
+
+    /// `min.insync.replicas` as it was set, or its default. It may exceed the number of replicas.
+    pub fn minimum(&self) -> usize {
+        usize::try_from(self.sources.resolve().min_insync_replicas).unwrap_or(1)
+    }
+
+    /// Replaces a lower `min.insync.replicas` by the default `minimum`.
+    pub(super) fn raise_minimum(&mut self, minimum: usize) {
+        if self.minimum() < minimum {
+            let mut own = Configs::clone(&self.sources.own);
+            own.remove(MIN_INSYNC_REPLICAS);
+            self.sources.own = TopicOverrides::stored(own);
+            self.sources.kept.insert(MIN_INSYNC_REPLICAS.to_owned(), minimum.to_string());
+        }
+    }
+
+    /// The entries for metadata of this `version`. The `min.insync.replicas` in force is at most `minimum_max`.
+    pub(super) fn to_stored(&self, minimum_max: usize, version: u16) -> Configs {
+        let TopicSources { kept, own, .. } = &self.sources;
+        let has_origins = version >= OPERATIONS_SINCE;
+        let mut stored =
+            if has_origins { Configs::clone(own) } else { Configs::clone(&own.normalized()) };
+        for (name, in_force) in [
+            (MIN_INSYNC_REPLICAS, self.minimum().min(minimum_max).to_string()),
+            (DURABILITY, self.sources.resolve().durability.to_string()),
+        ] {
+            let set = own.get(name).map(|value| (SET, value));
+            let origin = set.or_else(|| kept.get(name).map(|value| (DEFAULT, value)));
+            let Some((suffix, value)) = origin else { continue };
+            stored.insert(name.to_owned(), in_force);
+            if has_origins {
+                stored.insert(format!("{name}{suffix}"), value.clone());
+            }
+        }
+        stored
+    }
+}
