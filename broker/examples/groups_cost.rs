@@ -89,6 +89,7 @@ impl Bench {
             groups_elsewhere: 0,
             members_elsewhere: 0,
             classic_bytes_elsewhere: 0,
+            is_upgraded: true,
         };
         let round = self.groups.round(requests, &context);
         round.answers.into_iter().map(|answer| answer.expect("a good question")).collect()

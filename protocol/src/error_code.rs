@@ -186,7 +186,7 @@ codes! {
     UnknownGroup = 115, Never, "unknown group";
     /// The group has members, and this needs a group without.
     GroupNotEmpty = 116, Never, "group not empty";
-    /// A group's name has 1 to 255 bytes.
+    /// A group's name has 1 to 32,767 bytes.
     InvalidGroup = 117, Never, "invalid group";
     /// The group, or its coordinator, has as many members as it may.
     GroupFull = 118, Never, "group full";

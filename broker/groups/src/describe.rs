@@ -1,6 +1,6 @@
 //! Descriptions and figures of groups.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -110,20 +110,14 @@ impl Group {
         let owned = self.owners.keys().chain(classic_owners.keys());
         let known = self.offsets.keys().chain(owned).copied();
         let awaited = self.members.values().flat_map(|member| member.target.iter());
-        let mut all: Vec<TopicPartition> = known.chain(awaited).collect();
-        let mut ids: Vec<_> = all.iter().map(|at| at.topic).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        let has_had_members = self.epoch() > GroupEpoch::new(0);
-        for id in ids {
-            match topics.with_id(id) {
-                Some(topic) if has_had_members => {
-                    let count = i32::try_from(topic.partitions).unwrap_or(i32::MAX);
-                    let partitions = (0..count).map(PartitionIndex::new);
-                    all.extend(partitions.map(|partition| TopicPartition::new(id, partition)));
-                }
-                Some(_) => {}
-                None => all.retain(|at| at.topic != id),
+        let exists = |at: &TopicPartition| topics.with_id(at.topic).is_some();
+        let mut all: Vec<TopicPartition> = known.chain(awaited).filter(exists).collect();
+        if self.epoch() > GroupEpoch::new(0) {
+            let ids: BTreeSet<_> = all.iter().map(|at| at.topic).collect();
+            for topic in ids.into_iter().filter_map(|id| topics.with_id(id)) {
+                let count = i32::try_from(topic.partitions).unwrap_or(i32::MAX);
+                let partitions = (0..count).map(PartitionIndex::new);
+                all.extend(partitions.map(|partition| TopicPartition::new(topic.id, partition)));
             }
         }
         all.into_iter().collect()

@@ -11,6 +11,7 @@ pub mod assignor;
 mod classic;
 mod client_info;
 mod describe;
+mod ended;
 mod error;
 mod figures;
 mod invariants;

@@ -1,20 +1,87 @@
-//! Limits on groups: the length of their names, and the numbers of groups and members.
+//! Limits on groups: the length of their names, and the numbers of groups, members and partitions.
+
+use std::ops::RangeInclusive;
 
 use crate::error::GroupError;
 use crate::options::GroupContext;
-use crate::request::Heartbeat;
-use crate::state::Groups;
+use crate::request::{Commit, Heartbeat};
+use crate::state::{Group, Groups};
 
-/// The maximum length of a group's name, in bytes.
-const GROUP_BYTES_MAX: usize = 255;
+/// The maximum length of a group's name, in bytes: that of any text in Kafka's protocol.
+const GROUP_BYTES_MAX: usize = 32_767;
 
-/// Checks the length of a group's name.
+/// The lengths of names that coordinators serve below metadata version 4.
+const EARLIER_GROUP_BYTES: RangeInclusive<usize> = 1..=255;
+
+/// The maximum number of partitions in one request. Duplicates are processed like separate requests, in order.
+const ITEMS_MAX: usize = 100_000;
+
+/// Each record repeats the group's name. This limits the copies for one request, in bytes.
+const REQUEST_NAME_BYTES_MAX: usize = 32 * 1_024 * 1_024;
+
+/// The same limit for all offsets of a group, which one round may delete together.
+const STORED_NAME_BYTES_MAX: usize = 256 * 1_024 * 1_024;
+
+/// Checks the length of a group's name. As in Kafka, a group with an empty name can have offsets.
 pub fn check_group(name: &str) -> Result<(), GroupError> {
-    if (1..=GROUP_BYTES_MAX).contains(&name.len()) {
-        Ok(())
-    } else {
-        Err(GroupError::InvalidGroup { found: name.len(), max: GROUP_BYTES_MAX })
+    if name.len() > GROUP_BYTES_MAX {
+        return Err(GroupError::InvalidGroup { found: name.len(), max: GROUP_BYTES_MAX });
     }
+    Ok(())
+}
+
+/// Like [`check_group`], where the name must not be empty: for members, and for commits in Thalweg's own protocol.
+pub(crate) fn check_named_group(name: &str) -> Result<(), GroupError> {
+    if name.is_empty() {
+        return Err(GroupError::InvalidGroup { found: 0, max: GROUP_BYTES_MAX });
+    }
+    check_group(name)
+}
+
+/// Checks the number of partitions in a request.
+pub(crate) fn check_count(group: &str, count: usize) -> Result<(), GroupError> {
+    if count <= ITEMS_MAX {
+        return Ok(());
+    }
+    let what = format!("{count} partitions in one request, the maximum is {ITEMS_MAX}");
+    Err(GroupError::InvalidRequest { group: group.to_owned(), what })
+}
+
+/// Like [`check_count`], for a request that writes a record for each partition.
+pub(crate) fn check_written(group: &str, count: usize) -> Result<(), GroupError> {
+    check_count(group, count)?;
+    let max = REQUEST_NAME_BYTES_MAX / group.len().max(1);
+    if count <= max {
+        return Ok(());
+    }
+    let what =
+        format!("{count} partitions in one request; with such a long name the maximum is {max}");
+    Err(GroupError::InvalidRequest { group: group.to_owned(), what })
+}
+
+/// The start of a name, for an error that a response may have for each partition or member.
+pub(crate) fn shortened(name: &str) -> String {
+    name.split_at(name.floor_char_boundary(*EARLIER_GROUP_BYTES.end())).0.to_owned()
+}
+
+/// Checks that the group has room for the offsets that a commit adds.
+pub(crate) fn check_offset_limit(group: &Group, commit: &Commit) -> Result<(), GroupError> {
+    let max = STORED_NAME_BYTES_MAX / commit.group.len().max(1);
+    let added = || commit.items.iter().filter(|it| !group.offsets.contains_key(&it.partition));
+    let room = max.saturating_sub(group.offsets.len());
+    if commit.items.len() <= room || added().count() <= room {
+        return Ok(());
+    }
+    let what = format!("with such a long name it can have offsets in at most {max} partitions");
+    Err(GroupError::InvalidRequest { group: commit.group.clone(), what })
+}
+
+/// The error for something that a coordinator of an earlier release would refuse or misread.
+pub(crate) fn needs_upgrade(group: &str, what: &str) -> GroupError {
+    let what = format!(
+        "{what} needs metadata version 4; run `thalweg cluster upgrade` once all brokers have this release"
+    );
+    GroupError::InvalidRequest { group: shortened(group), what }
 }
 
 impl Groups {
@@ -54,12 +121,15 @@ impl Groups {
         Ok(())
     }
 
-    /// Checks the limit on groups.
+    /// Checks that this group may be created.
     pub(crate) fn check_group_limit(
         &self,
         group: &str,
         context: &GroupContext<'_>,
     ) -> Result<(), GroupError> {
+        if !context.is_upgraded && !EARLIER_GROUP_BYTES.contains(&group.len()) {
+            return Err(needs_upgrade(group, "a name that is empty or has more than 255 bytes"));
+        }
         let groups = self.groups.len() + context.groups_elsewhere;
         if groups >= self.options.groups_max {
             return Err(GroupError::TooManyGroups { group: group.to_owned(), groups });

@@ -8,9 +8,8 @@ use thalweg_storage::defects::{Defect, planted};
 use crate::assignor::assignor;
 use crate::error::GroupError;
 use crate::kind::GroupKind;
-use crate::limits::check_group;
+use crate::limits::{check_count, check_named_group};
 use crate::member::Member;
-use crate::offsets::check_count;
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
 use crate::request::{Heartbeat, HeartbeatAnswer, Subscription};
@@ -52,7 +51,7 @@ impl Groups {
         beat: &Heartbeat,
         context: &GroupContext<'_>,
     ) -> Result<Entered, GroupError> {
-        check_group(&beat.group)?;
+        check_named_group(&beat.group)?;
         self.check(beat)?;
         match beat.epoch {
             MemberEpoch::LEAVE => Ok(Entered::Left(self.leave(beat))),

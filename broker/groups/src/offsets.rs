@@ -4,18 +4,23 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{MemberEpoch, Offset, TimestampMs, TopicId, TopicPartition};
+use thalweg_base::Monotonic;
+use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TimestampMs, TopicId, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
 
 use crate::error::GroupError;
-use crate::limits::check_group;
+use crate::limits::{
+    check_count, check_group, check_named_group, check_offset_limit, check_written, needs_upgrade,
+    shortened,
+};
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
 use crate::request::{Commit, CommitItem, CommittedOffset, DeleteOffsets, Each, FetchOffsets};
 use crate::state::{Group, Groups};
 
-/// The maximum number of partitions in one request. Duplicates are processed like separate requests, in order.
-const ITEMS_MAX: usize = 100_000;
+/// The stored leader epoch of a commit whose offset and epoch are both -1. It tells the commit from the empty entry of a topic
+/// that has replaced another one.
+const COMMITTED_NONE: LeaderEpoch = LeaderEpoch::new(-2);
 
 /// The time after which the offsets of a missing topic are deleted. It must exceed the delay of any broker's metadata.
 const ABSENT_MAX: Duration = Duration::from_mins(1);
@@ -27,8 +32,9 @@ impl Groups {
         commit: &Commit,
         context: &GroupContext<'_>,
     ) -> Result<Each<()>, GroupError> {
-        check_group(&commit.group)?;
-        check_count(&commit.group, commit.items.len())?;
+        let check_name = if commit.is_strict { check_named_group } else { check_group };
+        check_name(&commit.group)?;
+        check_written(&commit.group, commit.items.len())?;
         self.check_classic_writer(commit, context)?;
         let known = self.groups.get(commit.group.as_str());
         let mut stale = None;
@@ -42,6 +48,9 @@ impl Groups {
             },
             None if commit.member.is_empty() => self.check_group_limit(&commit.group, context)?,
             None => return Err(unknown_member(&commit.group, &commit.member)),
+        }
+        if let Some(group) = known {
+            check_offset_limit(group, commit)?;
         }
         let mut each = Vec::with_capacity(commit.items.len());
         for item in &commit.items {
@@ -67,12 +76,7 @@ impl Groups {
                 let fresh = Self::fresh(Some(context.wall));
                 self.write(Record::Group(Arc::clone(&name), Some(fresh)));
             }
-            let offset = CommittedOffset {
-                offset: item.offset,
-                leader_epoch: item.leader_epoch,
-                metadata: item.metadata.clone(),
-                commit_time: context.wall,
-            };
+            let offset = stored_offset(item, context.wall);
             self.write(Record::Offset(Arc::clone(&name), item.partition, Some(offset)));
             self.remember_name(item.partition.topic, context.topics);
             count += 1;
@@ -96,9 +100,13 @@ impl Groups {
         if number >= facts.partitions {
             return Err(GroupError::UnknownPartition { name: context.name_of_partition(at) });
         }
-        if item.offset < Offset::ZERO {
+        // Earlier releases take only -1 for "no offset", and would give other negative offsets to Thalweg's own clients.
+        if item.offset < Offset::NONE && !commit.is_strict && !context.is_upgraded {
+            return Err(needs_upgrade(&commit.group, "an offset below -1"));
+        }
+        if item.offset < Offset::ZERO && commit.is_strict {
             return Err(GroupError::InvalidRequest {
-                group: commit.group.clone(),
+                group: shortened(&commit.group),
                 what: format!(
                     "{}: offset {} is below 0",
                     context.name_of_partition(at),
@@ -143,7 +151,7 @@ impl Groups {
         Ok(())
     }
 
-    /// Returns committed offsets. An unknown group has none.
+    /// Returns committed offsets, including negative ones. An unknown group has none.
     pub(crate) fn fetch_offsets(
         &self,
         fetch: &FetchOffsets,
@@ -156,25 +164,24 @@ impl Groups {
             None if fetch.member.is_empty() => {}
             None => return Err(unknown_member(&fetch.group, &fetch.member)),
         }
-        let committed = |at: TopicPartition| {
-            let known = group.and_then(|group| group.committed(at));
-            (at, Ok(known.cloned().unwrap_or(CommittedOffset::NONE)))
-        };
+        let committed = |at: TopicPartition| group.and_then(|group| group.last_commit(at));
         if let Some(partitions) = &fetch.partitions {
-            return Ok(partitions.iter().copied().map(committed).collect());
+            let offset = |at| (at, Ok(committed(at).unwrap_or(CommittedOffset::NONE)));
+            return Ok(partitions.iter().copied().map(offset).collect());
         }
-        let known = group.into_iter().flat_map(|group| {
-            group.offsets.keys().copied().filter(|at| group.committed(*at).is_some())
-        });
+        let known = group.into_iter().flat_map(|group| group.offsets.keys().copied());
         let all: crate::partitions::Partitions = known.collect();
-        Ok(all.iter().map(committed).collect())
+        Ok(all.iter().filter_map(|at| Some((at, Ok(committed(at)?)))).collect())
     }
 
     /// Deletes a group that has no members.
-    pub(crate) fn delete(&mut self, name: &str) -> Result<(), GroupError> {
-        let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
+    pub(crate) fn delete(&mut self, name: &str, now: Monotonic) -> Result<(), GroupError> {
         check_group(name)?;
-        let (name, group) = self.groups.get_key_value(name).ok_or_else(unknown)?;
+        let has_just_ended = self.ended.take(name, now);
+        let Some((name, group)) = self.groups.get_key_value(name) else {
+            let unknown = || GroupError::UnknownGroup { group: name.to_owned() };
+            return has_just_ended.then_some(()).ok_or_else(unknown);
+        };
         if !group.is_empty() {
             let (group, members) = (name.to_string(), group.named_members());
             return Err(GroupError::NotEmpty { group, members });
@@ -195,7 +202,7 @@ impl Groups {
         context: &GroupContext<'_>,
     ) -> Result<Each<()>, GroupError> {
         check_group(&delete.group)?;
-        check_count(&delete.group, delete.partitions.len())?;
+        check_written(&delete.group, delete.partitions.len())?;
         let found = self.groups.get_key_value(delete.group.as_str());
         let (name, group) =
             found.ok_or_else(|| GroupError::UnknownGroup { group: delete.group.clone() })?;
@@ -211,7 +218,7 @@ impl Groups {
         let mut each = Vec::with_capacity(delete.partitions.len());
         for at in delete.partitions.iter().copied() {
             if topics.get(&at.topic).is_some_and(|is_read| *is_read) {
-                let (group, topic) = (delete.group.clone(), context.name_of_topic(at.topic));
+                let (group, topic) = (shortened(&delete.group), context.name_of_topic(at.topic));
                 each.push((at, Err(GroupError::Subscribed { group, topic })));
                 continue;
             }
@@ -276,9 +283,18 @@ impl Groups {
 }
 
 impl Group {
-    /// The committed offset of a partition. A topic that has replaced another one may have an entry without an offset.
+    /// The offset at which the group continues in a partition. Kafka's clients commit negative offsets to have none.
     pub(crate) fn committed(&self, at: TopicPartition) -> Option<&CommittedOffset> {
-        self.offsets.get(&at).filter(|committed| committed.offset != Offset::NONE)
+        self.offsets.get(&at).filter(|committed| committed.offset >= Offset::ZERO)
+    }
+
+    /// The last commit in a partition, as its client sent it. A topic that has replaced another one may have an entry without a
+    /// commit.
+    fn last_commit(&self, at: TopicPartition) -> Option<CommittedOffset> {
+        let stored =
+            self.offsets.get(&at).filter(|it| !is_empty_entry(it.offset, it.leader_epoch))?;
+        let leader_epoch = stored.leader_epoch.max(LeaderEpoch::UNCHECKED);
+        Some(CommittedOffset { leader_epoch, ..stored.clone() })
     }
 
     /// Whether the member has owned the partition without interruption since this epoch.
@@ -298,13 +314,17 @@ impl Group {
     }
 }
 
-/// Checks the number of partitions in a request.
-pub(crate) fn check_count(group: &str, count: usize) -> Result<(), GroupError> {
-    if count <= ITEMS_MAX {
-        return Ok(());
+/// The offset that a commit stores.
+fn stored_offset(item: &CommitItem, commit_time: TimestampMs) -> CommittedOffset {
+    let CommitItem { offset, mut leader_epoch, .. } = *item;
+    if is_empty_entry(offset, leader_epoch) {
+        leader_epoch = COMMITTED_NONE;
     }
-    let what = format!("{count} partitions in one request, the maximum is {ITEMS_MAX}");
-    Err(GroupError::InvalidRequest { group: group.to_owned(), what })
+    CommittedOffset { offset, leader_epoch, metadata: item.metadata.clone(), commit_time }
+}
+
+fn is_empty_entry(offset: Offset, leader_epoch: LeaderEpoch) -> bool {
+    offset == Offset::NONE && leader_epoch == LeaderEpoch::UNCHECKED
 }
 
 /// Checks that the client may commit: a member in its current epoch, or any client while the group has no members.
@@ -343,7 +363,7 @@ fn check_member(
     }
     let known = group.members.get(member).ok_or_else(|| unknown_member(name, member))?;
     let current = known.current.epoch;
-    let (group, member) = (name.to_owned(), member.to_owned());
+    let (group, member) = (shortened(name), member.to_owned());
     if found == current && !known.is_away() {
         Ok(())
     } else if found < current && found > MemberEpoch::JOIN {

@@ -116,6 +116,8 @@ pub struct GroupContext<'a> {
     pub members_elsewhere: usize,
     /// The size of subscriptions and assignments of classic members in other shards of this broker.
     pub classic_bytes_elsewhere: usize,
+    /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release reads these records.
+    pub is_upgraded: bool,
 }
 
 impl GroupContext<'_> {

@@ -51,6 +51,7 @@ impl Groups {
         group.topics.clear();
         group.classic.reset();
         if group.offsets.is_empty() {
+            self.ended.insert(Arc::clone(name), context.now);
             return self.forget_group(name);
         }
         let Some(stored) = group.stored.clone() else { return };

@@ -109,8 +109,8 @@ pub struct Commit {
     /// The member's epoch, or the generation of a classic member; [`MemberEpoch::NONE`] for clients that are not
     /// members.
     pub epoch: MemberEpoch,
-    /// Whether to refuse offsets beyond the log end, and partitions that the member does not own. Kafka's protocol has
-    /// no such rules.
+    /// Whether to refuse negative offsets, those beyond the log end, partitions that the member does not own, and a group
+    /// with an empty name. Kafka's protocol has no such rules.
     pub is_strict: bool,
     pub items: Vec<CommitItem>,
 }
@@ -145,7 +145,7 @@ pub struct FetchOffsets {
 /// The committed offset of a group in one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// The offset of the next record to read, or -1 if there is none.
+    /// The offset of the next record to read. Negative if there is none: -1, or what a Kafka client has committed.
     pub offset: Offset,
     /// The leader epoch of the last processed record, or -1.
     pub leader_epoch: LeaderEpoch,

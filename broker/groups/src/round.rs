@@ -86,7 +86,9 @@ impl Groups {
             Request::FetchOffsets(fetch) => {
                 Step::Answered(self.fetch_offsets(&fetch).map(Answer::Offsets))
             }
-            Request::Delete(name) => Step::Answered(self.delete(&name).map(|()| Answer::Deleted)),
+            Request::Delete(name) => {
+                Step::Answered(self.delete(&name, context.now).map(|()| Answer::Deleted))
+            }
             Request::DeleteOffsets(delete) => {
                 Step::Answered(self.delete_offsets(&delete, context).map(Answer::Done))
             }

@@ -20,6 +20,7 @@ use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::invariants::Violation;
 
 use crate::classic::{Classic, ClassicMember, ReservedIds};
+use crate::ended::EndedGroups;
 use crate::figures::Figures;
 use crate::kind::GroupKind;
 use crate::member::Member;
@@ -43,6 +44,7 @@ pub struct Groups {
     /// Requests that get their response in a later round.
     pub(crate) pending: PendingRequests,
     pub(crate) reserved: ReservedIds,
+    pub(crate) ended: EndedGroups,
     /// All requests received up to this time were processed, so deadlines before it have passed.
     pub(crate) processed_until: Monotonic,
     /// Groups whose target must be recomputed by the end of the round.
@@ -159,6 +161,7 @@ impl Groups {
             classic_bytes: 0,
             pending: PendingRequests::default(),
             reserved: ReservedIds::default(),
+            ended: EndedGroups::default(),
             processed_until: Monotonic::ZERO,
             dirty: BTreeSet::new(),
             written: Vec::new(),

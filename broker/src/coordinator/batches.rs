@@ -9,24 +9,24 @@ use thalweg_groups::{Groups, Record, RecordError};
 /// The maximum size of a batch in a shard. A single record may exceed it.
 const BATCH_BYTES_MAX: usize = 256 * 1_024;
 
-/// Builds as few batches as possible, within the topic's size limit.
-pub(super) fn batches(records: &[Record], now: TimestampMs, bytes_max: usize) -> Vec<Bytes> {
+/// Builds as few batches as possible, within the topic's size limit. Builds each only when it is needed: every key repeats the
+/// name of its group, so the batches of a round can be far larger than its records.
+pub(super) fn batches(
+    records: &[Record],
+    now: TimestampMs,
+    bytes_max: usize,
+) -> impl Iterator<Item = Bytes> {
     let mut builder = BatchBuilder::new(Compression::None, bytes_max.min(BATCH_BYTES_MAX));
-    let mut batches = Vec::new();
-    for record in records {
-        let (key, value) = (record.key(), record.value());
-        let append = |builder: &mut BatchBuilder| {
-            builder.try_append(now, Some(&key), value.as_deref(), NO_HEADERS)
-        };
-        if append(&mut builder).is_none() {
-            batches.push(builder.build_unsequenced());
-            append(&mut builder);
+    let mut records = records.iter().map(|record| (record.key(), record.value())).peekable();
+    std::iter::from_fn(move || {
+        // An empty batch takes a record of any size.
+        while let Some((key, value)) = records.peek()
+            && builder.try_append(now, Some(key), value.as_deref(), NO_HEADERS).is_some()
+        {
+            records.next();
         }
-    }
-    if !builder.is_empty() {
-        batches.push(builder.build_unsequenced());
-    }
-    batches
+        (!builder.is_empty()).then(|| builder.build_unsequenced())
+    })
 }
 
 /// Why a shard's log cannot be replayed.

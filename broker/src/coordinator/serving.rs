@@ -11,7 +11,6 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::batches::batches;
 use super::counts::ShardCounts;
 use super::heartbeat_watermark::HeartbeatWatermark;
 use super::job::Job;
@@ -240,10 +239,8 @@ impl Serving {
         if round.records.is_empty() && answers.is_empty() {
             return;
         }
-        let bytes_max = self.partition.settings().batch_bytes_max;
-        let batches = batches(&round.records, self.options.clock.wall(), bytes_max);
         // If the writer has stopped, the replies are dropped, and `failure` or the end of the runtime shows the cause.
-        if self.rounds.send(Written { batches, answers }).await.is_err() {
+        if self.rounds.send(Written { records: round.records, answers }).await.is_err() {
             self.failure.report("its writer has ended".to_owned());
         }
     }

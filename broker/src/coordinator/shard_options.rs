@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 use super::counts::{ShardCounts, Totals};
 use super::topics::ImageTopics;
 use crate::base::{Clock, Readiness, Tasks};
-use crate::cluster::MetadataHandle;
+use crate::cluster::{MetadataHandle, OPERATIONS_SINCE};
 use crate::metrics::CoordinatorMetrics;
 use crate::partition::Table;
 use thalweg_groups::{GroupContext, GroupOptions};
@@ -51,6 +51,7 @@ impl ShardOptions {
             groups_elsewhere: counts.groups_elsewhere(),
             members_elsewhere: counts.members_elsewhere(),
             classic_bytes_elsewhere: counts.classic_bytes_elsewhere(),
+            is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,
         }
     }
 }

@@ -5,7 +5,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-use bytes::Bytes;
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, PartitionIndex};
 use thalweg_storage::CheckedBatch;
@@ -14,10 +13,11 @@ use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
+use super::batches::batches;
 use super::error::CoordinatorError;
 use crate::base::{Clock, Tasks};
 use crate::partition::{Commit, Outcome, Partition};
-use thalweg_groups::Answer;
+use thalweg_groups::{Answer, Record};
 
 /// The channel for the response to one request.
 pub(super) type Reply = oneshot::Sender<Result<Answer, CoordinatorError>>;
@@ -25,10 +25,10 @@ pub(super) type Reply = oneshot::Sender<Result<Answer, CoordinatorError>>;
 /// A response and its channel.
 pub(super) type Answered = (Reply, Result<Answer, CoordinatorError>);
 
-/// One round: the batches to write, and the responses.
+/// One round: the records to write, and the responses.
 #[derive(Debug)]
 pub(super) struct Written {
-    pub(super) batches: Vec<Bytes>,
+    pub(super) records: Vec<Record>,
     pub(super) answers: Vec<Answered>,
 }
 
@@ -93,7 +93,7 @@ impl Writer {
         self.tasks.spawn("group answers", &Handle::current(), answering);
         while let Some(round) = rounds.recv().await {
             let commit =
-                if self.failure.has_happened() { Err(()) } else { self.append(&round.batches) };
+                if self.failure.has_happened() { Err(()) } else { self.append(&round.records) };
             if waiting.send((commit, round.answers)).await.is_err() {
                 break;
             }
@@ -101,12 +101,13 @@ impl Writer {
         drop(self.append_permit);
     }
 
-    /// Appends the batches of a round. Returns the future of their commit, unless they are committed already.
-    fn append(&self, batches: &[Bytes]) -> Result<Option<Commit>, ()> {
+    /// Appends the records of a round. Returns the future of their commit, unless they are committed already.
+    fn append(&self, records: &[Record]) -> Result<Option<Commit>, ()> {
         let mut commit = None;
-        for bytes in batches {
-            let header = BatchHeader::decode(bytes).expect("the batch was just built");
-            let batch = CheckedBatch::new(header, bytes.clone());
+        let bytes_max = self.partition.settings().batch_bytes_max;
+        for bytes in batches(records, self.clock.wall(), bytes_max) {
+            let header = BatchHeader::decode(&bytes).expect("the batch was just built");
+            let batch = CheckedBatch::new(header, bytes);
             let now = self.clock.wall();
             match self.partition.append(&batch, self.leader_epoch, true, now) {
                 Ok(accepted) => commit = accepted.commit.or(commit),

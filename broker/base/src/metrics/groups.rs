@@ -127,6 +127,9 @@ impl LagMetrics {
     }
 }
 
+/// Groups with longer names get no series: every line of every scrape would repeat the name.
+const NAME_BYTES_MAX: usize = 2_048;
+
 /// The series of all groups and their partitions.
 #[derive(Debug)]
 pub struct GroupSeries {
@@ -183,7 +186,7 @@ impl GroupUpdate<'_> {
         self.count += 1;
         let update = self.current.updates;
         if !self.current.groups.contains_key(name) {
-            if self.current.groups.len() >= self.series.groups_max {
+            if self.current.groups.len() >= self.series.groups_max || name.len() > NAME_BYTES_MAX {
                 self.left_out += 1;
                 return;
             }
@@ -209,7 +212,9 @@ impl GroupUpdate<'_> {
         let labels = [group, topic.as_str(), &partition.to_string()];
         let key = (group.to_owned(), topic.clone(), partition);
         if !self.current.partitions.contains_key(&key) {
-            if self.current.partitions.len() >= self.series.partitions_max {
+            if self.current.partitions.len() >= self.series.partitions_max
+                || group.len() > NAME_BYTES_MAX
+            {
                 self.left_out += 1;
                 return;
             }

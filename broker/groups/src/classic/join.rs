@@ -9,7 +9,7 @@ use super::state::{Classic, Joiner};
 use super::stored::{StoredClassicMember, own};
 use crate::error::GroupError;
 use crate::kind::GroupKind;
-use crate::limits::check_group;
+use crate::limits::check_named_group;
 use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, Record};
@@ -48,7 +48,7 @@ impl Groups {
         join: &JoinGroup,
         context: &GroupContext<'_>,
     ) -> Result<Answer, GroupError> {
-        check_group(&join.group)?;
+        check_named_group(&join.group)?;
         self.check_join(join)?;
         let group: Name = join.group.as_str().into();
         let entrant = self.entrant(&group, join)?;

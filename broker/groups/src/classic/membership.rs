@@ -9,7 +9,7 @@ use super::request::{ClassicHeartbeat, LeaveGroup, Leaver};
 use super::state::Classic;
 use crate::error::GroupError;
 use crate::kind::GroupKind;
-use crate::limits::check_group;
+use crate::limits::{check_named_group, shortened};
 use crate::options::GroupContext;
 use crate::record::{Name, Record};
 use crate::state::Groups;
@@ -32,13 +32,13 @@ impl Groups {
         instance: Option<&str>,
     ) -> Result<Name, GroupError> {
         let unknown = || GroupError::UnknownMember {
-            group: group.to_owned(),
+            group: shortened(group),
             member: if member.is_empty() { instance.unwrap_or_default() } else { member }
                 .to_owned(),
         };
         let known = self.groups.get(group).ok_or_else(unknown)?;
         if !known.members.is_empty() {
-            return Err(GroupError::Kind { group: group.to_owned(), kind: GroupKind::Consumer });
+            return Err(GroupError::Kind { group: shortened(group), kind: GroupKind::Consumer });
         }
         let classic = &known.classic;
         if let Some(instance) = instance {
@@ -49,7 +49,7 @@ impl Groups {
             }
             if is_replaced {
                 return Err(GroupError::FencedInstance {
-                    group: group.to_owned(),
+                    group: shortened(group),
                     instance: instance.to_owned(),
                     member: holder.to_string(),
                 });
@@ -101,7 +101,7 @@ impl Groups {
         beat: &ClassicHeartbeat,
         context: &GroupContext<'_>,
     ) -> Result<(), GroupError> {
-        check_group(&beat.group)?;
+        check_named_group(&beat.group)?;
         let claim = Claim {
             group: &beat.group,
             member: &beat.member,
@@ -121,7 +121,7 @@ impl Groups {
         leave: &LeaveGroup,
         context: &GroupContext<'_>,
     ) -> Result<Vec<Result<(), GroupError>>, GroupError> {
-        check_group(&leave.group)?;
+        check_named_group(&leave.group)?;
         let group: Name = leave.group.as_str().into();
         let leavers = leave.members.iter();
         Ok(leavers.map(|leaver| self.leave_classic(&group, leaver, context)).collect())

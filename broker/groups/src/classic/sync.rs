@@ -13,7 +13,7 @@ use super::membership::Claim;
 use super::request::{SyncGroup, Synced};
 use super::stored::{StoredAssignment, own};
 use crate::error::GroupError;
-use crate::limits::check_group;
+use crate::limits::check_named_group;
 use crate::options::GroupContext;
 use crate::pending::Waiter;
 use crate::record::{Name, Record};
@@ -27,7 +27,7 @@ impl Groups {
         sync: &SyncGroup,
         context: &GroupContext<'_>,
     ) -> Result<Answer, GroupError> {
-        check_group(&sync.group)?;
+        check_named_group(&sync.group)?;
         let claim = Claim {
             group: &sync.group,
             member: &sync.member,

@@ -1,7 +1,7 @@
 //! Translates requests about groups.
 
 use thalweg_protocol::native::{self, ApiError, GroupPartitions};
-use thalweg_protocol::{BrokerId, GroupEpoch, PartitionIndex, TopicPartition};
+use thalweg_protocol::{BrokerId, GroupEpoch, Offset, PartitionIndex, TopicPartition};
 
 use super::by_topic::by_topic;
 use super::fields::error;
@@ -80,16 +80,33 @@ impl Translate for native::CommitOffsetsRequest {
 impl Translate for native::FetchOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let Self { group, member, epoch, topics } = self;
+        let wants_all = topics.is_none();
         let fetch = FetchOffsets { group, member, epoch, partitions: topics.map(partitions) };
         let encoder = context.encoder(Effect::Read, |items: Vec<_>| {
             Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })
         });
         // The request names one group, whose failure is that of the whole request.
         let encode = move |groups: Result<Vec<_>, Failure>| {
-            encoder.encode(groups.and_then(|mut groups| groups.pop().unwrap_or(Ok(Vec::new()))))
+            let items = groups.and_then(|mut groups| groups.pop().unwrap_or(Ok(Vec::new())));
+            encoder.encode(items.map(|items| without_negative(items, wants_all)))
         };
         Decoded::Request(Exchange::new(groups::FetchAllOffsets(vec![fetch]), encode))
     }
+}
+
+/// The committed offset of one partition.
+type FetchedOffset = (TopicPartition, Result<CommittedOffset, Failure>);
+
+/// A negative offset, which only Kafka's clients can commit, counts as no offset.
+fn without_negative(mut items: Vec<FetchedOffset>, wants_all: bool) -> Vec<FetchedOffset> {
+    items.retain_mut(|(_, result)| match result {
+        Ok(committed) if committed.offset < Offset::ZERO => {
+            *committed = CommittedOffset::NONE;
+            !wants_all
+        }
+        _ => true,
+    });
+    items
 }
 
 impl Translate for native::DeleteOffsetsRequest {
@@ -184,9 +201,7 @@ fn results(items: Vec<(TopicPartition, Result<(), Failure>)>) -> Vec<native::Gro
     )
 }
 
-fn offsets(
-    items: Vec<(TopicPartition, Result<CommittedOffset, Failure>)>,
-) -> Vec<native::TopicOffsets> {
+fn offsets(items: Vec<FetchedOffset>) -> Vec<native::TopicOffsets> {
     by_topic(
         items,
         |at, outcome| {

@@ -84,7 +84,7 @@ impl GroupOptions {
             (None, Some(_)) => return Err(ConfigError::NoGroup),
             (Some(_), Some(_)) if assigns => return Err(ConfigError::SubscribedAndAssigned),
             (Some(group), _) => {
-                in_range("group (bytes of its name)", wide(group.len()), 1, 255)?;
+                in_range("group (bytes of its name)", wide(group.len()), 1, 32_767)?;
             }
             (None, None) => {}
         }

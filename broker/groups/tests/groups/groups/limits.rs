@@ -1,12 +1,13 @@
 //! The limits of groups, shards, brokers and requests.
 
 use thalweg_groups::{
-    Answer, Commit, CommitItem, DeleteOffsets, FetchOffsets, GroupError, GroupOptions, Heartbeat,
-    Request,
+    Answer, Commit, CommitItem, DeleteOffsets, FetchOffsets, GroupContext, GroupError,
+    GroupOptions, Heartbeat, Request,
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TopicPartition};
 
 use super::rules::{Tester, heartbeat, join, owns, static_join, target};
+use super::sim::with_context;
 use super::world::at;
 
 fn of_group(group: &str, beat: Heartbeat) -> Heartbeat {
@@ -146,4 +147,70 @@ fn patterns_of_a_group_are_limited() {
     let other = of_group("h", with_pattern("t|more", join("more", &[])));
     let other = tester.beat(other).unwrap();
     assert_eq!(target(&other), Some(vec![at(t, 0)]), "other groups are unchanged");
+}
+
+/// A commit in Kafka's protocol.
+fn lenient_commit(group: &str, offsets: &[(TopicPartition, i64)]) -> Request {
+    let Request::Commit(commit) = commit(offsets) else { panic!("no commit") };
+    Request::Commit(Commit { group: group.to_owned(), is_strict: false, ..commit })
+}
+
+#[test]
+fn records_that_earlier_releases_misread_need_an_upgrade() {
+    let mut tester = Tester::new();
+    let partition = at(tester.topic("t", 1), 0);
+    let long = "g".repeat(256);
+    for (request, is_new) in [
+        (lenient_commit("g", &[(partition, -1)]), false),
+        (lenient_commit("g", &[(partition, -2)]), true),
+        (lenient_commit("", &[(partition, 0)]), true),
+        (lenient_commit(&long[1..], &[(partition, 0)]), false),
+        (lenient_commit(&long, &[(partition, 0)]), true),
+        (Request::Heartbeat(of_group(&"h".repeat(256), join("a", &["t"]))), true),
+    ] {
+        for is_upgraded in [false, true] {
+            let mut round = with_context(&tester.world, tester.now, |context| {
+                tester
+                    .groups
+                    .round(vec![request.clone()], &GroupContext { is_upgraded, ..*context })
+            });
+            let error = match round.answers.remove(0) {
+                Ok(Answer::Done(mut each)) => each.remove(0).1.err(),
+                answer => answer.err(),
+            };
+            let names_upgrade = error.map(|it| it.to_string().contains("cluster upgrade"));
+            assert_eq!(names_upgrade, (is_new && !is_upgraded).then_some(true), "{request:?}");
+        }
+    }
+}
+
+/// Each record repeats the name, so a short request could otherwise write gigabytes.
+#[test]
+fn long_name_lowers_the_limits_on_partitions() {
+    let mut tester = Tester::new();
+    let topic = tester.topic("t", 10_000);
+    let name = "g".repeat(32_767);
+    let mut commit = |numbers: std::ops::Range<usize>| {
+        let offsets: Vec<_> = numbers.map(|number| (at(topic, number), 0)).collect();
+        let request = lenient_commit(&name, &offsets);
+        let mut round = with_context(&tester.world, 0, |it| tester.groups.round(vec![request], it));
+        round.answers.remove(0).map(drop).map_err(|error| error.to_string().replace(&name, ""))
+    };
+    assert!(commit(0..1_025).unwrap_err().contains("the maximum is 1024"));
+    for first in (0..8_192).step_by(1_024) {
+        assert_eq!(commit(first..first + 1_024), Ok(()));
+    }
+    assert!(commit(8_192..8_193).unwrap_err().contains("at most 8192 partitions"));
+    assert_eq!(commit(0..1_024), Ok(()), "these partitions have offsets already");
+}
+
+#[test]
+fn ended_group_can_be_deleted_for_ten_minutes() {
+    let mut tester = Tester::new();
+    for (wait_ms, expected) in [(600_000, true), (600_001, false)] {
+        tester.beat(join("a", &["t"])).unwrap();
+        tester.beat(heartbeat("a", -1)).unwrap();
+        tester.wait(wait_ms);
+        assert_eq!(tester.ask(Request::Delete("g".to_owned())).is_ok(), expected);
+    }
 }

@@ -531,7 +531,7 @@ fn invalid_heartbeats_are_explained() {
     tester.topic("t", 1);
     let mut code = |beat: Heartbeat| format!("{:?}", tester.beat(beat).unwrap_err().code());
     assert_eq!(code(Heartbeat { group: String::new(), ..join("a", &["t"]) }), "InvalidGroup");
-    assert_eq!(code(Heartbeat { group: "x".repeat(256), ..join("a", &["t"]) }), "InvalidGroup");
+    assert_eq!(code(Heartbeat { group: "x".repeat(32_768), ..join("a", &["t"]) }), "InvalidGroup");
     assert_eq!(code(join("", &["t"])), "InvalidRequest");
     assert_eq!(code(join("a", &["no/name"])), "InvalidRequest");
     assert_eq!(code(heartbeat("a", 0)), "InvalidRequest");

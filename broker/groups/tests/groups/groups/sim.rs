@@ -436,5 +436,6 @@ pub fn with_context<T>(world: &World, now: u64, then: impl FnOnce(&GroupContext<
         groups_elsewhere: 0,
         members_elsewhere: 0,
         classic_bytes_elsewhere: 0,
+        is_upgraded: true,
     })
 }

@@ -1,5 +1,7 @@
 //! Lists, describes and deletes groups of both kinds.
 
+use std::collections::HashSet;
+
 use thalweg_protocol::kafka::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
     DescribedGroup as DescribedConsumerGroup, Member, TopicPartitions,
@@ -32,8 +34,8 @@ impl Translate for DescribeGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let version = context.version;
         let allowed = operations(self.include_authorized_operations, GROUP_OPERATIONS);
-        let names = self.groups.clone();
-        context.begin(groups::Describe(self.groups), move |result| {
+        let names = distinct(self.groups);
+        context.begin(groups::Describe(names.clone()), move |result| {
             let described = result.unwrap_or_else(|failure| all_failed(names, &failure));
             let codes = error_codes(&described);
             let group = |(name, group)| describe(version, name, group, allowed);
@@ -41,6 +43,13 @@ impl Translate for DescribeGroupsRequest {
             Reply::new(codes, DescribeGroupsResponse { groups, ..Default::default() })
         })
     }
+}
+
+/// Each name once, so that a short request cannot demand a very large response.
+fn distinct(mut names: Vec<String>) -> Vec<String> {
+    let mut seen = HashSet::new();
+    names.retain(|name| seen.insert(name.clone()));
+    names
 }
 
 fn describe(
@@ -104,8 +113,8 @@ fn java_address(host: &str) -> String {
 impl Translate for ConsumerGroupDescribeRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let allowed = operations(self.include_authorized_operations, GROUP_OPERATIONS);
-        let names = self.group_ids.clone();
-        context.begin(groups::Describe(self.group_ids), move |result| {
+        let names = distinct(self.group_ids);
+        context.begin(groups::Describe(names.clone()), move |result| {
             let mut described = result.unwrap_or_else(|failure| all_failed(names, &failure));
             for (name, group) in &mut described {
                 if group.as_ref().is_ok_and(|it| !is_consumer_group(it.kind, it.epoch)) {
