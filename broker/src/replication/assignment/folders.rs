@@ -70,7 +70,18 @@ impl Assignment {
             }
             self.delete_folders(*at)
         });
-        self.deleted.extend(folders.into_iter().flatten());
+        let folders: Vec<_> = removed.iter().zip(folders).collect();
+        for dir in self.options.table.directories().iter().map(|it| it.dir()) {
+            let is_here =
+                |deleted: &[(Arc<LogDir>, _)]| deleted.iter().any(|(it, _)| Arc::ptr_eq(it, dir));
+            let here = folders.iter().filter(|(_, deleted)| is_here(deleted));
+            let here: Vec<_> = here.map(|(at, _)| **at).collect();
+            // Each checkpoint has the rows of all partitions, so it is written once and not for each of thousands.
+            if let Err(error) = dir.forget_points(&here) {
+                tracing::warn!(dir = %dir.path().display(), %error, "cannot remove deleted partitions from the checkpoints");
+            }
+        }
+        self.deleted.extend(folders.into_iter().flat_map(|(_, deleted)| deleted));
         while self.deleted.len() > DELETED_MAX {
             self.remove_deleted();
         }
@@ -85,7 +96,7 @@ impl Assignment {
             if !dir.fs().exists(&dir.folder(at)) {
                 continue;
             }
-            match dir.delete_folder(at) {
+            match dir.mark_deleted(at) {
                 Ok(folder) => deleted.extend(folder.map(|folder| (Arc::clone(dir), folder))),
                 Err(error) => {
                     tracing::warn!(partition = %at, %error, "cannot mark the folder as deleted");

@@ -96,14 +96,14 @@ impl LogDir {
         self.last_appends.update_segments(&self.writer(), appends)
     }
 
-    /// Removes a partition from all checkpoints. Values that a new partition of the same name must not inherit are
-    /// removed durably.
-    pub(super) fn forget_points(&self, partition: TopicPartition) -> Result<(), CheckpointError> {
+    /// Removes partitions from all checkpoints, with one write of each file. Values that a new partition of the same name must
+    /// not inherit are removed durably.
+    pub fn forget_points(&self, partitions: &[TopicPartition]) -> Result<(), CheckpointError> {
         let write = self.writer();
-        self.recovery_points.forget(Some(&write), partition)?;
-        self.log_starts.forget(Some(&write), partition)?;
-        self.high_watermarks.forget(Some(&write), partition)?;
-        self.last_appends.forget(None, partition)
+        self.recovery_points.forget(Some(&write), partitions)?;
+        self.log_starts.forget(Some(&write), partitions)?;
+        self.high_watermarks.forget(Some(&write), partitions)?;
+        self.last_appends.forget(None, partitions)
     }
 
     fn writer(&self) -> impl Fn(&Path, &CheckpointFormat, &[u8]) -> Result<(), CheckpointError> {

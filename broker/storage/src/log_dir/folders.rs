@@ -78,7 +78,7 @@ impl LogDir {
         }
         self.before_write()?;
         // The partition may have been here before, and its old checkpoint values must not apply.
-        self.forget_points(partition)?;
+        self.forget_points(&[partition])?;
         let file = folder.join(METADATA_FILE);
         let made =
             self.fs().create_folder(&folder).and_then(|()| self.sync_names()).and_then(|()| {
@@ -138,10 +138,17 @@ impl LogDir {
     ///
     /// The caller must have closed the log. Returns `None` if the folder does not exist.
     pub fn delete_folder(&self, partition: TopicPartition) -> Result<Option<PathBuf>, FolderError> {
+        let deleted = self.mark_deleted(partition)?;
+        self.forget_points(&[partition])?;
+        Ok(deleted)
+    }
+
+    /// Like [`delete_folder`](Self::delete_folder), for a caller that deletes many folders and then calls
+    /// [`forget_points`](Self::forget_points) once for all of them.
+    pub fn mark_deleted(&self, partition: TopicPartition) -> Result<Option<PathBuf>, FolderError> {
         self.before_delete()?;
         let folder = self.folder(partition);
         if !self.fs().exists(&folder) {
-            self.forget_points(partition)?;
             return Ok(None);
         }
         let target = self.path().join(FolderName::deleted(partition).to_string());
@@ -150,7 +157,6 @@ impl LogDir {
             self.remove_folder(&target)?;
         }
         self.rename_folder(&folder, &target, "delete it")?;
-        self.forget_points(partition)?;
         Ok(Some(target))
     }
 

@@ -229,23 +229,23 @@ impl Points {
         self.write(&mut rows, write)
     }
 
-    /// Removes a partition. Writes the file at once if `write` is given and the partition had rows.
+    /// Removes partitions. Writes the file at once if `write` is given and a partition had rows.
     pub(super) fn forget(
         &self,
         write: Option<Write<'_>>,
-        partition: TopicPartition,
+        partitions: &[TopicPartition],
     ) -> Result<(), CheckpointError> {
-        if !self.remove(partition) {
+        if !self.remove(partitions) {
             return Ok(());
         }
         // The lock was released in between, so one of several concurrent calls writes for all.
         write.map_or(Ok(()), |write| self.write(&mut self.rows.locked(), write))
     }
 
-    /// Removes the rows of a partition. Returns whether there were any.
-    fn remove(&self, partition: TopicPartition) -> bool {
+    /// Removes the rows of partitions. Returns whether there were any.
+    fn remove(&self, partitions: &[TopicPartition]) -> bool {
         let mut rows = self.rows.locked();
-        let known = keys(&rows.values, partition);
+        let known: Vec<Key> = partitions.iter().flat_map(|at| keys(&rows.values, *at)).collect();
         for key in &known {
             rows.values.remove(key);
         }
@@ -268,7 +268,9 @@ fn without_known(
     values: &BTreeMap<Key, i64>,
     new: impl Iterator<Item = (Key, i64)>,
 ) -> Vec<(Key, i64)> {
-    let mut known = values.iter().peekable();
+    let mut new = new.peekable();
+    let Some((first, _)) = new.peek().copied() else { return Vec::new() };
+    let mut known = values.range(first..).peekable();
     let is_unknown = |(key, value): &(Key, i64)| {
         while known.next_if(|(earlier, _)| *earlier < key).is_some() {}
         known.next_if(|(same, _)| *same == key).is_none_or(|(_, old)| old != value)

@@ -58,7 +58,7 @@ impl LogDir {
         }
         self.rename_folder(&aside, &deleted, "delete it")?;
         if !self.fs().exists(&self.folder(partition)) {
-            self.forget_points(partition)?;
+            self.forget_points(&[partition])?;
         }
         self.remove_folder(&deleted)?;
         Ok(true)
