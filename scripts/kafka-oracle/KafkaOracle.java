@@ -70,7 +70,7 @@ public final class KafkaOracle {
 
     static final JsonMapper JSON = JsonMapper.builder().enable(JsonReadFeature.ALLOW_JAVA_COMMENTS).build();
     static final JsonNodeFactory NODES = JsonNodeFactory.instance;
-    static final Pattern API = Pattern.compile("    (\\w+)\\(\\S+\\) = (\\d+), \\S+ (\\d+)\\.\\.=(\\d+), (\\w+);");
+    static final Pattern API = Pattern.compile("    (\\w+)\\(\\S+\\) = (\\d+), (\\d+)\\S+ (\\d+)\\.\\.=(\\d+), (\\w+);");
 
     public static void main(String[] args) throws Exception {
         List<Message> messages = messages(Path.of(args[0]));
@@ -89,7 +89,9 @@ public final class KafkaOracle {
             if (!api.matches()) {
                 continue;
             }
-            Range versions = new Range(Integer.parseInt(api.group(3)), Integer.parseInt(api.group(4)));
+            // Kafka has only the versions that are both advertised and decoded.
+            int first = Math.max(Integer.parseInt(api.group(3)), Integer.parseInt(api.group(4)));
+            Range versions = new Range(first, Integer.parseInt(api.group(5)));
             for (boolean isRequest : new boolean[] {true, false}) {
                 String name = api.group(1) + (isRequest ? "Request" : "Response");
                 JsonNode schema;

@@ -68,6 +68,7 @@ macro_rules! apis {
 
 // Message, number, advertised versions, decoded versions, first flexible version. Produce is
 // advertised from version 0, because older releases of librdkafka do not compress otherwise.
+// Version 1 of `CreateTopics`, which Kafka 4 has dropped, is for Faust: it sends it without asking.
 apis! {
     Produce(produce::ProduceRequest) = 0, 0..=13, 3..=13, 9;
     Fetch(fetch::FetchRequest) = 1, 4..=18, 4..=18, 12;
@@ -84,7 +85,7 @@ apis! {
     ListGroups(list_groups::ListGroupsRequest) = 16, 0..=5, 0..=5, 3;
     SaslHandshake(sasl_handshake::SaslHandshakeRequest) = 17, 0..=1, 0..=1, never;
     ApiVersions(api_versions::ApiVersionsRequest) = 18, 0..=4, 0..=4, 3;
-    CreateTopics(create_topics::CreateTopicsRequest) = 19, 2..=7, 2..=7, 5;
+    CreateTopics(create_topics::CreateTopicsRequest) = 19, 2..=7, 1..=7, 5;
     DeleteTopics(delete_topics::DeleteTopicsRequest) = 20, 1..=6, 1..=6, 4;
     DeleteRecords(delete_records::DeleteRecordsRequest) = 21, 0..=2, 0..=2, 2;
     InitProducerId(init_producer_id::InitProducerIdRequest) = 22, 0..=5, 0..=5, 2;
@@ -103,6 +104,7 @@ apis! {
     DescribeProducers(describe_producers::DescribeProducersRequest) = 61, 0..=0, 0..=0, 0;
     ConsumerGroupHeartbeat(consumer_group_heartbeat::ConsumerGroupHeartbeatRequest) = 68, 0..=1, 0..=1, 0;
     ConsumerGroupDescribe(consumer_group_describe::ConsumerGroupDescribeRequest) = 69, 0..=1, 0..=1, 0;
+    ListConfigResources(list_config_resources::ListConfigResourcesRequest) = 74, 0..=1, 0..=1, 0;
 }
 
 impl ApiKey {

@@ -38,7 +38,7 @@ message! {
 
     /// The result for each topic.
     pub struct CreateTopicsResponse {
-        pub throttle_time_ms: i32,
+        pub throttle_time_ms: i32 [2+],
         pub topics: Vec<CreatedTopic>,
     }
 

@@ -52,7 +52,7 @@ fn describe(shape: &Shape, outer: Versions, indent: usize, text: &mut String) {
 fn declarations_match_kafkas_schemas() {
     let mut text = String::new();
     for message in messages::all() {
-        let (first, last) = message.api.versions().into_inner();
+        let (first, last) = message.shared_versions().into_inner();
         write!(text, "{} {} {first}-{last}", message.api.number(), message.title()).unwrap();
         if let Some(flexible) = message.api.first_flexible_version() {
             write!(text, " flexible {flexible}+").unwrap();
@@ -77,7 +77,8 @@ fn all_apis_have_messages() {
         assert_eq!(ApiKey::from_number(api.number()), Some(*api));
         let (advertised, decoded) = (api.advertised_versions(), api.versions());
         assert_eq!(advertised.end(), decoded.end(), "{api:?}");
-        assert!(advertised.start() <= decoded.start(), "{api:?}");
+        let is_all_advertised = advertised.start() <= decoded.start();
+        assert_eq!(is_all_advertised, *api != ApiKey::CreateTopics, "{api:?}");
     }
 }
 

@@ -1,5 +1,7 @@
 //! Every message of Kafka's protocol, as functions without its type.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 use thalweg_protocol::codec::DecodeError;
 use thalweg_protocol::kafka::{
@@ -51,6 +53,12 @@ impl Message {
                 Ok(frame.concat()[4..].to_vec())
             },
         }
+    }
+
+    /// The versions that Kafka's classes have, too: those that are both advertised and decoded.
+    pub(crate) fn shared_versions(&self) -> RangeInclusive<i16> {
+        let (advertised, decoded) = (self.api.advertised_versions(), self.api.versions());
+        *advertised.start().max(decoded.start())..=*decoded.end()
     }
 
     /// For example `Produce request`.

@@ -57,7 +57,7 @@ fn kafkas_messages_keep_their_bytes() {
     for Golden { message, version, frame } in &golden {
         check(message, *version, frame);
     }
-    let versions = messages::all().into_iter().map(|message| message.api.versions().count());
+    let versions = messages::all().into_iter().map(|message| message.shared_versions().count());
     assert_eq!(golden.len(), versions.sum::<usize>());
     if let Some(folder) = oracle() {
         let count = check_file(fs::read(folder.join("kafka.bin")).unwrap().into());
@@ -87,7 +87,7 @@ fn random_messages_keep_their_bytes() {
     let mut file = oracle()
         .map(|folder| BufWriter::new(fs::File::create(folder.join("thalweg.bin")).unwrap()));
     for message in messages::all() {
-        for version in message.api.versions() {
+        for version in message.shared_versions() {
             for _ in 0..number("KAFKA_MESSAGES", 50) {
                 let frame = Bytes::from(random::frame(&mut random, &message, version));
                 check(&message, version, &frame);

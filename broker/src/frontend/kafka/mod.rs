@@ -28,6 +28,7 @@ mod find_coordinator;
 mod first_request;
 mod groups;
 mod init_producer_id;
+mod list_config_resources;
 mod list_offsets;
 mod metadata;
 mod offset_for_leader_epoch;
