@@ -18,8 +18,8 @@ use self::node::{NOW, Node, leadership};
 use crate::state::effect::Effect;
 use crate::{
     Deletion, Durability, Elsewhere, Growth, GrowthListener, HistoryCheck, Leadership, OffsetQuery,
-    Outcome, PartitionError, Placement, ReadRequest, RemovalReason, ReplicaPosition, Settings,
-    Table, delete_as_leaders,
+    Outcome, PartitionError, Placement, ReadFrom, ReadRequest, RemovalReason, ReplicaPosition,
+    Settings, Table, delete_as_leaders,
 };
 
 /// Broker 1 leads in epoch 1, broker 2 follows; both are in sync.
@@ -48,6 +48,7 @@ fn diverged(durability: Durability) -> (Node, Node) {
 
 fn read(node: &Node, offset: i64) -> Result<usize, PartitionError> {
     let fetched = node.partition.fetch(&ReadRequest {
+        from: ReadFrom::Leader,
         leader_epoch: LeaderEpoch::UNCHECKED,
         last_epoch: LeaderEpoch::UNCHECKED,
         offset: Offset::new(offset),
@@ -287,7 +288,9 @@ fn latest_offset_is_unknown_until_the_epoch_start_is_committed() {
     leader.fetch(&former);
     leader.lead(2, &[1, 2]);
     former.follow(&leader, 2);
-    let latest = || leader.partition.find_offset(OffsetQuery::Latest, LeaderEpoch::UNCHECKED);
+    let latest = || {
+        leader.partition.find_offset(OffsetQuery::Latest, ReadFrom::Leader, LeaderEpoch::UNCHECKED)
+    };
     let known = || leader.partition.high_watermark_known().now_or_never().is_some();
     assert!(matches!(latest(), Err(PartitionError::HighWatermarkUnknown { .. })) && !known());
     former.fetch(&leader);

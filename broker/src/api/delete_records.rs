@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
-use super::in_pool::answer_each;
+use super::in_pool::answer_in_turns;
 use super::{Call, Context, Failure, Services, Started, Wait};
+use crate::partition::{Partition, delete_records};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -34,10 +35,7 @@ impl Call for Request {
     /// none may bring the records back when it is elected.
     fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
         Started::pending(async move {
-            let items = answer_each(Arc::clone(&services), self.items, |services, item| {
-                (item.partition, delete(services, item))
-            });
-            let mut items = items.await;
+            let mut items = answer_in_turns(Arc::clone(&services), self.items, delete).await;
             let deadline = tokio::time::Instant::now() + context.timeout;
             for (at, outcome) in &mut items {
                 if let Ok(log_start) = *outcome {
@@ -69,7 +67,27 @@ fn not_replicated(at: TopicPartition, timeout: Duration) -> Failure {
     Failure::new(ErrorCode::TimedOut, message)
 }
 
-fn delete(services: &Services, item: &Item) -> Result<Offset, Failure> {
+fn delete(services: &Services, items: &[Item]) -> Vec<(TopicPartition, Result<Offset, Failure>)> {
+    let (mut results, mut indexes, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
+    for (index, item) in items.iter().enumerate() {
+        let checked = check(services, item).map(|partition| {
+            indexes.push(index);
+            wanted.push((partition, item.before));
+            Offset::NONE
+        });
+        results.push((item.partition, checked));
+    }
+    for (index, deleted) in indexes.into_iter().zip(delete_records(&wanted)) {
+        if let Some((at, result)) = results.get_mut(index) {
+            // A partition that was removed meanwhile is missing, whatever happened to its files.
+            *result = services.table.ask(*at, |_| deleted).map_err(Failure::from);
+        }
+    }
+    results
+}
+
+/// The partition, if a client may delete these records of it.
+fn check(services: &Services, item: &Item) -> Result<Arc<Partition>, Failure> {
     let partition = services.table.get(item.partition)?;
     super::refuse_internal(&partition, "deleted from")?;
     if let Some(before) = item.before.filter(|before| *before < Offset::ZERO) {
@@ -78,5 +96,5 @@ fn delete(services: &Services, item: &Item) -> Result<Offset, Failure> {
         );
         return Err(Failure::new(ErrorCode::InvalidRequest, message));
     }
-    Ok(services.table.ask(item.partition, |partition| partition.delete_below(item.before))?)
+    Ok(partition)
 }

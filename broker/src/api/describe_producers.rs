@@ -1,6 +1,5 @@
-//! Describes the idempotent producers of partitions that this broker leads.
+//! Describes the idempotent producers of partitions that have a replica on this broker.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
@@ -9,8 +8,8 @@ use super::in_pool::answer_all;
 use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::partition::ActiveProducer;
 
-/// The maximum number of producers in a response. A partition may have thousands.
-const PRODUCERS_MAX: usize = 100_000;
+/// The size of a producer in a response. A partition may have thousands.
+const PRODUCER_BYTES: u64 = 40;
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -30,27 +29,20 @@ impl Call for Request {
     /// Runs in the read pool, because it waits for appends.
     fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
         answer_all(services, usize::MAX, move |services| {
-            let mut seen = HashSet::new();
-            let mut room = PRODUCERS_MAX;
+            let bytes_max = services.config.limits.answer_bytes_max;
+            let mut bytes = 0;
             let mut describe = |at: TopicPartition| {
-                if !seen.insert(at) {
-                    return Err(invalid(
-                        "the partition is named twice; it is described once".to_owned(),
-                    ));
+                if bytes > bytes_max.bytes() {
+                    let message = format!(
+                        "the producers of earlier partitions fill limits.answer_bytes_max, {bytes_max}; name fewer partitions at a time"
+                    );
+                    return Err(Failure::new(ErrorCode::InvalidRequest, message));
                 }
                 let producers = services.table.ask(at, |partition| partition.active_producers())?;
-                room = room.checked_sub(producers.len()).ok_or_else(|| {
-                    invalid(format!(
-                        "the partitions have more than {PRODUCERS_MAX} producers; name fewer at a time"
-                    ))
-                })?;
+                bytes += PRODUCER_BYTES * producers.len() as u64;
                 Ok(producers)
             };
             Ok(Response { items: self.partitions.iter().map(|at| (*at, describe(*at))).collect() })
         })
     }
-}
-
-fn invalid(message: String) -> Failure {
-    Failure::new(ErrorCode::InvalidRequest, message)
 }

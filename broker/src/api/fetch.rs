@@ -9,10 +9,11 @@ use tokio_util::sync::CancellationToken;
 use super::in_pool::ITEMS_AT_ONCE;
 use super::superseded::refuse_doubted;
 use super::{Call, Context, Failure, Services, Started, Wait};
-use crate::partition::{Fetched, Partition, PartitionError, ReadRequest, Reader, Table};
+use crate::partition::{Fetched, Partition, PartitionError, ReadFrom, ReadRequest, Reader, Table};
 
 #[derive(Debug)]
 pub(crate) struct Request {
+    pub(crate) from: ReadFrom,
     pub(crate) wait_max: Duration,
     pub(crate) bytes_min: usize,
     pub(crate) bytes_max: usize,
@@ -94,6 +95,7 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
         // Return a first batch even if it is larger than the limit. Otherwise a reader could never get past it.
         let at_least_one = attempt.bytes == 0;
         let wanted = ReadRequest {
+            from: request.from,
             leader_epoch: item.leader_epoch,
             last_epoch: item.last_epoch,
             offset: item.offset,

@@ -24,12 +24,12 @@ pub(super) fn answer_all<T: Send + 'static>(
     Started::pending(async move { pool.run(move || answer(&services)).await })
 }
 
-/// Handles each item in the read pool, in order. Requests with many items take turns, because the pool has few threads and
-/// all cold reads need them.
-pub(super) async fn answer_each<I, T>(
+/// Handles the items in the read pool, in order and some hundreds at a time. Requests with many items take turns, because the
+/// pool has few threads and all cold reads need them.
+pub(super) async fn answer_in_turns<I, T>(
     services: Arc<Services>,
     items: Vec<I>,
-    answer: impl Fn(&Services, &I) -> T + Copy + Send + 'static,
+    answer: impl Fn(&Services, &[I]) -> Vec<T> + Copy + Send + 'static,
 ) -> Vec<T>
 where
     I: Send + 'static,
@@ -44,7 +44,6 @@ where
         }
         let services = Arc::clone(&services);
         let pool = services.reads.clone();
-        let work = move || turn.iter().map(|item| answer(&services, item)).collect::<Vec<_>>();
-        answers.extend(pool.run(work).await);
+        answers.extend(pool.run(move || answer(&services, &turn)).await);
     }
 }

@@ -10,6 +10,8 @@ use super::{Call, Context, Failure, Services, Started, Wait};
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) items: Vec<Item>,
+    /// Whether epochs without records have an end, too. Kafka's consumers take a missing end for a truncation.
+    pub(crate) counts_empty_epochs: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -19,7 +21,7 @@ pub(crate) struct Item {
     pub(crate) wanted: LeaderEpoch,
 }
 
-/// The largest epoch that is not above the wanted one, and its end. `None` if all epochs are above.
+/// The largest epoch that is not above the wanted one, and its end. `None` if there is no such epoch.
 pub(crate) type Found = Option<(LeaderEpoch, Offset)>;
 
 #[derive(Debug)]
@@ -36,7 +38,11 @@ impl Call for Request {
         answer_all(services, self.items.len(), move |services| {
             let find = |item: &Item| {
                 Ok(services.table.ask(item.partition, |partition| {
-                    partition.epoch_end(item.wanted, item.leader_epoch)
+                    if self.counts_empty_epochs {
+                        partition.leadership_end(item.wanted, item.leader_epoch)
+                    } else {
+                        partition.epoch_end(item.wanted, item.leader_epoch)
+                    }
                 })?)
             };
             Ok(Response {

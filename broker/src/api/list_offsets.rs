@@ -5,11 +5,11 @@ use std::sync::Arc;
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
 
 use super::call::NO_CLIENTS;
-use super::in_pool::answer_each;
+use super::in_pool::answer_in_turns;
 use super::peers::Session;
 use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::base::run_blocking;
-use crate::partition::{Found, OffsetQuery, Table};
+use crate::partition::{Found, OffsetQuery, ReadFrom, Table};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -21,6 +21,7 @@ pub(crate) struct Item {
     pub(crate) partition: TopicPartition,
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) query: OffsetQuery,
+    pub(crate) from: ReadFrom,
 }
 
 #[derive(Debug)]
@@ -45,8 +46,8 @@ impl Call for Request {
             };
             // Partitions without a high watermark are refused below, one by one.
             drop(tokio::time::timeout(context.timeout, known).await);
-            let items = answer_each(services, self.items, |services, item| {
-                (item.partition, find(&services.table, item))
+            let items = answer_in_turns(services, self.items, |services, items: &[Item]| {
+                items.iter().map(|item| (item.partition, find(&services.table, item))).collect()
             });
             Ok(Response { items: items.await })
         })
@@ -75,7 +76,6 @@ impl Request {
 }
 
 fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
-    let found =
-        table.ask(item.partition, |partition| partition.find_offset(item.query, item.leader_epoch));
-    Ok(found?)
+    let Item { query, from, leader_epoch, .. } = *item;
+    Ok(table.ask(item.partition, |partition| partition.find_offset(query, from, leader_epoch))?)
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_broker::partition::{
-    Accepted, Directory, Fetched, Partition, PartitionError, ReadRequest,
+    Accepted, Directory, Fetched, Partition, PartitionError, ReadFrom, ReadRequest,
 };
 use thalweg_harness::Gate;
 use thalweg_protocol::{LeaderEpoch, Offset};
@@ -42,6 +42,7 @@ impl OnePartition {
 
     pub fn fetch(&self, epoch: LeaderEpoch) -> Result<Fetched, PartitionError> {
         self.partition.fetch(&ReadRequest {
+            from: ReadFrom::Leader,
             leader_epoch: epoch,
             last_epoch: LeaderEpoch::UNCHECKED,
             offset: Offset::ZERO,

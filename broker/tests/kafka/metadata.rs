@@ -1,7 +1,9 @@
 //! Metadata, offsets and coordinators, as clients ask for them.
 
+use thalweg_protocol::kafka::create_topics::{CreatableTopic, CreateTopicsRequest};
 use thalweg_protocol::kafka::describe_cluster::DescribeClusterRequest;
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
+use thalweg_protocol::kafka::list_config_resources::ListConfigResourcesRequest;
 use thalweg_protocol::kafka::list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
@@ -14,7 +16,7 @@ use thalweg_protocol::{LeaderEpoch, Offset, TopicId};
 
 use crate::client::{KafkaClient, start_connected, start_with_events};
 use crate::data::batch;
-use crate::support::{Fixture, create};
+use crate::support::{Fixture, create, within};
 
 fn named(name: &str, allow_auto_topic_creation: bool) -> MetadataRequest {
     let topic = MetadataTopic { name: Some(name.to_owned()), ..Default::default() };
@@ -38,8 +40,10 @@ async fn missing_topic_is_created_only_if_all_agree() {
     // Consumers of librdkafka allow no creation.
     let topic = client.call(4, &named("missing", false)).await.topics.remove(0);
     assert_eq!(topic.error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
-    let topic = client.call(4, &named("no good name", true)).await.topics.remove(0);
-    assert_eq!(topic.error_code, ErrorCode::INVALID_TOPIC_EXCEPTION);
+    for creates in [true, false] {
+        let topic = client.call(4, &named("no good name", creates)).await.topics.remove(0);
+        assert_eq!(topic.error_code, ErrorCode::INVALID_TOPIC_EXCEPTION);
+    }
     let fixture = Fixture::start_with(|config| config.auto_create_topics = false);
     let mut client = KafkaClient::connect(&fixture).await;
     let topic = client.call(4, &named("missing", true)).await.topics.remove(0);
@@ -212,4 +216,101 @@ async fn client_recognises_a_restarted_broker() {
     let epoch = |response: &MetadataResponse| response.topics[0].partitions[0].leader_epoch.get();
     assert!(epoch(&after) >= epoch(&before), "{} after {}", epoch(&after), epoch(&before));
     assert_eq!(after.topics[0].topic_id, before.topics[0].topic_id);
+}
+
+#[tokio::test]
+async fn java_client_sends_an_empty_name_beside_an_id() {
+    let (_fixture, mut client) = start_with_events().await;
+    let topic_id = client.topic(12, "events").await.topic_id;
+    let topics = Some(vec![MetadataTopic { topic_id, name: Some(String::new()) }]);
+    let response = client.call(12, &MetadataRequest { topics, ..Default::default() }).await;
+    assert_eq!(response.topics[0].name.as_deref(), Some("events"));
+}
+
+#[tokio::test]
+async fn replica_on_a_missing_disk_is_offline() {
+    let mut fixture = Fixture::start_with(|config| {
+        config.data_dirs.push(config.data_dirs[0].with_file_name("second"));
+    });
+    create(&fixture.client(), "events", 2, &[]).await;
+    fixture.stop();
+    fixture.restart_with(|_| {});
+    let partitions = KafkaClient::connect(&fixture).await.topic(12, "events").await.partitions;
+    let offline: Vec<_> = partitions.iter().map(|it| it.offline_replicas.len()).collect();
+    assert_eq!(offline, [0, 1]);
+}
+
+/// The Java consumer takes -1 for a truncation, and then skips records or stops.
+#[tokio::test]
+async fn epochs_without_records_have_an_end() {
+    let (mut fixture, _) = start_with_events().await;
+    let ends = async |fixture: &Fixture, wanted: [i32; 4]| {
+        let partition =
+            |it| EpochPartition { leader_epoch: LeaderEpoch::new(it), ..Default::default() };
+        let topic =
+            EpochTopic { topic: "events".to_owned(), partitions: wanted.map(partition).into() };
+        let request = OffsetForLeaderEpochRequest { topics: vec![topic], ..Default::default() };
+        let found = KafkaClient::connect(fixture).await.call(4, &request).await.topics.remove(0);
+        assert!(found.partitions.iter().all(|it| it.error_code == ErrorCode::NONE), "{found:?}");
+        found
+            .partitions
+            .iter()
+            .map(|it| (it.leader_epoch.get(), it.end_offset.get()))
+            .collect::<Vec<_>>()
+    };
+    let restart = async |fixture: &mut Fixture| {
+        fixture.stop();
+        fixture.restart_with(|_| {});
+        let mut client = KafkaClient::connect(fixture).await;
+        (client.topic(9, "events").await.partitions[0].leader_epoch.get(), client)
+    };
+    let (second, mut client) = restart(&mut fixture).await;
+    let found = ends(&fixture, [-1, 0, second, second + 1]).await;
+    assert_eq!(found, [(-1, -1), (0, 0), (second, 0), (-1, -1)]);
+    client.produce(7, "events", batch(&["a", "b"])).await;
+
+    let (third, mut client) = restart(&mut fixture).await;
+    let found = ends(&fixture, [0, second, third, third + 1]).await;
+    assert_eq!(found, [(0, 0), (second, 2), (third, 2), (-1, -1)]);
+    let partitions =
+        [-2, -1].map(|timestamp| ListOffsetsPartition { timestamp, ..Default::default() });
+    let topic = ListOffsetsTopic { name: "events".to_owned(), partitions: partitions.into() };
+    let request = ListOffsetsRequest { topics: vec![topic], ..Default::default() };
+    let listed = client.call(7, &request).await.topics.remove(0).partitions;
+    assert_eq!(
+        [listed[0].leader_epoch.get(), listed[1].leader_epoch.get()],
+        [second, second],
+        "those of the records"
+    );
+}
+
+#[tokio::test]
+async fn topics_and_brokers_are_resources_with_settings() {
+    let (fixture, mut client) = start_with_events().await;
+    let broker = fixture.broker().cluster().unwrap().0.to_string();
+    let (broker, topic) = ((4, broker.as_str()), (2, "events"));
+    for (version, resource_types, error, expected) in [
+        (0, vec![], 0, vec![]),
+        (1, vec![], 0, vec![broker, topic]),
+        (1, vec![2], 0, vec![topic]),
+        (1, vec![8, 16, 32], 0, vec![]),
+        (1, vec![2, 3], 35, vec![]),
+    ] {
+        let response = client.call(version, &ListConfigResourcesRequest { resource_types }).await;
+        let resources = response.config_resources.iter();
+        let found: Vec<_> = resources.map(|it| (it.resource_type, &*it.resource_name)).collect();
+        assert_eq!((response.error_code.get(), found), (error, expected));
+    }
+}
+
+/// Faust sends version 1 without asking. Its response has no throttle time.
+#[tokio::test]
+async fn faust_creates_a_topic_in_version_1() {
+    let (_fixture, mut client) = start_connected().await;
+    let (name, num_partitions, replication_factor) = ("t".to_owned(), 1, 1);
+    let topic = CreatableTopic { name, num_partitions, replication_factor, ..Default::default() };
+    client.send(1, &CreateTopicsRequest { topics: vec![topic], ..Default::default() }).await;
+    // Correlation id, one topic, its name, no error, no message.
+    let expected = b"\0\0\0\x01\0\0\0\x01\0\x01t\0\0\xff\xff";
+    assert_eq!(within(client.frame()).await.unwrap(), expected[..]);
 }

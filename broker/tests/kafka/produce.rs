@@ -282,7 +282,7 @@ async fn tool_describes_the_producers_of_partitions() {
     assert_eq!((producers[0].producer_epoch, producers[0].current_txn_start_offset.get()), (0, -1));
     assert!(producers[0].last_timestamp.get() > 1_000_000_000_000, "the time of the append");
     assert_eq!(described[1].error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
-    assert_eq!(described[2].error_code, ErrorCode::INVALID_REQUEST, "one partition, one answer");
+    assert_eq!(described[2], described[0]);
     let described = describe("none", &[0]).await;
     assert_eq!(described[0].error_code, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
 }

@@ -1,17 +1,25 @@
-//! Two brokers, and a client that asks the wrong one: the response sends it to the other.
+//! Two brokers: clients that ask the wrong one, tools that ask a follower on purpose, and a broker that is away.
 
 use thalweg_broker::config::Address;
-use thalweg_harness::until;
+use thalweg_harness::{until, until_async};
 use thalweg_protocol::kafka::create_topics::{
-    CreatableTopic, CreateTopicsRequest, ReplicaAssignment,
+    CreatableTopic, CreateTopicsRequest, CreatedTopic, ReplicaAssignment,
+};
+use thalweg_protocol::kafka::describe_cluster::DescribeClusterRequest;
+use thalweg_protocol::kafka::describe_producers::{
+    DescribeProducersRequest, DescribeProducersTopic,
 };
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
 use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
+use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
+use thalweg_protocol::kafka::list_offsets::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
 use thalweg_protocol::kafka::{CurrentLeader, ErrorCode, NodeEndpoint};
-use thalweg_protocol::{BrokerId, PartitionIndex};
+use thalweg_protocol::{BrokerId, PartitionIndex, Sequence};
 
 use crate::client::KafkaClient;
-use crate::data::{batch, fetch, fetched_values, produce};
+use crate::data::{batch, fetch, fetched_values, idempotent_batch, produce};
 use crate::groups::{Member, commit, offset_fetch};
 use crate::support::{Fixture, within};
 
@@ -39,12 +47,8 @@ async fn until_known(brokers: &[Fixture], topic: &str) {
     until("all brokers know the topic", || brokers.iter().all(knows)).await;
 }
 
-#[tokio::test]
-async fn client_of_a_follower_is_sent_to_the_leader() {
-    let brokers = start().await;
-    let [leader, follower] = &brokers;
-    let mut client = KafkaClient::connect(follower).await;
-    let broker_ids = vec![id(leader), id(follower)];
+/// Creates the topic "events" with one partition on these brokers.
+async fn create_events(brokers: &[Fixture], broker_ids: Vec<BrokerId>) -> CreatedTopic {
     let topic = CreatableTopic {
         name: "events".to_owned(),
         num_partitions: -1,
@@ -56,9 +60,18 @@ async fn client_of_a_follower_is_sent_to_the_leader() {
         ..Default::default()
     };
     let request = CreateTopicsRequest { topics: vec![topic], ..Default::default() };
-    let created = client.call(7, &request).await.topics.remove(0);
-    assert_eq!((created.error_code, created.error_message), (ErrorCode::NONE, None));
-    until_known(&brokers, "events").await;
+    let created = KafkaClient::connect(&brokers[1]).await.call(7, &request).await.topics.remove(0);
+    assert_eq!((created.error_code, &created.error_message), (ErrorCode::NONE, &None));
+    until_known(brokers, "events").await;
+    created
+}
+
+#[tokio::test]
+async fn client_of_a_follower_is_sent_to_the_leader() {
+    let brokers = start().await;
+    let [leader, follower] = &brokers;
+    let mut client = KafkaClient::connect(follower).await;
+    let created = create_events(&brokers, vec![id(leader), id(follower)]).await;
     let leader_epoch = client.topic(12, "events").await.partitions[0].leader_epoch;
     let refusal =
         (ErrorCode::NOT_LEADER_OR_FOLLOWER, CurrentLeader { leader_id: id(leader), leader_epoch });
@@ -134,4 +147,75 @@ async fn member_at_another_broker_finds_its_coordinator() {
         }
     });
     assert_eq!(joined.await, ErrorCode::MEMBER_ID_REQUIRED);
+}
+
+/// `kafka-replica-verification` and `kafka-transactions describe-producers --broker-id` ask each replica.
+#[tokio::test]
+async fn follower_answers_tools_that_compare_replicas() {
+    let brokers = start().await;
+    let [leader, follower] = &brokers;
+    let created = create_events(&brokers, vec![id(leader), id(follower)]).await;
+    let mut client = KafkaClient::connect(leader).await;
+    let producer = client.call(4, &InitProducerIdRequest::default()).await;
+    let records = idempotent_batch(
+        &["a", "b"],
+        producer.producer_id,
+        producer.producer_epoch,
+        Sequence::FIRST,
+    );
+    until_async("the leader has stored the records", async || {
+        client.produce(10, "events", records.clone()).await.error_code == ErrorCode::NONE
+    })
+    .await;
+
+    let mut client = KafkaClient::connect(follower).await;
+    let replica_id = BrokerId::new(-2);
+    let mut request = fetch("events", 0, 0);
+    request.topics[0].topic_id = created.topic_id;
+    (request.replica_id, request.replica_state.replica_id) = (replica_id, replica_id);
+    for version in 4..=18 {
+        until_async("the follower knows that the records are committed", async || {
+            let fetched =
+                client.call(version, &request).await.responses.remove(0).partitions.remove(0);
+            fetched.high_watermark.get() == 2 && fetched_values(&fetched) == ["a", "b"]
+        })
+        .await;
+    }
+    let latest = ListOffsetsPartition { timestamp: -1, ..Default::default() };
+    let topics = vec![ListOffsetsTopic { name: "events".to_owned(), partitions: vec![latest] }];
+    for (replica_id, expected) in [(-2, (0, 2)), (-1, (6, -1))] {
+        let (replica_id, topics) = (BrokerId::new(replica_id), topics.clone());
+        let request = ListOffsetsRequest { replica_id, topics, ..Default::default() };
+        let listed = client.call(7, &request).await.topics.remove(0).partitions.remove(0);
+        assert_eq!((listed.error_code.get(), listed.offset.get()), expected);
+    }
+    let partition_indexes = vec![PartitionIndex::new(0)];
+    let topics = vec![DescribeProducersTopic { name: "events".to_owned(), partition_indexes }];
+    let described = client.call(0, &DescribeProducersRequest { topics }).await;
+    let found = &described.topics[0].partitions[0].active_producers[0];
+    assert_eq!((found.producer_id, found.last_sequence.get()), (producer.producer_id, 1));
+}
+
+#[tokio::test]
+async fn stopped_broker_is_listed_as_fenced_and_offline() {
+    let mut brokers = start().await;
+    let [stopped, running] = [id(&brokers[0]), id(&brokers[1])];
+    create_events(&brokers, vec![stopped]).await;
+    let mut client = KafkaClient::connect(&brokers[1]).await;
+    let before = client.topic(12, "events").await.partitions.remove(0);
+    brokers[0].stop();
+    let live = || brokers[1].broker().cluster().unwrap().1.live_brokers().count();
+    until("the broker is fenced", || live() == 1).await;
+
+    for (include_fenced_brokers, expected) in
+        [(false, &[(running, false)][..]), (true, &[(running, false), (stopped, true)])]
+    {
+        let request = DescribeClusterRequest { include_fenced_brokers, ..Default::default() };
+        let listed = client.call(2, &request).await.brokers;
+        let listed: Vec<_> = listed.iter().map(|it| (it.broker_id, it.is_fenced)).collect();
+        assert_eq!(listed, expected);
+    }
+    let after = client.topic(12, "events").await.partitions.remove(0);
+    assert_eq!((after.leader_id, after.offline_replicas), (BrokerId::NONE, vec![stopped]));
+    assert!(after.leader_epoch >= before.leader_epoch, "{}", after.leader_epoch);
 }

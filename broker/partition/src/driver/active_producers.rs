@@ -1,8 +1,9 @@
-//! The idempotent producers that a leader remembers.
+//! The idempotent producers that a replica remembers.
 
 use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
 use super::partition::Partition;
+use super::read::ReadFrom;
 use crate::error::PartitionError;
 
 /// The last batch of a producer.
@@ -16,10 +17,10 @@ pub struct ActiveProducer {
 }
 
 impl Partition {
-    /// The producers whose state is remembered, by id. Fails if this broker does not lead the partition.
+    /// The producers whose state is remembered, by id. A follower knows those of the batches that it has copied.
     /// Waits for appends, unless the disk hangs: the thread also reads from other disks.
     pub fn active_producers(&self) -> Result<Vec<ActiveProducer>, PartitionError> {
-        self.check_leads(LeaderEpoch::UNCHECKED)?;
+        self.check_serves(ReadFrom::AnyReplica, LeaderEpoch::UNCHECKED)?;
         let mut log = self.lock_log_unless_hanging()?;
         let known = self.open(&mut log)?.producers();
         let active = |id| {

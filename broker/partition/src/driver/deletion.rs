@@ -1,13 +1,14 @@
-//! Followers delete the records that their leaders have deleted by retention or on request.
+//! Deletes records of many partitions: leaders on request, followers as their leaders have done.
 //!
 //! A leader answers a request to delete records once all in-sync replicas have reported the new log start. So a follower
-//! makes its log start durable before its next fetch. Retention deletes in hundreds of logs at the same time; these share one
-//! write of their directory's checkpoint.
+//! makes its log start durable before its next fetch. Retention or one request deletes in hundreds of logs at the same time;
+//! these share one write of their directory's checkpoint.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_protocol::{DirectoryId, LeaderEpoch, Offset};
+use thalweg_storage::checkpoint::CheckpointError;
 
 use super::partition::Partition;
 use crate::error::PartitionError;
@@ -24,21 +25,39 @@ pub struct Deletion {
     pub log_start: Offset,
 }
 
+/// Like [`Partition::delete_below`] for each of these partitions. The results have the same order.
+pub fn delete_records(
+    wanted: &[(Arc<Partition>, Option<Offset>)],
+) -> Vec<Result<Offset, PartitionError>> {
+    let raised: Vec<_> = wanted.iter().map(|(it, before)| it.raise_log_start(*before)).collect();
+    let partitions = || wanted.iter().map(|(partition, _)| partition);
+    let changed = partitions().zip(&raised).filter(|(_, epoch)| epoch.is_ok());
+    // Afterwards each partition finds its log start stored. If this write has failed, each gets an error of its own.
+    write_log_starts(&changed.map(|(partition, _)| partition));
+    partitions().zip(raised).map(|(partition, epoch)| partition.store_log_start(epoch?)).collect()
+}
+
+/// Stores the log starts with one write for each directory. Returns the errors of directories.
+fn write_log_starts<'a>(
+    partitions: &(impl Iterator<Item = &'a Arc<Partition>> + Clone),
+) -> Vec<(DirectoryId, CheckpointError)> {
+    let directories: BTreeMap<_, _> =
+        partitions.clone().map(|it| (it.dir().directory_id(), it.dir())).collect();
+    let mut errors = Vec::new();
+    for (id, dir) in directories {
+        let here = partitions.clone().filter(|it| it.dir().directory_id() == id);
+        // Filter under the checkpoint's lock, under which a deleted topic removes its rows. Otherwise a removed row could be
+        // written again.
+        let starts = here.filter(|it| !it.is_deleted()).filter_map(|it| it.log_start_row());
+        errors.extend(dir.write_log_starts(starts).err().map(|error| (id, error)));
+    }
+    errors
+}
+
 /// Deletes the records below the leaders' log starts. The results have the order of `deletions`.
 pub fn delete_as_leaders(deletions: &[Deletion]) -> Vec<Result<ReplicaPosition, PartitionError>> {
     let mut done: Vec<_> = deletions.iter().map(Deletion::delete).collect();
-    let mut directories = BTreeMap::new();
-    for Deletion { partition, .. } in deletions {
-        let dir = partition.dir();
-        directories.entry(dir.directory_id()).or_insert_with(|| Arc::clone(dir));
-    }
-    for (id, dir) in directories {
-        let here = || deletions.iter().filter(|it| it.partition.dir().directory_id() == id);
-        // Filter under the checkpoint's lock, under which a deleted topic removes its rows. Otherwise a removed row could be
-        // written again.
-        let living = here().filter(|it| !it.partition.is_deleted());
-        let starts = living.filter_map(|it| it.partition.log_start_row());
-        let Err(error) = dir.write_log_starts(starts) else { continue };
+    for (id, error) in write_log_starts(&deletions.iter().map(|it| &it.partition)) {
         for (deletion, done) in deletions.iter().zip(&mut done) {
             if deletion.partition.dir().directory_id() == id && done.is_ok() {
                 let (name, reason) = (deletion.partition.to_string(), error.to_string());

@@ -183,6 +183,15 @@ impl Partition {
     /// Deletes the records below `before`, or all committed ones. The new log start is durable when this returns. Blocks on
     /// the disk.
     pub fn delete_below(&self, before: Option<Offset>) -> Result<Offset, PartitionError> {
+        let epoch = self.raise_log_start(before)?;
+        self.store_log_start(epoch)
+    }
+
+    /// The first half of [`Partition::delete_below`]. Returns the epoch in which this broker leads.
+    pub(crate) fn raise_log_start(
+        &self,
+        before: Option<Offset>,
+    ) -> Result<LeaderEpoch, PartitionError> {
         let mut guard = self.lock_log()?;
         let epoch = self.check_leads(LeaderEpoch::UNCHECKED)?;
         let high_watermark = self.high_watermark();
@@ -203,6 +212,11 @@ impl Partition {
             self.open(&mut guard)?.delete_below(before).map_err(|error| self.log_failed(error))?;
         drop(guard);
         self.count_removed(&removed);
+        Ok(epoch)
+    }
+
+    /// The second half: makes the log start durable, and returns it.
+    pub(crate) fn store_log_start(&self, epoch: LeaderEpoch) -> Result<Offset, PartitionError> {
         let log_start = self.reader.log_start();
         // Read the log start under the checkpoint's lock. Otherwise the later of two concurrent deletions could write the
         // older value.

@@ -1,6 +1,6 @@
 //! Reads from one partition: records from an offset on, offsets by time, ends of epochs.
 //!
-//! Takes no lock: uses only the log's reader and the published high watermark.
+//! A leader takes no lock: it uses only the log's reader and the published high watermark.
 
 use std::sync::Arc;
 
@@ -13,9 +13,18 @@ use thalweg_storage::{DirState, Read, ReadError, SegmentPin};
 use super::partition::Partition;
 use crate::error::PartitionError;
 
+/// The replicas that may answer a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReadFrom {
+    Leader,
+    /// For tools that compare replicas. A follower has the records below the high watermark that it knows.
+    AnyReplica,
+}
+
 /// A read request.
 #[derive(Clone, Copy, Debug)]
 pub struct ReadRequest {
+    pub from: ReadFrom,
     /// The leader epoch that the reader knows, or -1.
     pub leader_epoch: LeaderEpoch,
     /// The epoch of the last record that the reader has, or -1.
@@ -44,7 +53,7 @@ pub struct Fetched {
 pub enum OffsetQuery {
     /// The log start.
     Earliest,
-    /// The high watermark.
+    /// The high watermark; the log end if [any replica](ReadFrom::AnyReplica) may answer.
     Latest,
     /// The record with the largest timestamp.
     MaxTimestamp,
@@ -60,6 +69,8 @@ pub struct Found {
     pub timestamp: TimestampMs,
     /// The epoch of the record, or -1.
     pub leader_epoch: LeaderEpoch,
+    /// The current leader epoch if the log has never had a record, from which the epoch could come.
+    pub next_epoch: Option<LeaderEpoch>,
 }
 
 impl Partition {
@@ -88,7 +99,7 @@ impl Partition {
         request: &ReadRequest,
         read: impl FnOnce(Offset) -> Result<Read, ReadError>,
     ) -> Result<Fetched, PartitionError> {
-        self.check_leads(request.leader_epoch)?;
+        self.check_serves(request.from, request.leader_epoch)?;
         self.check_history(request)?;
         let mut high_watermark = self.readable_end();
         if planted(Defect::ReadAboveHighWatermark) {
@@ -120,9 +131,10 @@ impl Partition {
     pub fn find_offset(
         &self,
         query: OffsetQuery,
+        from: ReadFrom,
         leader_epoch: LeaderEpoch,
     ) -> Result<Found, PartitionError> {
-        self.check_leads(leader_epoch)?;
+        let current = self.check_serves(from, leader_epoch)?;
         if query != OffsetQuery::Earliest && !self.knows_high_watermark() {
             return Err(PartitionError::HighWatermarkUnknown { name: self.to_string() });
         }
@@ -130,9 +142,13 @@ impl Partition {
             offset,
             timestamp: TimestampMs::NONE,
             leader_epoch: self.epoch_at(offset),
+            next_epoch: self.reader.latest_epoch().is_none().then_some(current),
         };
         let found = match query {
             OffsetQuery::Earliest => return Ok(end(self.reader.log_start())),
+            OffsetQuery::Latest if from == ReadFrom::AnyReplica => {
+                return Ok(end(self.reader.log_end()));
+            }
             OffsetQuery::Latest => return Ok(end(self.readable_end())),
             OffsetQuery::MaxTimestamp => self.reader.max_timestamp(self.readable_end()),
             OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, self.readable_end()),
@@ -156,11 +172,13 @@ impl Partition {
                 offset: Offset::NONE,
                 timestamp: TimestampMs::NONE,
                 leader_epoch: LeaderEpoch::UNCHECKED,
+                next_epoch: None,
             },
             |found| Found {
                 offset: found.offset,
                 timestamp: found.timestamp,
                 leader_epoch: found.leader_epoch,
+                next_epoch: None,
             },
         ))
     }
@@ -173,6 +191,41 @@ impl Partition {
     ) -> Result<Option<(LeaderEpoch, Offset)>, PartitionError> {
         self.check_leads(leader_epoch)?;
         Ok(self.reader.epoch_end(wanted).map(|found| (found.epoch, found.end)))
+    }
+
+    /// Like [`Partition::epoch_end`], but the current epoch counts even before its first record, and so do earlier epochs of a
+    /// log without records. `None` only for an epoch that has not begun, and for -1.
+    pub fn leadership_end(
+        &self,
+        wanted: LeaderEpoch,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<Option<(LeaderEpoch, Offset)>, PartitionError> {
+        let current = self.check_leads(leader_epoch)?;
+        if !(LeaderEpoch::FIRST..=current).contains(&wanted) {
+            return Ok(None);
+        }
+        // Read the log end first. Otherwise an earlier epoch of an empty log could end behind a new record.
+        let log_end = self.reader.log_end();
+        let found = self.reader.epoch_end(wanted).filter(|_| wanted < current);
+        Ok(Some(found.map_or((wanted, log_end), |found| (found.epoch, found.end))))
+    }
+
+    /// The current leader epoch; an error if this replica may not answer, or if the request's epoch differs.
+    pub(crate) fn check_serves(
+        &self,
+        from: ReadFrom,
+        found: LeaderEpoch,
+    ) -> Result<LeaderEpoch, PartitionError> {
+        match self.check_leads(found) {
+            // The error has an epoch only if this replica follows.
+            Err(PartitionError::NotLeader { epoch, .. })
+                if from == ReadFrom::AnyReplica && epoch != LeaderEpoch::UNCHECKED =>
+            {
+                let matches = found == LeaderEpoch::UNCHECKED || found == epoch;
+                matches.then_some(epoch).ok_or_else(|| self.wrong_epoch(found, epoch))
+            }
+            checked => checked,
+        }
     }
 
     /// Detects that the reader's last record was truncated in this log since it was read: its epoch ends earlier here.

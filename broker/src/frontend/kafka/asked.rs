@@ -1,15 +1,21 @@
 //! The topics and partitions of a request. Its response names them again, in the same order.
 
-use thalweg_protocol::kafka::{self, ApiKey};
+use thalweg_protocol::kafka::{self, ApiKey, Request};
 use thalweg_protocol::{ErrorCode, PartitionIndex, TopicId, TopicPartition};
 
-use super::error::{kafka_error, report_internal};
+use super::error::{kafka_error, known_in, report_internal};
+use super::request::RequestContext;
 use crate::api::Failure;
 use crate::cluster::Image;
 
+/// The length of a message that each partition repeats. The message may quote names of 32 KiB.
+const REPEATED_MESSAGE_BYTES_MAX: usize = 1_024;
+
 /// The topics and partitions of a request.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct RequestedPartitions {
+    api: ApiKey,
+    version: i16,
     hides_internal: bool,
     topics: Vec<AskedTopic>,
     partitions: Vec<TopicPartition>,
@@ -42,10 +48,15 @@ pub(super) struct Entries<T> {
 }
 
 impl RequestedPartitions {
+    pub(super) const fn new<R: Request>(context: &RequestContext<'_, R>) -> Self {
+        let (api, version) = (R::API, context.version);
+        Self { api, version, hides_internal: false, topics: Vec::new(), partitions: Vec::new() }
+    }
+
     /// Refuses partitions of internal topics. Their records have a format of their own, which tools that parse Kafka's would
     /// misread.
-    pub(super) fn hiding_internal_topics() -> Self {
-        Self { hides_internal: true, ..Self::default() }
+    pub(super) fn hiding_internal_topics(self) -> Self {
+        Self { hides_internal: true, ..self }
     }
 
     /// Adds a topic, and returns the id for the request to `api`. An unknown topic has none, so its partitions fail there.
@@ -77,19 +88,21 @@ impl RequestedPartitions {
     /// that error.
     pub(super) fn respond<T, P, E>(
         self,
-        api: ApiKey,
         results: Results<T>,
         mut partition: impl FnMut(PartitionIndex, Result<T, Refused>) -> P,
         topic: impl Fn(AskedTopic, Vec<P>) -> E,
     ) -> Entries<E> {
-        let all_failed = |failure: Failure| {
+        let (api, version) = (self.api, self.version);
+        let all_failed = |mut failure: Failure| {
+            let end = failure.message.floor_char_boundary(REPEATED_MESSAGE_BYTES_MAX);
+            failure.message.truncate(end);
             self.partitions.iter().map(|at| (*at, Err(failure.clone()))).collect()
         };
         let mut results = results.unwrap_or_else(all_failed).into_iter();
         let mut error_codes = Vec::new();
         let respond = |asked: AskedTopic| {
             let partitions = results.by_ref().take(asked.partition_count).map(|(at, result)| {
-                let result = result.map_err(|failure| asked.refused(api, failure));
+                let result = result.map_err(|failure| asked.refused(api, version, failure));
                 error_codes.extend(result.as_ref().err().map(|refused| refused.failure.code));
                 partition(at.partition, result)
             });
@@ -101,7 +114,7 @@ impl RequestedPartitions {
 }
 
 impl AskedTopic {
-    fn refused(&self, api: ApiKey, failure: Failure) -> Refused {
+    fn refused(&self, api: ApiKey, version: i16, failure: Failure) -> Refused {
         let mut failure = report_internal(failure);
         if self.is_hidden {
             failure = Failure::new(ErrorCode::NotAuthorized, "the topic is internal");
@@ -110,7 +123,7 @@ impl AskedTopic {
         let code = if is_unknown_id {
             kafka::ErrorCode::UNKNOWN_TOPIC_ID
         } else {
-            kafka_error(api, failure.code)
+            known_in(api, version, kafka_error(api, failure.code))
         };
         Refused { code, failure }
     }

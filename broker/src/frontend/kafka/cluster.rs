@@ -6,6 +6,7 @@ use thalweg_storage::defects::{Defect, planted};
 
 use crate::api::Hint;
 use crate::cluster::{Broker, Endpoint, Image};
+use crate::partition::ReadFrom;
 
 /// A bit for each operation on a topic. Without access control, every client may carry out all of them.
 pub(super) const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
@@ -36,6 +37,11 @@ pub(super) fn controller(image: &Image) -> BrokerId {
     controller
         .or_else(|| image.live_brokers().next().map(|broker| broker.id))
         .unwrap_or(BrokerId::NONE)
+}
+
+/// The replicas that answer a request with this replica id. Tools that compare replicas send -2.
+pub(super) const fn read_from(replica_id: BrokerId) -> ReadFrom {
+    if replica_id.get() == -2 { ReadFrom::AnyReplica } else { ReadFrom::Leader }
 }
 
 /// The id as text, in Kafka's form: the 16 bytes in base64, with the characters for URLs and without padding.

@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use thalweg_protocol::kafka::decode_request_header;
+use thalweg_protocol::kafka::{ApiKey, decode_request_header};
 use thalweg_storage::defects::{Defect, planted};
 
 use super::api_versions::{is_unknown_version, refuse_version};
@@ -38,8 +38,10 @@ impl Codec {
         frame: Bytes,
         elements_max: usize,
     ) -> Result<IncomingRequest, String> {
+        let frame_bytes = frame.len();
         let (header, body) = decode_request_header(frame).map_err(|error| error.to_string())?;
-        let body = body.with_elements_max(elements_max);
+        let body =
+            body.with_elements_max(elements_allowed(header.api(), frame_bytes, elements_max));
         let mut context = RequestContext {
             version: header.api_version,
             correlation_id: header.correlation_id,
@@ -61,5 +63,20 @@ impl Codec {
         }
         let translate = translator_for(&header)?;
         translate(context, body).map_err(|error| error.to_string())
+    }
+}
+
+/// Tools such as `MirrorMaker` name every setting of every topic in one request. It may have five times as many elements as
+/// other requests, if it is as long as so many names of settings.
+fn elements_allowed(api: Option<ApiKey>, frame_bytes: usize, elements_max: usize) -> usize {
+    const SETTING_BYTES_MIN: usize = 12;
+    match api {
+        Some(
+            ApiKey::CreateTopics
+            | ApiKey::DescribeConfigs
+            | ApiKey::AlterConfigs
+            | ApiKey::IncrementalAlterConfigs,
+        ) => (frame_bytes / SETTING_BYTES_MIN).clamp(elements_max, elements_max.saturating_mul(5)),
+        _ => elements_max,
     }
 }

@@ -26,12 +26,15 @@ impl Translate for DescribeClusterRequest {
             return context.respond(Reply::new(vec![InvalidRequest], response));
         }
         let image = &context.image;
-        let brokers = brokers(image, context.listener).map(|(broker, endpoint)| DescribedBroker {
+        let fenced = image.brokers().filter(|it| it.fenced && self.include_fenced_brokers);
+        let fenced = fenced.filter_map(|it| Some((&**it, it.endpoint(context.listener)?)));
+        let brokers = brokers(image, context.listener).chain(fenced);
+        let brokers = brokers.map(|(broker, endpoint)| DescribedBroker {
             broker_id: broker.id,
             host: endpoint.host.clone(),
             port: endpoint.port.into(),
             rack: broker.rack.clone(),
-            is_fenced: false,
+            is_fenced: broker.fenced,
         });
         let response = DescribeClusterResponse {
             endpoint_type,

@@ -1,11 +1,11 @@
 //! Describes the producers of partitions.
 
 use thalweg_protocol::TopicId;
+use thalweg_protocol::kafka;
 use thalweg_protocol::kafka::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, DescribedPartition, DescribedTopic,
     ProducerState,
 };
-use thalweg_protocol::kafka::{self, ApiKey};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::request::{RequestContext, Translate};
@@ -15,7 +15,7 @@ use crate::partition::ActiveProducer;
 
 impl Translate for DescribeProducersRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::default();
+        let mut asked = RequestedPartitions::new(context);
         let mut partitions = Vec::new();
         for topic in self.topics {
             let id = asked.topic(&context.image, topic.name, TopicId::NONE);
@@ -24,7 +24,6 @@ impl Translate for DescribeProducersRequest {
         }
         context.begin(Request { partitions }, move |result| {
             let entries = asked.respond(
-                ApiKey::DescribeProducers,
                 result.map(|response| response.items),
                 |partition_index, result| {
                     let (error_code, error_message, producers) = match result {

@@ -54,6 +54,25 @@ pub(super) fn kafka_error(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
     special.unwrap_or_else(|| general(code))
 }
 
+/// Replaces a code that is newer than this version of `api`. Clients give up on a code that they do not know.
+pub(super) fn known_in(api: ApiKey, version: i16, code: kafka::ErrorCode) -> kafka::ErrorCode {
+    match (api, version, code) {
+        (ApiKey::Produce, ..4, kafka::ErrorCode::KAFKA_STORAGE_ERROR)
+        | (ApiKey::Fetch, ..6, kafka::ErrorCode::KAFKA_STORAGE_ERROR)
+        | (ApiKey::ListOffsets, ..3, kafka::ErrorCode::KAFKA_STORAGE_ERROR) => {
+            kafka::ErrorCode::NOT_LEADER_OR_FOLLOWER
+        }
+        (ApiKey::ListOffsets, ..5, kafka::ErrorCode::OFFSET_NOT_AVAILABLE)
+        | (ApiKey::OffsetForLeaderEpoch, ..3, kafka::ErrorCode::OFFSET_NOT_AVAILABLE) => {
+            kafka::ErrorCode::LEADER_NOT_AVAILABLE
+        }
+        (ApiKey::OffsetCommit, ..9, kafka::ErrorCode::STALE_MEMBER_EPOCH) => {
+            kafka::ErrorCode::ILLEGAL_GENERATION
+        }
+        _ => code,
+    }
+}
+
 fn in_produce(code: ErrorCode) -> Option<kafka::ErrorCode> {
     if planted(Defect::RepeatInvalidBatches) {
         let is_invalid = code == ErrorCode::InvalidRecord;

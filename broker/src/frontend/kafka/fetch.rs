@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::fetch::{
     DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
 };
@@ -13,7 +12,7 @@ use thalweg_storage::MutexExt;
 use thalweg_storage::defects::{Defect, planted};
 
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
-use super::cluster::Leaders;
+use super::cluster::{Leaders, read_from};
 use super::damage_log::DamageLog;
 use super::request::{RequestContext, Translate};
 use super::session::SessionRequest;
@@ -54,7 +53,7 @@ fn translate_begun(
     begun: SessionRequest,
     context: &RequestContext<'_, FetchRequest>,
 ) -> (Request, impl FnOnce(Result<Response, Failure>) -> Reply<FetchResponse> + use<>) {
-    let mut asked = RequestedPartitions::hiding_internal_topics();
+    let mut asked = RequestedPartitions::new(context).hiding_internal_topics();
     let mut items = Vec::new();
     for topic in message.topics {
         let id = asked.topic(&context.image, topic.topic, topic.topic_id);
@@ -66,7 +65,10 @@ fn translate_begun(
             bytes_max: size(partition.partition_max_bytes),
         }));
     }
+    // Each version has only one of the two fields. The other one is -1.
+    let from = read_from(message.replica_id.min(message.replica_state.replica_id));
     let request = Request {
+        from,
         wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
         bytes_min: size(message.min_bytes),
         bytes_max: size(message.max_bytes),
@@ -145,7 +147,7 @@ fn entries(
         topic_id: id,
         partitions,
     };
-    asked.respond(ApiKey::Fetch, results, partition, topic)
+    asked.respond(results, partition, topic)
 }
 
 fn diverging_epoch(hint: Hint) -> DivergingEpoch {
@@ -165,7 +167,7 @@ mod tests {
     use std::marker::PhantomData;
 
     use thalweg_protocol::kafka::fetch::{FetchPartition, FetchTopic};
-    use thalweg_protocol::kafka::{self, decode_response};
+    use thalweg_protocol::kafka::{self, ApiKey, decode_response};
     use thalweg_protocol::{PartitionIndex, TopicId, TopicPartition};
 
     use super::*;

@@ -1,12 +1,12 @@
 //! Finds offsets by time, or the ends of the log.
 
-use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::list_offsets::{
     ListOffsetsRequest, ListOffsetsResponse, ListedPartition, ListedTopic,
 };
 use thalweg_protocol::{TimestampMs, TopicId};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
+use super::cluster::read_from;
 use super::request::{RequestContext, Translate};
 use crate::api::Failure;
 use crate::api::list_offsets::{Item, Request, Response};
@@ -18,7 +18,7 @@ const WAIT_MS_MAX: i32 = 1_000;
 
 impl Translate for ListOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::default();
+        let mut asked = RequestedPartitions::new(context);
         let mut items = Vec::new();
         for topic in self.topics {
             let id = asked.topic(&context.image, topic.name, TopicId::NONE);
@@ -26,18 +26,18 @@ impl Translate for ListOffsetsRequest {
                 partition: asked.partition(id, partition.partition_index),
                 leader_epoch: partition.current_leader_epoch,
                 query: query(partition.timestamp),
+                from: read_from(self.replica_id),
             }));
         }
         let respond = move |result: Result<Response, Failure>| {
             let entries = asked.respond(
-                ApiKey::ListOffsets,
                 result.map(|response| response.items),
                 |partition_index, result| match result {
                     Ok(found) => ListedPartition {
                         partition_index,
                         timestamp: found.timestamp.get(),
                         offset: found.offset,
-                        leader_epoch: found.leader_epoch,
+                        leader_epoch: found.next_epoch.unwrap_or(found.leader_epoch),
                         ..Default::default()
                     },
                     Err(Refused { code, .. }) => {

@@ -6,7 +6,7 @@ use thalweg_protocol::kafka::metadata::{
     Broker, MetadataRequest, MetadataResponse, PartitionMetadata, TopicMetadata,
 };
 use thalweg_protocol::kafka::{self, ApiKey};
-use thalweg_protocol::{BrokerId, LeaderEpoch, TopicId, TopicPartition};
+use thalweg_protocol::{BrokerId, TopicId, TopicName, TopicPartition};
 
 use super::cluster::{
     CLUSTER_OPERATIONS, TOPIC_OPERATIONS, brokers, cluster_id, controller, operations,
@@ -15,7 +15,7 @@ use super::error::kafka_error;
 use super::request::{RequestContext, Translate};
 use crate::api::Failure;
 use crate::api::metadata::{Missing, Request, Response};
-use crate::cluster::{self, Endpoint, Image, Partition, Topic};
+use crate::cluster::{self, Endpoint, Image, Partition, Replica, Topic};
 use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for MetadataRequest {
@@ -27,8 +27,11 @@ impl Translate for MetadataRequest {
             let mut names = Vec::with_capacity(topics.len());
             for topic in topics {
                 match topic.name {
-                    Some(name) => names.push(name),
-                    None => ids.push(topic.topic_id),
+                    // Beside an id, the Java client sends an empty name instead of null.
+                    Some(name) if !name.is_empty() || topic.topic_id == TopicId::NONE => {
+                        names.push(name);
+                    }
+                    _ => ids.push(topic.topic_id),
                 }
             }
             names
@@ -101,31 +104,40 @@ fn describe_topic(
 fn describe_partition(image: &Image, listener: &str, partition: &Partition) -> PartitionMetadata {
     let is_reachable =
         image.broker(partition.leader).is_some_and(|it| it.endpoint(listener).is_some());
-    let is_live = |id: &BrokerId| image.broker(*id).is_some_and(|broker| !broker.fenced);
-    // Clients drop metadata with an older epoch. Without a leader there is none that they could compare.
-    let (error_code, leader_id, leader_epoch) = if is_reachable {
-        (kafka::ErrorCode::NONE, partition.leader, partition.leader_epoch)
+    let is_offline = |replica: &&Replica| {
+        image.broker(replica.broker).is_none_or(|broker| {
+            broker.fenced
+                || broker.endpoint(listener).is_none()
+                || broker.offline.contains(&replica.directory)
+        })
+    };
+    let offline_replicas = partition.replicas.iter().filter(is_offline).map(|it| it.broker);
+    let (error_code, leader_id) = if is_reachable {
+        (kafka::ErrorCode::NONE, partition.leader)
     } else {
-        (kafka::ErrorCode::LEADER_NOT_AVAILABLE, BrokerId::NONE, LeaderEpoch::UNCHECKED)
+        (kafka::ErrorCode::LEADER_NOT_AVAILABLE, BrokerId::NONE)
     };
     PartitionMetadata {
         error_code,
         partition_index: partition.index,
         leader_id,
-        leader_epoch,
+        // Also without a leader: after -1, the Java client would accept an old leader from a broker that lags.
+        leader_epoch: partition.leader_epoch,
         replica_nodes: partition.brokers().collect(),
         isr_nodes: partition.isr.clone(),
-        offline_replicas: partition.brokers().filter(|id| !is_live(id)).collect(),
+        offline_replicas: offline_replicas.collect(),
     }
 }
 
 fn describe_missing(missing: &Missing) -> TopicMetadata {
     let Missing { name, id, failure } = missing;
     let is_named = *id == TopicId::NONE;
-    let error_code = if is_named {
-        kafka_error(ApiKey::Metadata, failure.code)
-    } else {
+    let error_code = if !is_named {
         kafka::ErrorCode::UNKNOWN_TOPIC_ID
+    } else if TopicName::new(name).is_err() {
+        kafka::ErrorCode::INVALID_TOPIC_EXCEPTION
+    } else {
+        kafka_error(ApiKey::Metadata, failure.code)
     };
     let name = is_named.then(|| name.clone());
     TopicMetadata { error_code, name, topic_id: *id, ..Default::default() }
@@ -143,7 +155,6 @@ mod tests {
     use thalweg_protocol::{DirectoryId, PartitionIndex};
 
     use super::*;
-    use crate::cluster::Replica;
 
     /// Clients would send requests to a replica that cannot answer them.
     #[test]
@@ -153,7 +164,7 @@ mod tests {
         let partition = Partition { leader: BrokerId::NONE, ..partition };
         let described = describe_partition(&Image::default(), "listener-0", &partition);
         assert_eq!(described.error_code, kafka::ErrorCode::LEADER_NOT_AVAILABLE);
-        assert_eq!((described.leader_id, described.leader_epoch.get()), (BrokerId::NONE, -1));
+        assert_eq!((described.leader_id, described.leader_epoch.get()), (BrokerId::NONE, 0));
         assert_eq!(described.replica_nodes, [BrokerId::new(2)]);
         assert_eq!(described.offline_replicas, [BrokerId::new(2)]);
     }

@@ -1,7 +1,6 @@
 //! Finds the ends of leader epochs. Consumers detect with them that a log was truncated.
 
 use thalweg_protocol::TopicId;
-use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::offset_for_leader_epoch::{
     EpochEndOffset, EpochTopicResult, OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
 };
@@ -13,7 +12,7 @@ use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for OffsetForLeaderEpochRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::default();
+        let mut asked = RequestedPartitions::new(context);
         let mut items = Vec::new();
         for topic in self.topics {
             let id = asked.topic(&context.image, topic.topic, TopicId::NONE);
@@ -23,9 +22,8 @@ impl Translate for OffsetForLeaderEpochRequest {
                 wanted: partition.leader_epoch,
             }));
         }
-        context.begin(Request { items }, move |result| {
+        context.begin(Request { items, counts_empty_epochs: true }, move |result| {
             let entries = asked.respond(
-                ApiKey::OffsetForLeaderEpoch,
                 result.map(|response| response.items),
                 |partition, result| match result {
                     Ok(Some((leader_epoch, end_offset))) => {

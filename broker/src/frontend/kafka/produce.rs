@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use thalweg_protocol::batch::BatchHeader;
-use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::produce::{
     ProduceRequest, ProduceResponse, ProducedPartition, ProducedTopic, RecordError,
 };
@@ -20,7 +19,7 @@ use crate::partition::Accepted;
 
 impl Translate for ProduceRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::hiding_internal_topics();
+        let mut asked = RequestedPartitions::new(context).hiding_internal_topics();
         let mut items = Vec::new();
         // The places of partitions with no batch, several, or one of a transaction.
         let mut unusable = Vec::new();
@@ -105,7 +104,7 @@ fn entries(
         topic_id: id,
         partition_responses,
     };
-    asked.respond(ApiKey::Produce, results, partition, topic)
+    asked.respond(results, partition, topic)
 }
 
 /// Whether `records` are a single batch outside of transactions. It may be incomplete.

@@ -15,7 +15,7 @@ use crate::api::{
     list_offsets, produce,
 };
 use crate::frontend::{Exchange, Reply, Typed, error_codes};
-use crate::partition::OffsetQuery;
+use crate::partition::{OffsetQuery, ReadFrom};
 
 const fn leader(hint: Hint) -> Option<LeaderHint> {
     match hint {
@@ -85,6 +85,7 @@ impl Translate for native::FetchRequest {
             }));
         }
         let call = fetch::Request {
+            from: ReadFrom::Leader,
             wait_max: Duration::from_millis(u64::from(self.wait_ms_max)),
             bytes_min: size(self.bytes_min),
             bytes_max: size(self.bytes_max),
@@ -161,6 +162,7 @@ impl Translate for native::ListOffsetsRequest {
                 partition: TopicPartition::new(topic.topic, partition.partition),
                 leader_epoch: partition.leader_epoch,
                 query: query(partition.query),
+                from: ReadFrom::Leader,
             }));
         }
         context.read(list_offsets::Request { items }, listed)
@@ -196,7 +198,7 @@ impl Translate for native::LeaderEpochRequest {
                 wanted: partition.wanted,
             }));
         }
-        context.read(leader_epoch::Request { items }, epoch_ends)
+        context.read(leader_epoch::Request { items, counts_empty_epochs: false }, epoch_ends)
     }
 }
 

@@ -9,7 +9,7 @@ use thalweg_storage::{BadRange, Read};
 use super::broker::{Broker, both_in_sync, partition};
 use super::network::Network;
 use crate::base::ManualClock;
-use crate::partition::{Durability, Leadership, PartitionError, ReadRequest};
+use crate::partition::{Durability, Leadership, PartitionError, ReadFrom, ReadRequest};
 
 const RECORDS: usize = 5;
 
@@ -105,8 +105,14 @@ fn readers_wait_until_records_are_known_to_be_lost() {
     let replica = pair.leader.replica(partition(0));
     let (leader_epoch, last_epoch) = (LeaderEpoch::UNCHECKED, LeaderEpoch::UNCHECKED);
     let offset = Offset::new(2);
-    let request =
-        ReadRequest { leader_epoch, last_epoch, offset, bytes_max: 1, at_least_one: true };
+    let request = ReadRequest {
+        from: ReadFrom::Leader,
+        leader_epoch,
+        last_epoch,
+        offset,
+        bytes_max: 1,
+        at_least_one: true,
+    };
     let error = replica.fetch(&request).unwrap_err();
     assert!(error.code().is_retriable(), "{error}");
     replica.set_lost(replica.damage()[0], true);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::Image;
-use thalweg_broker::partition::{Commit, Outcome, PartitionError, ReadRequest, Table};
+use thalweg_broker::partition::{Commit, Outcome, PartitionError, ReadFrom, ReadRequest, Table};
 use thalweg_broker::replication::{
     FetchId, LeaderSessions, OpenFetch, Reads, ReplicaFetch, Started,
 };
@@ -112,6 +112,7 @@ impl Serving {
             }
             ClientRequest::Consume { at, epoch, last_epoch, offset } => {
                 let request = ReadRequest {
+                    from: ReadFrom::Leader,
                     leader_epoch: epoch,
                     last_epoch,
                     offset,

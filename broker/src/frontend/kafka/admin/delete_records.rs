@@ -1,6 +1,5 @@
 //! Raises the log start of partitions.
 
-use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::delete_records::{
     DeleteRecordsRequest, DeleteRecordsResponse, DeletedRecordsPartition, DeletedRecordsTopic,
 };
@@ -14,7 +13,7 @@ use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for DeleteRecordsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::default();
+        let mut asked = RequestedPartitions::new(context);
         let mut items = Vec::new();
         for topic in self.topics {
             let id = asked.topic(&context.image, topic.name, TopicId::NONE);
@@ -25,7 +24,6 @@ impl Translate for DeleteRecordsRequest {
         }
         let respond = move |result: Result<Response, Failure>| {
             let entries = asked.respond(
-                ApiKey::DeleteRecords,
                 result.map(|response| response.items),
                 |partition_index, result| match result {
                     Ok(low_watermark) => DeletedRecordsPartition {

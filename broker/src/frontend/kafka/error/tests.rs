@@ -220,3 +220,20 @@ fn java_consumer_expects_the_codes_of_fetch() {
         assert!(EXPECTED.contains(&kafka.get()), "{code:?} becomes {kafka}");
     }
 }
+
+#[test]
+fn old_versions_get_codes_that_they_know() {
+    // The first version with the newer code, then the older code and the newer one.
+    for (api, code, version, expected) in [
+        (ApiKey::Produce, ErrorCode::StorageOffline, 4, [6, 56]),
+        (ApiKey::Fetch, ErrorCode::StorageOffline, 6, [6, 56]),
+        (ApiKey::ListOffsets, ErrorCode::StorageOffline, 3, [6, 56]),
+        (ApiKey::ListOffsets, ErrorCode::LeaderNotAvailable, 5, [5, 78]),
+        (ApiKey::ListOffsets, ErrorCode::TimedOut, 5, [5, 78]),
+        (ApiKey::OffsetForLeaderEpoch, ErrorCode::Overloaded, 3, [5, 78]),
+        (ApiKey::OffsetCommit, ErrorCode::StaleMemberEpoch, 9, [22, 113]),
+    ] {
+        let sent = |version| known_in(api, version, kafka_error(api, code)).get();
+        assert_eq!([version - 1, version].map(sent), expected, "{api:?} {code:?}");
+    }
+}

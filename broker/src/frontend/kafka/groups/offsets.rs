@@ -35,7 +35,7 @@ type Results<T> = Vec<(TopicPartition, Result<T, Failure>)>;
 
 impl Translate for OffsetCommitRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::default();
+        let mut asked = RequestedPartitions::new(context);
         let mut items = Vec::new();
         for topic in self.topics {
             let id = asked.topic(&context.image, topic.name, topic.topic_id);
@@ -60,7 +60,6 @@ impl Translate for OffsetCommitRequest {
         };
         context.begin(commit, move |results| {
             let entries = asked.respond(
-                ApiKey::OffsetCommit,
                 results,
                 |partition_index, result| CommittedPartition {
                     partition_index,
@@ -94,7 +93,7 @@ impl Translate for OffsetFetchRequest {
             let (group_id, topics) = (self.group_id, self.topics);
             vec![OffsetFetchGroup { group_id, topics, ..Default::default() }]
         };
-        let (asked, fetches) = groups.into_iter().map(|group| ask(&image, group)).unzip();
+        let (asked, fetches) = groups.into_iter().map(|group| ask(context, group)).unzip();
         let asked: Vec<AskedGroup> = asked;
         context.begin(groups::FetchAllOffsets(fetches), move |result| {
             let results = result.unwrap_or_else(|failure| vec![Err(failure); asked.len()]);
@@ -109,12 +108,15 @@ impl Translate for OffsetFetchRequest {
     }
 }
 
-fn ask(image: &Image, group: OffsetFetchGroup) -> (AskedGroup, FetchOffsets) {
+fn ask(
+    context: &RequestContext<'_, OffsetFetchRequest>,
+    group: OffsetFetchGroup,
+) -> (AskedGroup, FetchOffsets) {
     let mut partitions = Vec::new();
     let asked = group.topics.map(|topics| {
-        let mut asked = RequestedPartitions::default();
+        let mut asked = RequestedPartitions::new(context);
         for OffsetFetchTopic { name, topic_id, partition_indexes } in topics {
-            let id = asked.topic(image, name, topic_id);
+            let id = asked.topic(&context.image, name, topic_id);
             let at = |index: PartitionIndex| asked.partition(id, index);
             partitions.extend(partition_indexes.into_iter().map(at));
         }
@@ -145,16 +147,10 @@ impl AskedGroup {
             None => all_topics(image, result.unwrap_or_default()),
             Some(asked) => {
                 let results = result.map(|results| refuse_unknown_ids(image, version, results));
-                let entries = asked.respond(
-                    ApiKey::OffsetFetch,
-                    results,
-                    fetched,
-                    |AskedTopic { name, id, .. }, partitions| FetchedTopicOffsets {
-                        name,
-                        topic_id: id,
-                        partitions,
-                    },
-                );
+                let entries =
+                    asked.respond(results, fetched, |AskedTopic { name, id, .. }, partitions| {
+                        FetchedTopicOffsets { name, topic_id: id, partitions }
+                    });
                 entries.topics
             }
         };
@@ -218,7 +214,7 @@ fn respond_to_fetch(version: i16, mut groups: Vec<FetchedGroupOffsets>) -> Offse
 
 impl Translate for OffsetDeleteRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::default();
+        let mut asked = RequestedPartitions::new(context);
         let mut partitions = Vec::new();
         for topic in self.topics {
             let id = asked.topic(&context.image, topic.name, TopicId::NONE);
@@ -236,7 +232,6 @@ impl Translate for OffsetDeleteRequest {
                 }
             };
             let entries = asked.respond(
-                ApiKey::OffsetDelete,
                 Ok(results),
                 |partition_index, result| OffsetDeletedPartition {
                     partition_index,
