@@ -27,6 +27,7 @@ mod groups;
 mod kcat;
 mod listeners;
 mod malformed;
+mod many_topics;
 #[path = "../../../protocol/tests/kafka/messages.rs"]
 #[allow(dead_code, reason = "other tests use the rest")]
 mod messages;
@@ -43,4 +44,5 @@ mod several_brokers;
 mod support;
 mod timestamps;
 mod topic_ids;
+mod unusual_groups;
 mod usage;
