@@ -337,7 +337,7 @@ impl ControllerRequest {
             Self::ChooseVoters { brokers, accept_single } => {
                 controller::choose_voters(image, brokers, *accept_single).map(done)
             }
-            Self::Upgrade { version } => controller::upgrade(image, *version).map(done),
+            Self::Upgrade { version } => controller::upgrade(image, *version, rules).map(done),
             Self::RemoveBroker { broker, accept_loss } => {
                 remove_broker(image, *broker, *accept_loss, rules)
             }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
+use super::topics::warn_of_minimum;
 use super::{Call, Context, Services, Started, Wait};
 use crate::cluster::request::RemoveBroker;
 use crate::cluster::{BrokerRemoval, Image};
@@ -44,6 +45,11 @@ impl Call for Request {
             let controller = services.lease.controller();
             let removal =
                 services.metadata.execute_through(controller, remove, context.timeout).await?;
+            if removal.not_replaced > 0 {
+                for topic in before.topics() {
+                    warn_of_minimum(&services, topic.name.as_str());
+                }
+            }
             // A removal has changed the replicas.
             let image = if removal.is_done { before } else { services.metadata.image() };
             let last_copies = removal.last_copies.iter();

@@ -320,7 +320,7 @@ fn affects_minimum(change: &TopicChange) -> bool {
 }
 
 /// Logs a warning if the topic's records get fewer copies than `min.insync.replicas` asks for.
-fn warn_of_minimum(services: &Services, topic: &str) {
+pub(super) fn warn_of_minimum(services: &Services, topic: &str) {
     let image = services.metadata.image();
     let Some(found) = image.topic_named(topic) else { return };
     let minimum = TopicSettings::of(found, &services.config.topic_defaults).minimum();

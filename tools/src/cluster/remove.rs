@@ -117,6 +117,10 @@ fn show(
             "{} without another broker: start a new one, then `thalweg topic alter TOPIC --replication-factor`",
             count(not_replaced, "replica")
         ))?;
+        console.flush()?;
+        console.note(
+            "warning: until then, a min.insync.replicas above the remaining replicas counts as their number",
+        );
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Computes the changes that make a topic match a file. Pure.
 
 use serde::Serialize;
+use thalweg_broker::config::Durability;
 use thalweg_client::{AlterTopic, DescribedTopic, NewTopic};
 
 use super::wanted::WantedTopic;
@@ -56,8 +57,7 @@ impl Difference {
             after.map(|after| Setting { key: key.to_owned(), before, after })
         });
         let configs = wanted.configs.iter().map(|(key, value)| {
-            let mut known = found.into_iter().flat_map(|topic| &topic.configs);
-            let before = known.find(|config| config.key == *key).map(|it| it.value.clone());
+            let before = found.and_then(|topic| value_of(topic, key));
             Setting { key: key.clone(), before, after: value.clone() }
         });
         let mut settings: Vec<Setting> = numbers.chain(configs).collect();
@@ -103,5 +103,17 @@ impl Difference {
             };
         }
         Change::Alter(topic)
+    }
+}
+
+/// The value of a setting. A `flush.messages` that is not set, or was stored as `durability`, is not described.
+fn value_of(topic: &DescribedTopic, key: &str) -> Option<String> {
+    let described = |key: &str| topic.configs.iter().find(|config| config.key == key);
+    match described(key) {
+        None if key == "flush.messages" => {
+            let durability: Durability = described("durability")?.value.parse().ok()?;
+            Some(durability.flush_messages().to_string())
+        }
+        config => config.map(|config| config.value.clone()),
     }
 }

@@ -84,18 +84,19 @@ impl TopicSources {
     }
 
     fn describe_ours(&self, key: &TopicKey, config: &TopicConfig) -> DescribedSetting {
+        let value = config.text(key.name).unwrap_or_default();
         let of_broker = self.of_broker(key.name).map(|it| (SettingSource::Broker, it.clone()));
         let default = || (SettingSource::Default, (key.default)());
         let (source, fallbacks) = if self.own.contains_key(key.name) {
             (SettingSource::Topic, of_broker.into_iter().chain([default()]).collect())
-        } else if of_broker.is_some() {
+        } else if of_broker.is_some_and(|(_, of_broker)| of_broker == value) {
             (SettingSource::Broker, vec![default()])
         } else {
             (SettingSource::Default, Vec::new())
         };
         DescribedSetting {
             key: key.name,
-            value: config.text(key.name).unwrap_or_default(),
+            value,
             source,
             fallbacks,
             kind: key.kind,

@@ -6,7 +6,9 @@ use thalweg_base::config::{Durability, ListEdit, TopicConfig, TopicConfigError, 
 use thalweg_protocol::TopicName;
 
 use super::topic_requests::SettingChange;
-use super::topic_settings::{DURABILITY, TopicSettings};
+use super::topic_settings::{
+    DURABILITY, FLUSH_MESSAGES, TopicSettings, is_replicated_without_origin,
+};
 use super::{NewTopic, Refusal, Rules, TopicChange};
 use crate::metadata::image::{Configs, Image, MIN_INSYNC_REPLICAS, Topic};
 use crate::metadata::record::{OPERATIONS_SINCE, Record, TopicConfigChanged};
@@ -21,6 +23,8 @@ struct Owner<'a> {
     internal: bool,
     /// The number of replicas of each partition, after the request.
     replicas: usize,
+    /// The highest `min.insync.replicas` that may come into force.
+    minimum_max: usize,
     metadata_version: u16,
 }
 
@@ -41,7 +45,8 @@ pub(super) fn of_new_topic(
     let (internal, metadata_version) = (asked.internal, image.metadata_version());
     let values = asked.configs.iter().map(|(key, value)| (key.as_str(), Some(value.clone())));
     let settings = TopicSettings::new(&rules.topic_defaults, internal);
-    Owner { name, internal, replicas, metadata_version }.change(settings, values.collect(), rules)
+    let owner = Owner { name, internal, replicas, minimum_max: replicas, metadata_version };
+    owner.change(settings, values.collect(), rules)
 }
 
 /// Checks the settings that `topic` has after a request which leaves it `replicas` replicas, and returns them as they are
@@ -54,13 +59,25 @@ pub(super) fn altered(
     rules: &Rules,
 ) -> Result<Configs, Refusal> {
     let (internal, metadata_version) = (topic.internal, image.metadata_version());
-    let owner = Owner { name: &topic.name, internal, replicas, metadata_version };
+    let mut minimum_max = replicas;
+    if internal {
+        // Groups must go on while new replicas catch up. `raise_internal_minimum` does the rest.
+        let in_sync = topic.partitions.iter().map(|partition| partition.isr.len()).min();
+        minimum_max = replicas.min(in_sync.unwrap_or(1).max(topic.insync_replicas_min()));
+    }
+    let owner = Owner { name: &topic.name, internal, replicas, minimum_max, metadata_version };
     let settings = if asked.replaces_configs {
         TopicSettings::new(&rules.topic_defaults, internal)
     } else {
         TopicSettings::of(topic, &rules.topic_defaults)
     };
-    let values = new_values(&settings.sources, &asked.configs).map_err(|it| owner.refuse(it))?;
+    let mut values =
+        new_values(&settings.sources, &asked.configs).map_err(|it| owner.refuse(it))?;
+    // Otherwise the topic would not wait for syncs again when its `flush.messages` is reset.
+    if is_replicated_without_origin(topic) && values.iter().any(|(name, _)| *name == FLUSH_MESSAGES)
+    {
+        values.insert(0, (DURABILITY, None));
+    }
     owner.change(settings, values, rules)
 }
 
@@ -115,7 +132,7 @@ impl Owner<'_> {
             let name = self.name.clone();
             return Err(Refusal::ConfigNotUpgraded { name, setting, found, needed });
         }
-        Ok(settings.to_stored(self.replicas, self.metadata_version))
+        Ok(settings.to_stored(self.minimum_max, self.metadata_version))
     }
 
     fn refuse(self, reason: TopicConfigError) -> Refusal {
@@ -139,7 +156,7 @@ impl Owner<'_> {
 
 /// Before [`OPERATIONS_SINCE`], `flush.messages` is only another name of `durability`, with two values.
 fn flush_messages_as_durability((name, value): (&str, Option<String>)) -> (&str, Option<String>) {
-    if name != "flush.messages" {
+    if name != FLUSH_MESSAGES {
         return (name, value);
     }
     let Some(text) = value else { return (DURABILITY, None) };
@@ -158,7 +175,7 @@ fn is_known_before_upgrade(name: &str, value: &str, rules: &Rules) -> bool {
     let frame_bytes_max = i64::try_from(rules.frame_bytes_max).unwrap_or(i64::MAX);
     let is_within = |min, max| value.parse().is_ok_and(|number: i64| (min..=max).contains(&number));
     match name {
-        "flush.messages"
+        FLUSH_MESSAGES
         | "internal.segment.bytes"
         | "message.downconversion.enable"
         | "message.format.version"

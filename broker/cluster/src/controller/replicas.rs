@@ -95,7 +95,7 @@ pub(super) fn raise_internal_minimum(plan: &mut Plan) -> Result<(), Refusal> {
     plan.add(configs::record(topic, &configs).into_iter().collect())
 }
 
-/// Lowers the `min.insync.replicas` in force of the topics that have lost so many replicas since `before` that they have fewer.
+/// Lowers the `min.insync.replicas` in force of the topics that have fewer replicas. `before` is the image before the request.
 pub(super) fn limit_minimums(
     plan: &mut Plan,
     before: &Image,

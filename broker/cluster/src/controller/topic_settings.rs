@@ -21,6 +21,7 @@ use crate::metadata::image::{Configs, MIN_INSYNC_REPLICAS, Topic};
 use crate::metadata::record::OPERATIONS_SINCE;
 
 pub(super) const DURABILITY: &str = "durability";
+pub(super) const FLUSH_MESSAGES: &str = "flush.messages";
 
 /// The suffixes of the second entry.
 const SET: &str = ":set";
@@ -116,4 +117,11 @@ impl TopicSettings {
         }
         stored
     }
+}
+
+/// Whether the topic has a `durability=replicated` from before [`OPERATIONS_SINCE`], which may have been set as
+/// `flush.messages`.
+pub(super) fn is_replicated_without_origin(topic: &Topic) -> bool {
+    let has = |suffix: &str| topic.configs.contains_key(&format!("{DURABILITY}{suffix}"));
+    topic.configs.get(DURABILITY).is_some_and(|it| it == "replicated") && !has(SET) && !has(DEFAULT)
 }

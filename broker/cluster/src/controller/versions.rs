@@ -12,7 +12,7 @@ use thalweg_protocol::BrokerId;
 
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;
-use super::{Refusal, Rules, configs};
+use super::{Refusal, Rules, configs, replicas};
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::record::{
     ControllerChanged, METADATA_VERSION, MetadataVersionRaised, QUORUM_SINCE, Record,
@@ -63,12 +63,15 @@ pub(super) fn require_version(
 }
 
 /// Raises the version to `version`, unless the cluster has it already.
-pub(crate) fn upgrade(image: &Image, version: u16) -> Result<Vec<Record>, Refusal> {
+pub(crate) fn upgrade(image: &Image, version: u16, rules: &Rules) -> Result<Vec<Record>, Refusal> {
     if image.metadata_version() >= version {
         return Ok(Vec::new());
     }
     check_upgrade(image, version)?;
-    Ok(vec![MetadataVersionRaised { version }.into()])
+    let mut plan = Plan::on(image);
+    plan.add(vec![MetadataVersionRaised { version }.into()])?;
+    replicas::limit_minimums(&mut plan, image, rules)?;
+    Ok(plan.into_records())
 }
 
 /// Checks that all brokers run and support `version`. A broker that does not run may be in the middle of a downgrade.

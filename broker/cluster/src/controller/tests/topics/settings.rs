@@ -210,3 +210,46 @@ fn settings_keep_their_earlier_form_until_the_upgrade() {
     alter(&mut cluster, change(None, &[(MINIMUM, Some("2"))])).unwrap();
     assert_eq!(cluster.own_settings(), stored);
 }
+
+#[test]
+fn flush_messages_from_before_the_upgrade_can_be_reset() {
+    let never = Some("9223372036854775807");
+    for is_set_again in [false, true] {
+        let mut cluster = Cluster::before_upgrade(3);
+        cluster.create(new_topic("t", 1, 3));
+        alter(&mut cluster, change(None, &[("flush.messages", never)])).unwrap();
+        cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
+        if is_set_again {
+            alter(&mut cluster, change(None, &[("flush.messages", never)])).unwrap();
+            assert_eq!(cluster.own_settings(), "flush.messages=9223372036854775807");
+        }
+        alter(&mut cluster, change(None, &[("flush.messages", None)])).unwrap();
+        assert!(cluster.stored_settings().starts_with("durability=synced "));
+    }
+}
+
+#[test]
+fn upgrade_limits_a_minimum_above_the_replicas() {
+    let mut cluster = Cluster::before_upgrade(2);
+    cluster.create(NewTopic { replication_factor: Some(2), ..with_config(MINIMUM, "2") });
+    cluster.fence(2);
+    let request = ControllerRequest::RemoveBroker { broker: id(2), accept_loss: false };
+    cluster.submit(&request).unwrap();
+    assert_eq!((cluster.partition(0).replicas.len(), cluster.minimum_in_force()), (1, 2));
+    cluster.submit(&ControllerRequest::Upgrade { version: OPERATIONS_SINCE }).unwrap();
+    assert_eq!(cluster.minimum_in_force(), 1);
+    assert_eq!(cluster.own_settings(), "durability=synced min.insync.replicas=2");
+}
+
+#[test]
+fn groups_go_on_when_their_topic_is_altered_while_it_grows() {
+    let mut cluster = Cluster::of(1);
+    cluster.default_minimum("2");
+    cluster.create(NewTopic { internal: true, ..new_topic(OFFSETS_TOPIC, 1, 1) });
+    cluster.add_live_broker(2);
+    let segments = change(None, &[("segment.ms", Some("5000"))]);
+    alter(&mut cluster, TopicChange { name: OFFSETS_TOPIC.to_owned(), ..segments }).unwrap();
+    assert_eq!(cluster.minimum_in_force(), 1);
+    cluster.propose(&[1, 2], &[]).unwrap();
+    assert_eq!(cluster.minimum_in_force(), 2);
+}
