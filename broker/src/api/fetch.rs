@@ -11,9 +11,14 @@ use super::superseded::refuse_doubted;
 use super::{Call, Context, Failure, Services, Started, Wait};
 use crate::partition::{Fetched, Partition, PartitionError, ReadFrom, ReadRequest, Reader, Table};
 
+/// The number of reads without records after which a fetch returns their last batches.
+const EMPTIED_READS_MAX: usize = 1_000;
+
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) from: ReadFrom,
+    /// Whether the client accepts a gap in place of batches that compaction has emptied.
+    pub(crate) accepts_gaps: bool,
     pub(crate) wait_max: Duration,
     pub(crate) bytes_min: usize,
     pub(crate) bytes_max: usize,
@@ -102,7 +107,14 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
             bytes_max: item.bytes_max.min(left),
             at_least_one,
         };
-        let outcome = table.ask(item.partition, |partition| reading(partition, &wanted));
+        let outcome = table.ask(item.partition, |partition| {
+            Ok(match reading(partition, &wanted)? {
+                Some(first) if request.accepts_gaps => {
+                    skip_emptied(partition, wanted, reading, first)
+                }
+                first => first,
+            })
+        });
         let outcome = outcome.transpose()?.map_err(Failure::from).and_then(|fetched| {
             // Committed records are valid whoever leads now, but later ones may be on another broker.
             if item.offset >= fetched.high_watermark {
@@ -117,6 +129,26 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
         attempt.items.push((item.partition, outcome));
     }
     Some(attempt)
+}
+
+/// Reads on while `fetched` has no records, or returns `None` if `reading` does. A read ends with its segment, and compaction
+/// may empty many segments. librdkafka takes each response without records for a record that is too large, and reports an error
+/// from the eleventh on.
+fn skip_emptied(
+    partition: &Partition,
+    wanted: ReadRequest,
+    reading: Reading,
+    mut fetched: Fetched,
+) -> Option<Fetched> {
+    for _ in 0..EMPTIED_READS_MAX {
+        let next = fetched.next_if_emptied().filter(|next| *next < fetched.high_watermark);
+        let Some(offset) = next else { break };
+        let wanted = ReadRequest { offset, last_epoch: LeaderEpoch::UNCHECKED, ..wanted };
+        // The client gets the error when it fetches from that offset.
+        let Ok(further) = reading(partition, &wanted) else { break };
+        fetched = further?;
+    }
+    Some(fetched)
 }
 
 /// Reads all partitions, in the read pool if that has to wait for the disk.

@@ -1,6 +1,8 @@
 //! Fetching as clients do it: from any offset, in every version, beside other requests on one connection.
 
 use thalweg_broker::base::Millis;
+use thalweg_client::Record;
+use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::FetchRequest;
 use thalweg_protocol::kafka::find_coordinator::FindCoordinatorRequest;
@@ -52,6 +54,28 @@ async fn client_skips_records_before_its_offset() {
     (request.max_bytes, request.topics[0].partitions[0].partition_max_bytes) = (1, 1);
     let response = client.call(11, &request).await;
     assert_eq!(fetched_values(&response.responses[0].partitions[0]), ["a", "b", "c"]);
+}
+
+/// librdkafka gives up after ten responses that have batches but no records.
+#[tokio::test]
+async fn segments_that_compaction_emptied_are_skipped() {
+    let fixture = Fixture::start();
+    let native = fixture.client();
+    create(&native, "events", 1, &[("cleanup.policy", "compact"), ("segment.bytes", "1024")]).await;
+    let (producer, admin) = (native.producer().build().await.unwrap(), native.admin());
+    // Each record fills a segment. The last one stays in the active segment, which is not compacted.
+    let values: Vec<_> = (0..15).map(|number| format!("{number:0800}")).collect();
+    for value in &values {
+        let record = Record::to("events").key("same").value(value);
+        producer.send(record).await.unwrap().await.unwrap();
+    }
+    admin.compact("events", 0).await.unwrap();
+    until_async("the run has ended", async || {
+        !admin.compaction_status("events", 0).await.unwrap().waits
+    })
+    .await;
+    let fetched = KafkaClient::connect(&fixture).await.fetch(11, "events", 0).await;
+    assert_eq!(fetched_values(&fetched), values[13..14]);
 }
 
 /// librdkafka pauses after null, and other clients fail.

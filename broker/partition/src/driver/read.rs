@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use thalweg_base::metrics::TopicMetrics;
+use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{DirState, Read, ReadError, SegmentPin};
@@ -273,6 +274,14 @@ impl Fetched {
     /// The size of the records.
     pub fn bytes(&self) -> usize {
         self.read.as_ref().map_or(0, |read| read.bytes().len())
+    }
+
+    /// The offset at which to read on, if compaction has removed all records of these batches.
+    pub fn next_if_emptied(&self) -> Option<Offset> {
+        let read = self.read.as_ref().filter(|read| !read.bytes().is_empty())?;
+        let mut batches = BatchReader::new(read.bytes().clone());
+        let is_emptied = batches.all(|batch| batch.is_ok_and(|it| it.header.record_count == 0));
+        is_emptied.then(|| read.next())
     }
 
     /// Keeps the records' segment on disk until they are sent.

@@ -69,6 +69,7 @@ fn translate_begun(
     let from = read_from(message.replica_id.min(message.replica_state.replica_id));
     let request = Request {
         from,
+        accepts_gaps: true,
         wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
         bytes_min: size(message.min_bytes),
         bytes_max: size(message.max_bytes),

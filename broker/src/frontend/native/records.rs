@@ -86,6 +86,7 @@ impl Translate for native::FetchRequest {
         }
         let call = fetch::Request {
             from: ReadFrom::Leader,
+            accepts_gaps: false,
             wait_max: Duration::from_millis(u64::from(self.wait_ms_max)),
             bytes_min: size(self.bytes_min),
             bytes_max: size(self.bytes_max),
