@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs Kafka's own command-line tools against a broker that this script starts, and compares what they print.
+# Runs Kafka's own command-line tools against brokers that this script starts, and compares what they print.
 #
 #   scripts/kafka-tools.sh                     fails (exit 1) if there is no Java or Maven, or nothing can be fetched
 #   NO_BUILD=1 scripts/kafka-tools.sh          takes the broker from the last build; THALWEG=path/to/thalweg names another one
@@ -8,6 +8,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/dump-tool/kafka.sh
+source scripts/bench-peers/kafka-broker.sh
+source scripts/bench-peers/thalweg-broker.sh
 
 fetch_kafka || { echo "kafka tools: did not run: $missing"; exit 1; }
 thalweg=${THALWEG:-target/debug/thalweg}
@@ -15,22 +17,21 @@ thalweg=${THALWEG:-target/debug/thalweg}
 
 mkdir -p target/kafka-tools
 work=$(mktemp -d "$PWD/target/kafka-tools/run-XXXXXX")
-broker='' member=''
-end() {
-    local process
-    for process in $member $broker; do kill "$process" 2>/dev/null && wait "$process" || true; done
-    rm -rf "$work"
+tool=''
+# start_tool <class> <arguments>: runs a tool that does not end by itself. Its output goes to tool.txt.
+start_tool() {
+    "${kafka_java[@]}" -cp "$kafka_jars/*" "$@" >"$work/tool.txt" 2>&1 &
+    tool=$!
 }
-trap end EXIT
+stop_tool() {
+    [ -z "$tool" ] || { kill "$tool" 2>/dev/null && wait "$tool"; } || true
+    tool=''
+}
+trap 'stop_tool; stop_thalweg; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
-"$thalweg" serve --data-dir "$work/data" --listen 127.0.0.1:0 --http off >"$work/broker.txt" 2>&1 &
-broker=$!
-until address=$(grep -som1 'listens on [^ ]*' "$work/broker.txt"); do
-    kill -0 "$broker" 2>/dev/null || { echo "the broker ended:"; cat "$work/broker.txt"; exit 1; }
-    sleep 0.05
-done
-address=${address#listens on }
+start_thalweg 1
+address=$thalweg_address
 
 topics() { kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$address" "$@"; }
 configs() { kafka kafka.admin.ConfigCommand --bootstrap-server "$address" "$@"; }
@@ -55,6 +56,13 @@ expect() {
         echo "  exit code $code, expected $expected and \"$pattern\" in:"
         sed 's/^/    /' "$work/output.txt"
     fi
+}
+
+# await <pattern in what it prints> <command>: repeats the command for up to a minute.
+await() {
+    local deadline=$((SECONDS + 60))
+    until grep -Eq -- "$1" <<<"$("${@:2}" 2>&1)" || [ "$SECONDS" -ge "$deadline" ]; do sleep 0.2; done
+    expect 0 "$@"
 }
 
 echo "Kafka's tools of version $kafka_version"
@@ -96,20 +104,14 @@ expect 0 'console +0 +1' groups --reset-offsets --group readers --topic console 
 expect 0 'console +0 +1 +3 +2 ' "${describe[@]}"
 expect 0 '^second' consume console 2 --group readers
 
-"${kafka_java[@]}" -cp "$kafka_jars/*" org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server "$address" \
-    --topic console --group readers >"$work/member.txt" 2>&1 &
-member=$!
-until "${describe[@]}" | grep -q '^group readers   stable'; do
-    kill -0 "$member" 2>/dev/null || { echo "the console consumer ended:"; cat "$work/member.txt"; exit 1; }
-    sleep 0.2
-done
+start_tool org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server "$address" --topic console --group readers
+await '^group readers   stable' "${describe[@]}"
 expect 0 'readers +console-consumer-.* 1 *$' groups --describe --group readers --members
 expect 0 'readers .* range +Stable +1' groups --describe --group readers --state
 # This tool reports most errors with exit code 0.
 expect 0 'is inactive, but the current state is Stable' groups --reset-offsets --group readers --topic console --to-earliest --execute
 expect 0 'group is not empty' groups --delete --group readers
-kill "$member"
-wait "$member" || true
+stop_tool
 expect 0 'console +0 +Successful' groups --delete-offsets --group readers --topic console
 expect 0 'total of 3 messages' consume console 3 --group readers --from-beginning
 expect 0 'was successful' groups --delete --group readers
@@ -117,6 +119,21 @@ expect 0 'no group "readers"' groups --describe --group readers
 
 expect 0 '' topics --delete --topic placed
 expect 1 "does not exist" topics --describe --topic placed
+expect 0 '' kafka org.apache.kafka.tools.ClientMetricsCommand --bootstrap-server "$address" --list
+
+# Tools that ask followers, or about a broker that is down.
+stop_thalweg
+start_thalweg 3
+address=${thalweg_address%%,*}
+expect 0 'Created topic copies' topics --create --topic copies --replica-assignment 1:2:3
+expect 0 '' produce copies first second third
+expect 0 '^[0-9]+\s+0\s+-?[0-9]+\s+2\s' kafka org.apache.kafka.tools.TransactionsCommand --bootstrap-server "$address" \
+    describe-producers --topic copies --partition 0 --broker-id 2
+start_tool org.apache.kafka.tools.ReplicaVerificationTool --broker-list "$address" --topics-include copies --report-interval-ms 500
+await 'max lag is 0 for partition copies-0 at offset 3' cat "$work/tool.txt"
+stop_tool
+kill "${thalweg_pids[2]}"
+await '^3 .* fenced' kafka org.apache.kafka.tools.ClusterTool list-endpoints --bootstrap-server "$address" --include-fenced-brokers
 
 if [ "$failed" = 0 ]; then
     echo "kafka tools: $ran calls passed"
