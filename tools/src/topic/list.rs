@@ -25,6 +25,14 @@ pub(super) struct Shown {
     replication_factor: i64,
 }
 
+/// A topic in the JSON of `list`.
+#[derive(Serialize)]
+struct Listed {
+    #[serde(flatten)]
+    topic: Shown,
+    internal: bool,
+}
+
 /// The JSON fields for a topic's name and id: those that all commands share, and those that were released first.
 #[derive(Serialize)]
 pub(super) struct TopicNames {
@@ -52,8 +60,14 @@ impl ListArgs {
         let topics = self.connect.client()?.admin().list_topics().await?;
         if console.is_json() {
             let count = |count| i64::try_from(count).unwrap_or(i64::MAX);
-            let shown = topics.into_iter().map(|it| {
-                Shown::new(it.name, it.id, count(it.partitions), count(it.replication_factor))
+            let shown = topics.into_iter().map(|it| Listed {
+                topic: Shown::new(
+                    it.name,
+                    it.id,
+                    count(it.partitions),
+                    count(it.replication_factor),
+                ),
+                internal: it.internal,
             });
             return console.json(&shown.collect::<Vec<_>>());
         }
@@ -61,10 +75,15 @@ impl ListArgs {
             console.note("there are no topics yet; `thalweg topic create NAME` creates one");
             return Ok(());
         }
-        let mut table = Table::new(&["topic", "#partitions", "#replicas", "?id"]);
+        let has_internal = topics.iter().any(|it| it.internal);
+        let heads = ["topic", "#partitions", "#replicas", "?id"].into_iter();
+        let heads: Vec<&str> = heads.chain(has_internal.then_some("~note")).collect();
+        let mut table = Table::new(&heads);
         for it in topics {
             let (partitions, replicas) = (it.partitions, it.replication_factor);
-            table.row([it.name, partitions.to_string(), replicas.to_string(), it.id.to_string()]);
+            let cells = [it.name, partitions.to_string(), replicas.to_string(), it.id.to_string()];
+            let note = if it.internal { "internal" } else { "" };
+            table.row(cells.into_iter().chain(has_internal.then(|| note.to_owned())));
         }
         Ok(console.table(&table)?)
     }

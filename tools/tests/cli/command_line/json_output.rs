@@ -148,7 +148,7 @@ fn page_names_every_printed_field() {
     let create = ["topic", "create", "events", "-c", "cleanup.policy=compact,delete"];
     check(&broker, "topic create", &create);
     let listed = broker.run(&["topic", "list", "--output", "json"]).good();
-    compare("topic list", &listed.json_lines(), &without("topic create", &["created"]));
+    compare("topic list", &listed.json_lines(), &documented("topic list"));
 
     let record = br#"{"key_base64":"/w==","value":"","value_base64":"/w==","headers_base64":[["h","/w=="]]}"#;
     broker.run_with(&["produce", "events", "--format", "json"], record).good();

@@ -145,3 +145,19 @@ fn a_compacted_topic_keeps_the_last_record_of_each_key() {
     broker.run(&["topic", "compact", "plain"]).failed(1, &["cleanup.policy"]);
     broker.run(&["topic", "compact", "nope"]).failed(1, &["nope"]);
 }
+
+#[test]
+fn list_marks_internal_topics() {
+    let (_folder, broker) = broker();
+    broker.run(&["topic", "create", "events"]).good();
+    broker.run(&["consume", "events", "--group", "readers"]).good();
+    let listed = broker.run(&["topic", "list", "--output", "json"]).good().json();
+    assert!(
+        listed[0]["topic"] == "__consumer_offsets" && listed[0]["internal"] == true,
+        "{listed}"
+    );
+    assert_eq!(listed[1]["internal"], false);
+    let table = broker.run(&["topic", "list"]).good().stdout;
+    let marks: Vec<bool> = table.lines().skip(1).map(|row| row.contains("internal")).collect();
+    assert_eq!(marks, [true, false], "{table}");
+}
