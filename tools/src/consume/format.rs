@@ -28,7 +28,7 @@ pub(super) enum Format {
     Value,
     /// One JSON object per line.
     Json,
-    /// A user-defined text with fields. A line break is added if it does not end with one.
+    /// A user-defined text with fields. A line break is added unless it ends with one, with a NUL or with `\c`.
     Pattern(Vec<Piece>),
 }
 
@@ -56,7 +56,8 @@ pub(super) enum Piece {
 }
 
 const EXPECTED: &str = "expected: value; json; or a pattern of %t topic, %p partition, %o offset, \
-     %d date and time, %T the same in ms, %k key, %v value, %h headers, %% a percent sign, \\n a line break, \\t a tab";
+     %d date and time, %T the same in ms, %k key, %v value, %h headers, %% a percent sign, \\n a line break, \\t a tab, \
+     \\0 a NUL, and at the end \\c for no line break";
 
 impl FromStr for Format {
     type Err = String;
@@ -75,8 +76,13 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
     let mut pieces = Vec::new();
     let mut text = String::new();
     let mut chars = pattern.chars();
+    let mut is_ended = false;
     while let Some(char) = chars.next() {
         let piece = match char {
+            '\\' if chars.as_str() == "c" => {
+                is_ended = true;
+                break;
+            }
             '\\' => {
                 text.push(escaped(chars.next())?);
                 continue;
@@ -94,7 +100,7 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
             None => text.push(char),
         }
     }
-    if !text.ends_with('\n') {
+    if !is_ended && !text.ends_with(['\n', '\0']) {
         text.push('\n');
     }
     pieces.push(Piece::Text(text));

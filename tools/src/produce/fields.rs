@@ -83,7 +83,9 @@ impl FieldPath {
         let has = match (fields(found), items(found)) {
             (Some(fields), _) if fields.is_empty() => "has no field at all".to_owned(),
             (Some(fields), _) => format!("has {}", listed(fields.keys())),
-            (None, Some(items)) if depth == 0 => format!("is a list of {}{LIST_HINT}", items.len()),
+            (None, Some(items)) if depth == 0 => {
+                format!("is a JSON array of {}{LIST_HINT}", items.len())
+            }
             (None, Some(items)) => format!("is a list of {}", items.len()),
             (None, None) => format!("is {found}"),
         };
@@ -163,7 +165,10 @@ mod tests {
         assert_eq!(error("a.x"), r#"there is no field "a.x": "a" has b, c"#);
         assert_eq!(error("a.b.x"), r#"there is no field "a.b.x": "a.b" is "x""#);
         let list = key("x", r#"[{"x":1},{"x":2}]"#).unwrap_err();
-        assert!(list.contains("it is a list of 2; ") && list.contains("jq -c '.[]'"), "{list}");
+        assert!(
+            list.contains("it is a JSON array of 2; ") && list.contains("jq -c '.[]'"),
+            "{list}"
+        );
         assert!(error("a").contains("choose one of its fields: b, c"));
         assert!("a..b".parse::<FieldPath>().is_err());
     }

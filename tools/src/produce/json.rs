@@ -45,7 +45,7 @@ enum Encoding {
 }
 
 pub(super) const LIST_HINT: &str =
-    "; expected one value on each line: convert a list with `jq -c '.[]' FILE`";
+    "; expected one value on each line (JSON Lines): convert the array with `jq -c '.[]' FILE`";
 
 /// Parses a line.
 pub(super) fn record(line: &[u8]) -> Result<Draft<'_>, String> {
@@ -56,10 +56,11 @@ pub(super) fn record(line: &[u8]) -> Result<Draft<'_>, String> {
     };
     // The parser would take a list for the fields in their order.
     if line.trim_ascii_start().starts_with(b"[") {
-        return Err(explain(format!("it is a list{LIST_HINT}")));
+        return Err(explain(format!("it is a JSON array{LIST_HINT}")));
     }
-    let printed: Printed<'_> =
-        serde_json::from_slice(line).map_err(|error| explain(problem(line, &error)))?;
+    let printed: Printed<'_> = serde_json::from_slice(line).map_err(|error| {
+        explain(unfinished(line, &error).unwrap_or_else(|| problem(line, &error)))
+    })?;
     let timestamp = printed.timestamp.map(|it| moment(it.get(), printed.offset.is_some()));
     let timestamp = timestamp.transpose()?.flatten();
     let is_base64 = printed.encoding == Some(Encoding::Base64);
@@ -92,20 +93,29 @@ pub(super) fn record(line: &[u8]) -> Result<Draft<'_>, String> {
     })
 }
 
-/// Explains why a line is not valid JSON, with advice for files that contain one large value or another encoding.
-pub(super) fn problem(line: &[u8], error: &serde_json::Error) -> String {
-    if text::is_odd(line) {
-        return format!("it is {}", text::problem(line));
+/// Explains a line that is only the beginning of a JSON value, as in a file that is formatted for people.
+pub(super) fn unfinished(line: &[u8], error: &serde_json::Error) -> Option<String> {
+    match line.trim_ascii() {
+        _ if !error.is_eof() || text::is_odd(line) => None,
+        [b'[', ..] => Some(format!("the line begins a JSON array of several lines{LIST_HINT}")),
+        [b'{', ..] => Some(
+            "the line begins a JSON object and does not end it; expected one value on each line (JSON Lines): \
+             convert the file with `jq -c . FILE`"
+                .to_owned(),
+        ),
+        _ => None,
     }
-    let hint = match line.trim_ascii() {
-        [b'[', ..] => LIST_HINT,
-        [.., b','] => "; expected one value on each line, without a comma behind it",
-        _ if error.is_eof() => {
-            "; expected one value on each line: convert the file with `jq -c . FILE`"
+}
+
+/// Explains why a line is not valid JSON.
+pub(super) fn problem(line: &[u8], error: &serde_json::Error) -> String {
+    match line.trim_ascii() {
+        _ if text::is_odd(line) => format!("it is {}", text::problem(line)),
+        [.., b','] => {
+            format!("{error}; expected one value on each line, without a comma behind it")
         }
-        _ => "",
-    };
-    format!("{error}{hint}")
+        _ => error.to_string(),
+    }
 }
 
 /// The record's timestamp; `None` for null and -1. A record with an offset was printed by `consume`, so its number is
@@ -197,7 +207,10 @@ mod tests {
     fn what_is_no_record_is_told() {
         for (line, expected) in [
             ("text", "no record as"),
-            (r#"["t",0,1,2,"k","v",[],null,null,null,null]"#, "it is a list; expected one value"),
+            (
+                r#"["t",0,1,2,"k","v",[],null,null,null,null]"#,
+                "it is a JSON array; expected one value",
+            ),
             (r#"{"key":"a"}"#, "missing field `value`"),
             (r#"{"vale":"a","value":"b"}"#, "unknown field `vale`"),
             (r#"{"value":"a","key_base64":"?"}"#, "its key is no base64"),

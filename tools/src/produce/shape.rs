@@ -77,10 +77,10 @@ impl Shape {
         };
         if has_fields {
             let json = serde_json::from_slice::<&RawValue>(line).map_err(|error| {
-                format!(
-                    "the line is not JSON, so it has no fields: {}",
-                    json::problem(line, &error)
-                )
+                json::unfinished(line, &error).unwrap_or_else(|| {
+                    let problem = json::problem(line, &error);
+                    format!("the line is not JSON, so it has no fields: {problem}")
+                })
             })?;
             if let Some(field) = &self.timestamp_field {
                 draft.timestamp = Some(field.timestamp(json)?);

@@ -344,3 +344,38 @@ fn closed_pipe_is_no_error() {
     std::io::Read::read_to_string(&mut reading.stderr.take().unwrap(), &mut errors).unwrap();
     assert!(wait(&mut reading).success() && errors.is_empty(), "{errors}");
 }
+
+#[test]
+fn pattern_may_end_its_records_itself() {
+    let (_folder, broker) = broker();
+    create(&broker, "1");
+    produce(&broker, &[], b"a\nb\n").good();
+    for (pattern, expected) in [
+        (r"%v\0", "a\0b\0"),
+        (r"%o\0%v", "0\0a\n1\0b\n"),
+        (r"%v,\c", "a,b,"),
+        (r"%v\\c", "a\\c\nb\\c\n"),
+    ] {
+        assert_eq!(consume(&broker, &["--format", pattern]).good().stdout, expected, "{pattern}");
+    }
+}
+
+#[test]
+fn one_json_value_in_a_file_is_named_as_the_cause() {
+    let (_folder, broker) = broker();
+    create(&broker, "1");
+    for (input, cause) in [
+        ("[{\"a\":1},{\"a\":2}]", "JSON array"),
+        ("[\r\n  {\r\n    \"a\": 1\r\n  }\r\n]\r\n", "JSON array"),
+        ("\u{FEFF} [{\"a\":1},\n{\"a\":2}]\n", "JSON array"),
+        ("{\n  \"a\": 1\n}\n", "JSON object"),
+    ] {
+        for options in [["--key-field", "a"], ["--timestamp-field", "a"], ["--format", "json"]] {
+            let ran = produce(&broker, &options, input.as_bytes());
+            let ran = ran.failed(1, &["line 1", cause, "jq -c"]);
+            assert!(!ran.stderr.contains("not JSON"), "{ran:?}");
+        }
+    }
+    let log = produce(&broker, &["--key-field", "a"], b"[INFO] started").failed(1, &["not JSON"]);
+    assert!(!log.stderr.contains("array"), "{log:?}");
+}
