@@ -8,12 +8,15 @@ use thalweg_protocol::{BrokerId, ClusterId};
 
 use super::groups::GroupsConfig;
 use super::listener::{Address, Listener, Voter};
-use super::setting::{Allowed, Raw, Value, settings};
+use super::setting::{Allowed, Key, Raw, Section, Value, settings};
 use super::topic_entries::TopicOverrides;
 use crate::{ByteSize, Millis};
 
 /// The number of the broker that forms a cluster, if none is configured.
 const FIRST_BROKER: BrokerId = BrokerId::new(1);
+
+/// The section with the topics' settings.
+pub(super) const TOPIC_DEFAULTS: &str = "topic_defaults";
 
 settings! {
     /// All settings of one broker.
@@ -103,7 +106,7 @@ settings! {
         metrics: MetricsConfig,
         /// Topic settings that apply to topics without their own.
         topic_defaults: TopicOverrides,
-        /// Warnings about valid values that are probably mistakes, with their sources. Logged at the start.
+        /// Warnings about ignored settings, and about values that are probably mistakes. Logged at the start.
         warnings: Vec<String>,
         /// The name of the release that the broker reports to the cluster, if the program knows more than the version of
         /// this library, such as its commit.
@@ -140,6 +143,7 @@ settings! {
         bytes_in_flight_max: ByteSize = ByteSize::mib(32),
             Allowed::Size(ByteSize::kib(64), ByteSize::gib(16));
         /// Elements of all lists in one request: topics, partitions, names, settings. A request with more is refused.
+        /// Requests of Kafka's protocol with settings of topics may have five times as many.
         request_elements_max: u32 = 200_000, Allowed::Count(1_000, 4_194_304);
         /// Memory for large requests while they arrive, on all connections together, and as much again for requests
         /// that wait for their answer. Without free memory, connections wait.
@@ -229,6 +233,22 @@ settings! {
         /// Partitions of groups with series for their lag.
         group_partition_series_max: u32 = 2_000, Allowed::Count(0, 1_000_000);
     }
+}
+
+/// All settings except those of topics, in the order of the sample file.
+pub(super) fn keys() -> Vec<Key> {
+    let mut keys = BrokerConfig::keys();
+    keys.extend(Limits::keys());
+    keys.extend(StorageConfig::keys());
+    keys.extend(GroupsConfig::keys());
+    keys.extend(LogConfig::keys());
+    keys.extend(MetricsConfig::keys());
+    keys
+}
+
+/// Whether a name is that of a setting, or in the section for topics.
+pub(super) fn is_setting(name: &str) -> bool {
+    name.starts_with(TOPIC_DEFAULTS) || keys().iter().any(|key| key.path() == name)
 }
 
 /// The format of log lines.

@@ -35,7 +35,7 @@ pub enum ConfigError {
     /// The configuration file cannot be read.
     #[error("cannot read the configuration file {}: {error}", path.display())]
     Read { path: PathBuf, error: io::Error },
-    /// The configuration file is not valid TOML.
+    /// The configuration file has a mistake in its syntax.
     #[error("{origin}: {message}")]
     Syntax {
         origin: Origin,
@@ -51,6 +51,9 @@ pub enum ConfigError {
         /// The most similar known name.
         nearest: Option<String>,
     },
+    /// A setting of Kafka that cannot be applied.
+    #[error("{origin}: {message}")]
+    Kafka { origin: Origin, message: String },
     /// The value has the wrong type or is out of range.
     #[error("{origin}: {key} cannot be {found}; allowed is {allowed}")]
     Value {

@@ -1,19 +1,11 @@
-//! Reads the configuration file into a flat list of settings with their lines.
+//! Parses a configuration file in TOML into a flat list of settings with their lines.
 
-use std::fs;
 use std::path::Path;
 
 use toml::de::{DeTable, DeValue};
 
 use super::error::{ConfigError, Origin};
 use super::setting::{Raw, SourceSetting};
-
-/// Reads `path` and returns its settings, in the order of their lines.
-pub(super) fn read(path: &Path) -> Result<Vec<SourceSetting>, ConfigError> {
-    let text = fs::read_to_string(path)
-        .map_err(|error| ConfigError::Read { path: path.to_owned(), error })?;
-    parse(path, &text)
-}
 
 /// Parses `text` and returns its settings, in the order of their lines. `path` is only used in messages.
 pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<SourceSetting>, ConfigError> {
@@ -26,7 +18,7 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<Vec<SourceSetting>, Confi
     let mut settings = Vec::new();
     flatten(&lines, "", document.get_ref(), &mut settings);
     settings.sort_by_key(|(_, line, _)| *line);
-    let written = |(key, line, raw)| SourceSetting { key, raw, origin: at(line) };
+    let written = |(key, line, raw)| SourceSetting { key, raw, origin: at(line), alias: None };
     Ok(settings.into_iter().map(written).collect())
 }
 

@@ -119,6 +119,17 @@ impl Listener {
         Self { address, advertised: None, protocol: Protocol::Auto }
     }
 
+    /// The address for clients, once the listener is bound to `port`. If the system has chosen the port, an advertised
+    /// port 0 stands for it, too.
+    pub fn advertised_at(&self, port: u16) -> Address {
+        match &self.advertised {
+            Some(advertised) if advertised.port != 0 || self.address.port != 0 => {
+                advertised.clone()
+            }
+            advertised => Address::new(&advertised.as_ref().unwrap_or(&self.address).host, port),
+        }
+    }
+
     /// Reads a table of the file, or `[PROTOCOL://]HOST:PORT[?advertised=HOST:PORT]`.
     fn read_one(raw: &Raw) -> Option<Self> {
         match raw {

@@ -1,15 +1,17 @@
-//! Combines defaults, file, environment and command line to one configuration. Later sources take precedence.
+//! Combines defaults, Kafka's settings, file, environment and command line to one configuration. Later sources take
+//! precedence.
 //!
 //! Owns the order of the sources, the names that each one uses, and the list of all errors.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use super::broker::{BrokerConfig, Limits, LogConfig, MetricsConfig, StorageConfig};
+use super::broker::{BrokerConfig, LogConfig, TOPIC_DEFAULTS, is_setting, keys};
 use super::error::{ConfigError, ConfigErrors, Origin};
-use super::groups::GroupsConfig;
+use super::kafka::{self, KafkaSettings, Machine};
 use super::likely_seconds::LikelySeconds;
 use super::nearest::nearest;
-use super::setting::{Key, Raw, Refused, Section, SourceSetting};
+use super::setting::{Collected, Key, Raw, Refused, Section, SourceSetting};
 use super::topic::TOPIC_KEYS;
 use super::{file, validate};
 
@@ -20,9 +22,6 @@ const PREFIX: &str = "THALWEG_";
 const VARIABLES_OF_TOOLS: &[&str] =
     &["THALWEG_BROKER", "THALWEG_CONFIG", "THALWEG_CONTEXT", "THALWEG_OUTPUT"];
 
-/// The section with the topics' settings.
-const TOPIC_DEFAULTS: &str = "topic_defaults";
-
 /// The sources of a broker's settings. Nothing is read before [`BrokerConfig::load`].
 #[derive(Clone, Debug, Default)]
 pub struct Sources {
@@ -32,6 +31,9 @@ pub struct Sources {
     /// The content of the file, if the caller has already read it.
     text: Option<String>,
     environment: Vec<(String, String)>,
+    /// Whether Kafka's variables in the environment count.
+    has_kafka_variables: bool,
+    machine: Machine,
     flags: Vec<Flag>,
 }
 
@@ -67,14 +69,14 @@ impl Sources {
         self
     }
 
-    /// Adds a TOML file.
+    /// Adds a file: TOML, or Kafka's `server.properties`.
     #[must_use]
     pub fn file(mut self, path: impl Into<PathBuf>) -> Self {
         self.file = Some(path.into());
         self
     }
 
-    /// Adds the text of a TOML file. `path` is only used in messages.
+    /// Adds the text of a file that the caller has read from `path`.
     #[must_use]
     pub fn text(mut self, path: impl Into<PathBuf>, text: impl Into<String>) -> Self {
         (self.file, self.text) = (Some(path.into()), Some(text.into()));
@@ -85,6 +87,20 @@ impl Sources {
     #[must_use]
     pub fn environment(mut self, variables: impl IntoIterator<Item = (String, String)>) -> Self {
         self.environment.extend(variables);
+        self
+    }
+
+    /// Lets the variables of Kafka's container images count, too.
+    #[must_use]
+    pub const fn with_kafka_variables(mut self, is_wanted: bool) -> Self {
+        self.has_kafka_variables = is_wanted;
+        self
+    }
+
+    /// Describes the machine, for Kafka's listeners without a host.
+    #[must_use]
+    pub fn machine(mut self, machine: Machine) -> Self {
+        self.machine = machine;
         self
     }
 
@@ -110,7 +126,7 @@ impl Sources {
     /// The log settings, as far as they are valid, even if the sources contain errors.
     pub fn log(&self) -> LogConfig {
         let mut config = BrokerConfig::default();
-        for setting in self.collect_settings(&mut Vec::new()) {
+        for setting in self.collect().settings {
             if setting.key.starts_with("log.") {
                 // `BrokerConfig::load` reports invalid values.
                 drop(config.put(&setting.key, &setting.raw));
@@ -119,27 +135,52 @@ impl Sources {
         config.log
     }
 
-    /// All settings of the sources, in the order in which they are applied.
-    fn collect_settings(&self, errors: &mut Vec<ConfigError>) -> Vec<SourceSetting> {
-        let mut all: Vec<SourceSetting> = self.defaults.iter().flat_map(option).collect();
-        if let Some(path) = &self.file {
-            let settings = match &self.text {
-                Some(text) => file::parse(path, text),
-                None => file::read(path),
-            };
-            match settings {
-                Ok(settings) => all.extend(settings),
-                Err(error) => errors.push(error),
-            }
-        }
-        all.extend(self.environment.iter().filter_map(|(name, value)| variable(name, value)));
+    /// Reads all sources.
+    fn collect(&self) -> Collected {
+        let settings = self.defaults.iter().flat_map(option).collect();
+        let mut collected = Collected { settings, ..Collected::default() };
+        let mut kafkas = KafkaSettings::default();
+        let mut own = self.read_file(&mut kafkas).unwrap_or_else(|error| {
+            collected.errors.push(error);
+            Vec::new()
+        });
+        own.extend(self.environment.iter().filter_map(|(name, value)| variable(name, value)));
         for flag in &self.flags {
             match option(flag) {
-                Ok(setting) => all.push(setting),
-                Err(error) => errors.push(error),
+                Ok(setting) => own.push(setting),
+                Err(error) => collected.errors.push(error),
             }
         }
-        all
+        if self.has_kafka_variables {
+            let mut variables = self.environment.clone();
+            variables.retain(|(name, value)| !is_from_kubernetes(name, value));
+            kafka::read_variables(&variables, &mut kafkas);
+        } else {
+            collected.warnings.extend(kafka::unused_variables(&self.environment));
+        }
+        kafka::translate(kafkas, &own, &self.machine, &mut collected);
+        collected.settings.append(&mut own);
+        collected
+    }
+
+    /// Returns the settings of the file that have Thalweg's names, and adds the others to `kafkas`.
+    fn read_file(&self, kafkas: &mut KafkaSettings) -> Result<Vec<SourceSetting>, ConfigError> {
+        let Some(path) = &self.file else { return Ok(Vec::new()) };
+        let text = self.text.clone().map_or_else(|| fs::read_to_string(path), Ok);
+        let text = text.map_err(|error| ConfigError::Read { path: path.clone(), error })?;
+        if !kafka::is_properties(path, &text) {
+            return file::parse(path, &text);
+        }
+        let mut own = Vec::new();
+        for property in kafka::parse_properties(path, &text)? {
+            // Both have `listeners`.
+            if property.name != "listeners" && is_setting(&property.name) {
+                own.push(property.sets(&property.name, Raw::Loose(property.value.clone())));
+            } else {
+                kafkas.insert(property);
+            }
+        }
+        Ok(own)
     }
 }
 
@@ -158,10 +199,10 @@ fn variable(name: &str, value: &str) -> Option<SourceSetting> {
     // So both `__` and `_` mean a dot in topic settings.
     let key = if key.starts_with(TOPIC_DEFAULTS) { key.replace("..", ".") } else { key };
     let origin = Origin::Environment(name.to_owned());
-    Some(SourceSetting { key, raw: Raw::Loose(value.to_owned()), origin })
+    Some(SourceSetting { key, raw: Raw::Loose(value.to_owned()), origin, alias: None })
 }
 
-/// Detects variables of Kubernetes. If a service is named `thalweg` or `thalweg-…`, every pod gets its addresses:
+/// Detects variables of Kubernetes. If a service is named `thalweg`, `kafka` or `thalweg-…`, every pod gets its addresses:
 /// `THALWEG_SERVICE_HOST`, `THALWEG_PORT=tcp://10.0.0.7:9092`, `THALWEG_PORT_9092_TCP_ADDR` and others.
 fn is_from_kubernetes(rest: &str, value: &str) -> bool {
     let is_url = ["tcp://", "udp://", "sctp://"].iter().any(|scheme| value.starts_with(scheme));
@@ -181,34 +222,30 @@ fn option(flag: &Flag) -> Result<SourceSetting, ConfigError> {
         Flag::Named { name, key, value } => (key.as_str(), value.as_str(), name.clone()),
     };
     let raw = Raw::Loose(value.to_owned());
-    Ok(SourceSetting { key: key.to_owned(), raw, origin: Origin::Flag(text) })
+    Ok(SourceSetting { key: key.to_owned(), raw, origin: Origin::Flag(text), alias: None })
 }
 
 impl BrokerConfig {
-    /// Applies defaults, file, environment and command line, in this order. Returns all errors.
+    /// Applies defaults, Kafka's settings, file, environment and command line, in this order. Returns all errors.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
-        let mut errors = Vec::new();
-        let settings = sources.collect_settings(&mut errors);
-        Self::build(&settings, errors)
+        Self::build(sources.collect())
     }
 
     /// Parses the text of a file. `path` is only used in messages.
     pub fn from_toml(path: &Path, text: &str) -> Result<Self, ConfigErrors> {
         let settings = file::parse(path, text).map_err(|error| ConfigErrors(vec![error]))?;
-        Self::build(&settings, Vec::new())
+        Self::build(Collected { settings, ..Collected::default() })
     }
 
-    fn build(
-        settings: &[SourceSetting],
-        mut errors: Vec<ConfigError>,
-    ) -> Result<Self, ConfigErrors> {
-        let mut config = Self::default();
-        for setting in settings {
+    fn build(collected: Collected) -> Result<Self, ConfigErrors> {
+        let Collected { settings, warnings, mut errors } = collected;
+        let mut config = Self { warnings, ..Self::default() };
+        for setting in &settings {
             if let Err(refused) = config.put(&setting.key, &setting.raw) {
                 errors.push(explain(setting, refused));
             }
         }
-        config.warnings = warnings(settings);
+        config.warnings.extend(likely_seconds(&settings));
         if errors.is_empty() {
             errors.extend(validate::broker(&config).into_iter().map(ConfigError::Together));
         }
@@ -243,41 +280,26 @@ impl BrokerConfig {
     }
 }
 
-/// All settings except those of topics, in the order of the sample file.
-pub(super) fn keys() -> Vec<Key> {
-    let mut keys = BrokerConfig::keys();
-    keys.extend(Limits::keys());
-    keys.extend(StorageConfig::keys());
-    keys.extend(GroupsConfig::keys());
-    keys.extend(LogConfig::keys());
-    keys.extend(MetricsConfig::keys());
-    keys
-}
-
 /// Warns of times without a unit that are probably in seconds. Of several values for a setting, only the last one
 /// applies.
-fn warnings(settings: &[SourceSetting]) -> Vec<String> {
+fn likely_seconds(settings: &[SourceSetting]) -> Vec<String> {
     let applied = settings.iter().enumerate().filter(|(index, setting)| {
         settings.iter().skip(index + 1).all(|later| later.key != setting.key)
     });
-    let likely = applied.filter_map(|(_, SourceSetting { key, raw, origin })| {
+    let likely = applied.filter_map(|(_, SourceSetting { key, raw, origin, alias })| {
         let value = raw.integer().map(|number| number.to_string());
         let value = value.or_else(|| raw.text().map(str::to_owned))?;
-        let found = LikelySeconds::find(key, &value)?;
+        let found = LikelySeconds::find(alias.as_ref().unwrap_or(key), &value)?;
         Some(format!("{origin}: {found}"))
     });
     likely.collect()
 }
 
 fn explain(setting: &SourceSetting, refused: Refused) -> ConfigError {
-    let SourceSetting { key, raw, origin } = setting.clone();
+    let SourceSetting { key, raw, origin, alias } = setting.clone();
+    let key = alias.unwrap_or(key);
     match refused {
-        Refused::Unknown => {
-            let topics = TOPIC_KEYS.iter().map(|key| format!("{TOPIC_DEFAULTS}.{}", key.name));
-            let known: Vec<String> = keys().iter().map(Key::path).chain(topics).collect();
-            let nearest = nearest(&key, known.iter().map(String::as_str)).map(str::to_owned);
-            ConfigError::Unknown { key, origin, nearest }
-        }
+        Refused::Unknown => unknown(key, origin),
         Refused::Value(allowed) => {
             ConfigError::Value { key, origin, found: raw.format_value(), allowed }
         }
@@ -289,4 +311,23 @@ fn explain(setting: &SourceSetting, refused: Refused) -> ConfigError {
             ConfigError::Unknown { key: format!("{key}.{inner}"), origin, nearest }
         }
     }
+}
+
+/// The error for an unknown name, with the name that is probably meant.
+fn unknown(key: String, origin: Origin) -> ConfigError {
+    let topics = TOPIC_KEYS.iter().map(|key| format!("{TOPIC_DEFAULTS}.{}", key.name));
+    let known: Vec<String> = keys().iter().map(Key::path).chain(topics).collect();
+    let of_topics = format!("{TOPIC_DEFAULTS}.{key}");
+    let nearest = if known.contains(&of_topics) {
+        Some(of_topics)
+    } else if let Some(hint) = kafka::hint(&key) {
+        let message = format!("there is no setting {key:?}; {hint}");
+        // The value may be a password.
+        let is_option = matches!(origin, Origin::Flag(_));
+        let origin = if is_option { Origin::Flag(format!("--set {key}")) } else { origin };
+        return ConfigError::Kafka { origin, message };
+    } else {
+        nearest(&key, known.iter().map(String::as_str)).map(str::to_owned)
+    };
+    ConfigError::Unknown { key, origin, nearest }
 }

@@ -2,8 +2,7 @@
 
 use std::fmt::Write;
 
-use super::broker::BrokerConfig;
-use super::overlay;
+use super::broker::{BrokerConfig, keys};
 use super::topic::TOPIC_KEYS;
 
 const HEAD: &str = "\
@@ -35,7 +34,7 @@ impl BrokerConfig {
         let defaults = Self::default();
         let mut text = HEAD.to_owned();
         let mut section = "";
-        for key in overlay::keys() {
+        for key in keys() {
             if key.section != section {
                 section = key.section;
                 let about = SECTIONS.iter().find(|(name, _)| *name == section);

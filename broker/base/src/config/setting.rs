@@ -2,7 +2,7 @@
 //!
 //! Owns the macro [`settings`], which declares a setting as one field with its description, type, default and range.
 
-use super::error::Origin;
+use super::error::{ConfigError, Origin};
 use super::nearest::nearest;
 use crate::{ByteSize, Millis};
 
@@ -115,13 +115,18 @@ impl Allowed {
         }
     }
 
-    fn holds(&self, number: u64) -> bool {
+    /// The smallest and the largest allowed number, if the value is a number.
+    pub(super) fn range(&self) -> Option<(u64, u64)> {
         match self {
-            Self::Count(min, max) => (*min..=*max).contains(&number),
-            Self::Size(min, max) => (min.bytes()..=max.bytes()).contains(&number),
-            Self::Time(min, max) => (min.ms()..=max.ms()).contains(&number),
-            Self::OneOf(_) | Self::Form(_) => true,
+            Self::Count(min, max) => Some((*min, *max)),
+            Self::Size(min, max) => Some((min.bytes(), max.bytes())),
+            Self::Time(min, max) => Some((min.ms(), max.ms())),
+            Self::OneOf(_) | Self::Form(_) => None,
         }
+    }
+
+    fn holds(&self, number: u64) -> bool {
+        self.range().is_none_or(|(min, max)| (min..=max).contains(&number))
     }
 }
 
@@ -215,10 +220,21 @@ fn within(item: &Raw, known: &[&str]) -> Result<(), Refused> {
 /// A value with its source.
 #[derive(Clone, Debug)]
 pub(super) struct SourceSetting {
-    /// The setting's full name, as it was written.
+    /// The setting's full name.
     pub(super) key: String,
     pub(super) raw: Raw,
     pub(super) origin: Origin,
+    /// The name that was written instead of `key`, in Kafka's notation.
+    pub(super) alias: Option<String>,
+}
+
+/// The content of all sources.
+#[derive(Debug, Default)]
+pub(super) struct Collected {
+    /// In the order in which they are applied.
+    pub(super) settings: Vec<SourceSetting>,
+    pub(super) warnings: Vec<String>,
+    pub(super) errors: Vec<ConfigError>,
 }
 
 /// Declares a group of settings, each as a field with description, type, default and allowed values.

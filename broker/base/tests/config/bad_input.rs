@@ -26,11 +26,14 @@ fn unknown_name_gets_line_and_suggestion() {
     );
     file_is_refused(
         "zookeeper.connect = \"x\"",
-        &["broker.toml:1: there is no setting \"zookeeper.connect\""],
+        &[
+            "broker.toml:1: there is no setting \"zookeeper.connect\"; this setting of Kafka has no \
+           counterpart",
+        ],
     );
     file_is_refused(
-        "[topic_defaults]\nretention.hours = 5",
-        &["broker.toml:2: there is no setting \"topic_defaults.retention.hours\"; did you mean \
+        "[topic_defaults]\nretention.byte = 5",
+        &["broker.toml:2: there is no setting \"topic_defaults.retention.byte\"; did you mean \
            \"topic_defaults.retention.bytes\"?"],
     );
 }

@@ -1,0 +1,179 @@
+//! The table of Kafka's settings that have a counterpart, and the conversion of their values.
+
+use std::fmt::Write;
+
+use super::given::Property;
+use crate::config::broker::keys;
+use crate::config::error::ConfigError;
+use crate::config::setting::Raw;
+
+use Conversion::{Hours, Id, Limit, Minutes, Paths, Same, Signed};
+
+/// The way from Kafka's value to Thalweg's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Conversion {
+    Same,
+    /// A number for which Kafka allows more than Thalweg. The nearest allowed one applies.
+    Limit,
+    /// A number; any negative one means no limit.
+    Signed,
+    /// Like `Signed`, in minutes.
+    Minutes,
+    /// Like `Signed`, in hours.
+    Hours,
+    /// The id of a broker; -1 leaves the choice to the cluster.
+    Id,
+    Paths,
+}
+
+/// Kafka's name, Thalweg's name, and the conversion.
+pub(super) type Counterpart = (&'static str, &'static str, Conversion);
+
+/// Of several rows for one setting of Thalweg, the first that is set applies, as in Kafka.
+#[rustfmt::skip]
+pub(super) const COUNTERPARTS: &[Counterpart] = &[
+    ("node.id", "node_id", Id),
+    ("broker.id", "node_id", Id),
+    ("broker.rack", "rack", Same),
+    ("log.dirs", "data_dirs", Paths),
+    ("log.dir", "data_dirs", Paths),
+    ("num.partitions", "default_partitions", Same),
+    ("default.replication.factor", "default_replication_factor", Same),
+    ("auto.create.topics.enable", "auto_create_topics", Same),
+    ("broker.session.timeout.ms", "broker_session_timeout_ms", Limit),
+    ("replica.lag.time.max.ms", "replica_lag_ms_max", Limit),
+    ("socket.request.max.bytes", "limits.frame_bytes_max", Limit),
+    ("fetch.max.bytes", "limits.fetch_bytes_max", Limit),
+    ("max.connections", "limits.connections_max", Limit),
+    ("max.connections.per.ip", "limits.connections_per_address_max", Limit),
+    ("connections.max.idle.ms", "limits.connection_idle_ms_max", Signed),
+    ("log.retention.check.interval.ms", "storage.retention_check_interval_ms", Limit),
+    ("log.cleaner.backoff.ms", "storage.compaction_check_interval_ms", Limit),
+    ("log.cleaner.dedupe.buffer.size", "storage.compaction_memory_max", Limit),
+    ("log.cleaner.io.max.bytes.per.second", "storage.compaction_bytes_per_second_max", Limit),
+    ("group.initial.rebalance.delay.ms", "groups.initial_delay_ms", Limit),
+    ("group.min.session.timeout.ms", "groups.classic_session_timeout_ms_min", Limit),
+    ("group.max.session.timeout.ms", "groups.session_timeout_ms_max", Limit),
+    ("group.consumer.session.timeout.ms", "groups.consumer_session_timeout_ms", Limit),
+    ("group.max.size", "groups.members_max", Limit),
+    ("offset.metadata.max.bytes", "groups.metadata_bytes_max", Limit),
+    ("offsets.topic.num.partitions", "groups.offsets_partitions", Same),
+    ("offsets.retention.minutes", "groups.offsets_retention_ms", Minutes),
+    ("offsets.retention.check.interval.ms", "groups.cleanup_interval_ms", Limit),
+    ("log.retention.ms", "topic_defaults.retention.ms", Signed),
+    ("log.retention.minutes", "topic_defaults.retention.ms", Minutes),
+    ("log.retention.hours", "topic_defaults.retention.ms", Hours),
+    ("log.retention.bytes", "topic_defaults.retention.bytes", Signed),
+    ("log.roll.ms", "topic_defaults.segment.ms", Same),
+    ("log.roll.hours", "topic_defaults.segment.ms", Hours),
+    ("log.segment.bytes", "topic_defaults.segment.bytes", Same),
+    ("log.index.interval.bytes", "topic_defaults.index.interval.bytes", Same),
+    ("log.preallocate", "topic_defaults.preallocate", Same),
+    ("log.flush.interval.ms", "topic_defaults.flush.ms", Same),
+    ("log.cleanup.policy", "topic_defaults.cleanup.policy", Same),
+    ("log.cleaner.delete.retention.ms", "topic_defaults.delete.retention.ms", Same),
+    ("log.cleaner.min.cleanable.ratio", "topic_defaults.min.cleanable.dirty.ratio", Same),
+    ("log.cleaner.min.compaction.lag.ms", "topic_defaults.min.compaction.lag.ms", Same),
+    ("log.cleaner.max.compaction.lag.ms", "topic_defaults.max.compaction.lag.ms", Same),
+    ("log.message.timestamp.type", "topic_defaults.message.timestamp.type", Same),
+    ("log.message.timestamp.before.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
+    ("log.message.timestamp.after.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
+    ("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.before.max.ms", Same),
+    ("log.message.timestamp.difference.max.ms", "topic_defaults.message.timestamp.after.max.ms", Same),
+    ("message.max.bytes", "topic_defaults.max.message.bytes", Same),
+    ("min.insync.replicas", "topic_defaults.min.insync.replicas", Same),
+    ("compression.type", "topic_defaults.compression.type", Same),
+    ("compression.gzip.level", "topic_defaults.compression.gzip.level", Same),
+    ("compression.zstd.level", "topic_defaults.compression.zstd.level", Same),
+    ("producer.id.expiration.ms", "topic_defaults.producer.id.expiration.ms", Same),
+];
+
+/// Kafka's settings that only make a setting of Thalweg together with others, each with that setting.
+pub(super) const PARTS: &[(&str, &str)] = &[
+    ("listeners", "listeners"),
+    ("advertised.listeners", "listeners"),
+    ("listener.security.protocol.map", "listeners"),
+    ("inter.broker.listener.name", "listeners"),
+    ("controller.listener.names", "listeners"),
+    ("advertised.host.name", "listeners"),
+    ("advertised.port", "listeners"),
+    ("controller.quorum.voters", "join"),
+    ("controller.quorum.bootstrap.servers", "join"),
+];
+
+/// Settings for which 0 is refused, each with the allowed values. Records would be deleted at once, or a list of the
+/// only allowed addresses would be lost.
+const NEVER_ZERO: &[(&str, &str)] = &[
+    ("topic_defaults.retention.ms", "a whole number of 1 or more, or -1 for no limit"),
+    ("limits.connections_per_address_max", "1 or more: Thalweg cannot admit only some addresses"),
+];
+
+/// Whether one of Kafka's settings has an effect.
+pub(super) fn is_translated(name: &str) -> bool {
+    COUNTERPARTS.iter().any(|(kafkas, ..)| *kafkas == name)
+        || PARTS.iter().any(|(kafkas, _)| *kafkas == name)
+}
+
+/// Kafka's settings with their counterparts, as a table in Markdown.
+pub fn counterparts_table() -> String {
+    let mut table = "| Kafka | Thalweg |\n|---|---|\n".to_owned();
+    let single = COUNTERPARTS.iter().map(|(kafkas, ours, _)| (*kafkas, *ours));
+    for (kafkas, ours) in PARTS.iter().copied().chain(single) {
+        // Writing to a string cannot fail.
+        _ = writeln!(table, "| `{kafkas}` | `{ours}` |");
+    }
+    table
+}
+
+impl Conversion {
+    /// The value for the setting `key`. Adds a warning if a number had to be changed to fit.
+    pub(super) fn apply(
+        self,
+        property: &Property,
+        key: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<Raw, ConfigError> {
+        let text = property.value.as_str();
+        let factor = match self {
+            Id if text == "-1" => return Ok(Raw::Loose(String::new())),
+            Same | Id => return Ok(Raw::Loose(text.to_owned())),
+            Paths => {
+                let paths = property.items().map(|path| Raw::Text(path.to_owned()));
+                return Ok(Raw::List(paths.collect()));
+            }
+            Limit | Signed => 1,
+            Minutes => 60_000,
+            Hours => 3_600_000,
+        };
+        let number = whole_number(text).ok_or_else(|| property.invalid(text, "a whole number"))?;
+        if number == 0
+            && let Some((_, allowed)) = NEVER_ZERO.iter().find(|(ours, _)| *ours == key)
+        {
+            return Err(property.invalid(text, allowed));
+        }
+        let number = number.saturating_mul(factor).max(-1);
+        let range = keys().iter().find(|it| it.path() == key).and_then(|it| it.allowed.range());
+        let Some((min, max)) = range else { return Ok(Raw::Loose(number.to_string())) };
+        let wanted = match u64::try_from(number) {
+            Ok(number) => number,
+            Err(_) if self == Signed => u64::MAX,
+            Err(_) => return Err(property.invalid(text, "a whole number of 0 or more")),
+        };
+        let nearest = wanted.clamp(min, max);
+        if nearest != wanted {
+            let Property { origin, name, .. } = property;
+            warnings.push(format!(
+                "{origin}: {name}={text} is outside of the range of {key}, which is set to {nearest}"
+            ));
+        }
+        Ok(Raw::Loose(nearest.to_string()))
+    }
+}
+
+/// Also reads Java's notation of large floating-point numbers, such as `1.7976931348623157E308`.
+fn whole_number(text: &str) -> Option<i64> {
+    text.parse().ok().or_else(|| {
+        let number = text.parse().ok().filter(|it: &f64| *it >= 1.0 && it.fract() == 0.0)?;
+        Some(format!("{number:.0}").parse().unwrap_or(i64::MAX))
+    })
+}

@@ -1,0 +1,49 @@
+//! Advice for a name of Kafka where only Thalweg's names count.
+
+use super::counterparts::{COUNTERPARTS, Conversion, PARTS};
+use super::security::is_about_security;
+
+/// The beginnings of frequent names without a counterpart. A similar name of Thalweg would mean something else.
+const WITHOUT_COUNTERPART: &[&str] = &[
+    "delete.topic.",
+    "log.cleaner.",
+    "log.flush.",
+    "num.io.",
+    "num.network.",
+    "num.re",
+    "offsets.topic.",
+    "process.roles",
+    "replica.fetch.",
+    "share.",
+    "socket.",
+    "transaction.",
+    "zookeeper.",
+];
+
+/// Explains the unknown setting `key` if it is Kafka's, also in the spelling of a variable or in a section.
+pub(in crate::config) fn hint(key: &str) -> Option<String> {
+    let key = key.to_ascii_lowercase().replace(['_', '-'], ".");
+    let prefixes = ["kafka.cfg.", "kafka.", "topic.defaults."];
+    let name = prefixes.iter().find_map(|prefix| key.strip_prefix(prefix)).unwrap_or(&key);
+    let is_meant = |kafkas: &str| kafkas == name || kafkas.strip_prefix("log.") == Some(name);
+    if let Some((_, ours, conversion)) = COUNTERPARTS.iter().find(|(kafkas, ..)| is_meant(kafkas)) {
+        let unit = match conversion {
+            Conversion::Minutes => ", which needs the unit, as in 30min",
+            Conversion::Hours => ", which needs the unit, as in 24h",
+            _ => "",
+        };
+        return Some(format!("Thalweg's name for it is {ours:?}{unit}"));
+    }
+    if let Some((_, ours)) = PARTS.iter().find(|(kafkas, _)| *kafkas == name) {
+        let form = match *ours {
+            "join" => "HOST:PORT of each broker",
+            _ => "HOST:PORT?advertised=HOST:PORT",
+        };
+        return Some(format!("Thalweg has {ours:?} for it, a list with {form}"));
+    }
+    if is_about_security(name) || name.starts_with("ssl.") || name.starts_with("sasl.") {
+        return Some("Thalweg has no TLS, SASL or ACLs".to_owned());
+    }
+    let is_kafkas = WITHOUT_COUNTERPART.iter().any(|beginning| name.starts_with(beginning));
+    is_kafkas.then(|| "this setting of Kafka has no counterpart".to_owned())
+}

@@ -1,0 +1,199 @@
+//! Translates Kafka's listeners, which have names, to a list in which the position takes the place of the name.
+
+use std::collections::BTreeMap;
+
+use super::given::{KafkaSettings, Property};
+use super::security::refusal;
+use super::variables::BITNAMI_PREFIX;
+use crate::config::error::{ConfigError, Origin};
+use crate::config::listener::{Address, Listener, Protocol};
+
+const PLAINTEXT: &str = "PLAINTEXT";
+const SECURE_PROTOCOLS: [&str; 3] = ["SSL", "SASL_PLAINTEXT", "SASL_SSL"];
+
+/// The facts that complete a listener of Kafka without a host, such as `PLAINTEXT://:9092`.
+#[derive(Clone, Debug)]
+pub struct Machine {
+    /// The host name, which is advertised if no other is given.
+    pub name: String,
+    /// Whether a socket on `[::]` accepts IPv4, too.
+    pub is_dual_stack: bool,
+}
+
+impl Default for Machine {
+    fn default() -> Self {
+        Self { name: "localhost".to_owned(), is_dual_stack: false }
+    }
+}
+
+/// Addresses by the names of their listeners, in capitals. A host may be empty.
+type Named = BTreeMap<String, Address>;
+
+/// The listeners of a Kafka broker.
+pub(super) struct KafkaListeners {
+    /// The setting that names them.
+    pub(super) source: Property,
+    /// The listener between brokers, then the others by name, so that all brokers have the same order.
+    pub(super) for_clients: Vec<Listener>,
+    /// The listener at which other brokers find this one through the list of voters.
+    pub(super) controller: Option<Listener>,
+}
+
+impl KafkaListeners {
+    /// Takes the settings of listeners; `None` if there are none.
+    pub(super) fn take(
+        settings: &mut KafkaSettings,
+        machine: &Machine,
+    ) -> Result<Option<Self>, ConfigError> {
+        let advertising = settings.take("advertised.listeners").or_else(|| take_legacy(settings));
+        let advertised = advertising.as_ref().map(parse).transpose()?.unwrap_or_default();
+        let map = settings.take("listener.security.protocol.map");
+        let (source, bound) = match (settings.take("listeners"), &advertising) {
+            (Some(listeners), _) => parse(&listeners).map(|bound| (listeners, bound))?,
+            (None, Some(advertising)) => (advertising.clone(), implied(advertising, &advertised)),
+            (None, None) => {
+                let check = |map| check_protocols(map, &default_listener(), Some(map), &[]);
+                return map.as_ref().map_or(Ok(()), check).map(|()| None);
+            }
+        };
+        let controllers: Vec<String> = match settings.take("controller.listener.names") {
+            Some(names) => names.items().map(str::to_ascii_uppercase).collect(),
+            None => vec!["CONTROLLER".to_owned()],
+        };
+        check_protocols(&source, &bound, map.as_ref(), &controllers)?;
+        if let Some(advertising) = &advertising {
+            check_protocols(advertising, &advertised, map.as_ref(), &controllers)?;
+            let mut names = advertised.keys().filter(|name| !controllers.contains(name));
+            names.try_for_each(|name| check_exists(advertising, name, &bound))?;
+        }
+        let mut internal = PLAINTEXT.to_owned();
+        if let Some(property) = settings.take("inter.broker.listener.name") {
+            internal = property.value.to_ascii_uppercase();
+            check_exists(&property, &internal, &bound)?;
+        }
+        let mut for_clients: Vec<_> =
+            bound.iter().filter(|(name, _)| !controllers.contains(name)).collect();
+        if for_clients.is_empty() {
+            return Err(source.error("has no listener for clients: add PLAINTEXT://:9092"));
+        }
+        for_clients.sort_by_key(|(name, _)| **name != internal);
+        let complete =
+            |(name, address): (&String, &Address)| listener(address, advertised.get(name), machine);
+        let controller = controllers.iter().find_map(|name| bound.get_key_value(name));
+        Ok(Some(Self {
+            for_clients: for_clients.into_iter().map(complete).collect(),
+            controller: controller
+                .map(|it| Listener { protocol: Protocol::Native, ..complete(it) }),
+            source,
+        }))
+    }
+}
+
+/// Reads a list of `NAME://HOST:PORT`.
+fn parse(property: &Property) -> Result<Named, ConfigError> {
+    let mut named = Named::new();
+    for item in property.items() {
+        let (name, address) = parse_one(item).ok_or_else(|| {
+            property.invalid(item, "a list of NAME://HOST:PORT, such as PLAINTEXT://:9092")
+        })?;
+        if named.insert(name.to_ascii_uppercase(), address).is_some() {
+            return Err(property.error(&format!("has two listeners with the name {name}")));
+        }
+    }
+    Ok(named)
+}
+
+fn parse_one(item: &str) -> Option<(&str, Address)> {
+    let is_part = |char: char| char.is_ascii_alphanumeric() || "._-".contains(char);
+    let (name, rest) = item.split_once("://")?;
+    let (host, port) = rest.rsplit_once(':')?;
+    let address = match host {
+        "" => Address::new("", port.parse().ok()?),
+        // Kafka needs no brackets around an IPv6 address.
+        _ => rest.parse().or_else(|_| format!("[{host}]:{port}").parse()).ok()?,
+    };
+    (!name.is_empty() && name.chars().all(is_part)).then_some((name, address))
+}
+
+/// The advertised address in the notation before Kafka 3, which many Compose files still have.
+fn take_legacy(settings: &mut KafkaSettings) -> Option<Property> {
+    let host = settings.take("advertised.host.name")?;
+    let port = settings.take("advertised.port").map_or_else(|| "9092".to_owned(), |it| it.value);
+    Some(Property { value: format!("{PLAINTEXT}://{}:{port}", host.value), ..host })
+}
+
+/// The listeners if only advertised ones are given. The images of Apache and Confluent open the advertised ports; Kafka
+/// itself opens its default.
+fn implied(advertising: &Property, advertised: &Named) -> Named {
+    let is_of_image = advertising.name == "advertised.listeners"
+        && matches!(&advertising.origin, Origin::Environment(it) if !it.starts_with(BITNAMI_PREFIX));
+    if is_of_image {
+        advertised.iter().map(|(name, it)| (name.clone(), Address::new("", it.port))).collect()
+    } else {
+        default_listener()
+    }
+}
+
+fn default_listener() -> Named {
+    Named::from([(PLAINTEXT.to_owned(), Address::new("", 9092))])
+}
+
+/// Refuses listeners that are not known to be plain text. The map may name other protocols for unused names.
+fn check_protocols(
+    property: &Property,
+    listeners: &Named,
+    map: Option<&Property>,
+    controllers: &[String],
+) -> Result<(), ConfigError> {
+    let mut protocols = BTreeMap::new();
+    if let Some(map) = map {
+        for item in map.items() {
+            let (name, protocol) =
+                item.split_once(':').ok_or_else(|| map.invalid(item, "a list of NAME:PROTOCOL"))?;
+            protocols
+                .insert(name.trim().to_ascii_uppercase(), protocol.trim().to_ascii_uppercase());
+        }
+    }
+    for name in listeners.keys() {
+        let is_plain = controllers.contains(name) && !SECURE_PROTOCOLS.contains(&name.as_str());
+        let implied = if is_plain { PLAINTEXT } else { name };
+        let protocol = protocols.get(name).map_or(implied, String::as_str);
+        if SECURE_PROTOCOLS.contains(&protocol) {
+            return Err(refusal(property, &format!("{protocol} on the listener {name}")));
+        }
+        if protocol != PLAINTEXT {
+            return Err(property.error(&format!(
+                "has the listener {name}, whose protocol is unknown: listener.security.protocol.map needs \
+                 {name}:{PLAINTEXT}"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn check_exists(property: &Property, name: &str, bound: &Named) -> Result<(), ConfigError> {
+    if bound.contains_key(name) {
+        return Ok(());
+    }
+    let names: Vec<&str> = bound.keys().map(String::as_str).collect();
+    Err(property.error(&format!("names {name}, but `listeners` has only {}", names.join(", "))))
+}
+
+/// Fills in missing hosts: a listener binds all addresses of the machine, and advertises its name.
+fn listener(bound: &Address, advertised: Option<&Address>, machine: &Machine) -> Listener {
+    let host = match bound.host.as_str() {
+        "" if machine.is_dual_stack => "::",
+        "" => "0.0.0.0",
+        // Java prefers IPv4, whereas the first address of this name may be `::1`.
+        "localhost" => "127.0.0.1",
+        host => host,
+    };
+    let address = Address::new(host, bound.port);
+    let needs_name = address != *bound || address.is_unspecified();
+    let advertised = advertised.or(needs_name.then_some(bound)).map(|it| {
+        let has_host = !it.host.is_empty() && !it.is_unspecified();
+        let host = if has_host { &it.host } else { &machine.name };
+        Address::new(host, if it.port == 0 { bound.port } else { it.port })
+    });
+    Listener { address, advertised, protocol: Protocol::Auto }
+}

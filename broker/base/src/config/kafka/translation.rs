@@ -1,0 +1,177 @@
+//! Translates all of Kafka's settings, and reports those that are refused or ignored.
+
+use thalweg_protocol::BrokerId;
+
+use super::counterparts::COUNTERPARTS;
+use super::given::{KafkaSettings, Property};
+use super::listeners::{KafkaListeners, Machine};
+use super::quorum::{Quorum, check_roles, check_zookeeper};
+use super::security::refusals;
+use crate::config::broker::Limits;
+use crate::config::error::ConfigError;
+use crate::config::listener::Listener;
+use crate::config::setting::{Collected, Raw, SourceSetting};
+
+/// Settings that keep records from being removed if they are `false`, each with what happens here.
+const SAFEGUARDS: &[(&str, &str)] = &[
+    ("delete.topic.enable", "clients can delete topics"),
+    ("log.cleaner.enable", "topics with cleanup.policy=compact are compacted"),
+];
+
+/// Adds the counterparts of `given` to `collected`, except those that `own` sets under Thalweg's names.
+pub(in crate::config) fn translate(
+    given: KafkaSettings,
+    own: &[SourceSetting],
+    machine: &Machine,
+    collected: &mut Collected,
+) {
+    collected.errors.extend(refusals(&given));
+    let mut translation = Translation { given, own, machine, collected };
+    if let Err(error) = translation.network() {
+        translation.collected.errors.push(error);
+    }
+    translation.counterparts();
+    translation.make_room_for_requests();
+    translation.check_folder();
+    let Translation { given, collected, .. } = translation;
+    for (name, consequence) in SAFEGUARDS {
+        if let Some(it) = given.get(name).filter(|it| it.value.eq_ignore_ascii_case("false")) {
+            collected.warnings.push(format!("{}: despite {name}, {consequence}", it.origin));
+        }
+    }
+    collected.warnings.extend(given.ignored());
+}
+
+struct Translation<'a> {
+    given: KafkaSettings,
+    own: &'a [SourceSetting],
+    machine: &'a Machine,
+    collected: &'a mut Collected,
+}
+
+impl Translation<'_> {
+    /// The value of a setting that is given under Thalweg's name.
+    fn own(&self, key: &str) -> Option<&Raw> {
+        self.own.iter().rfind(|setting| setting.key == key).map(|setting| &setting.raw)
+    }
+
+    /// Whether a setting is given under Thalweg's name, and not empty.
+    fn has_own(&self, key: &str) -> bool {
+        let is_empty = |raw: &Raw| raw.text() == Some("") || raw.list() == Some(Vec::new());
+        self.own(key).is_some_and(|raw| !is_empty(raw))
+    }
+
+    /// Translates the settings that have a counterpart each. A setting that another one overrides remains as ignored.
+    fn counterparts(&mut self) {
+        let mut applied = Vec::new();
+        for &(name, key, conversion) in COUNTERPARTS {
+            let is_set = self.own(key).is_some() || applied.iter().any(|(_, set)| *set == key);
+            let Some(property) = self.given.get(name).filter(|_| !is_set) else { continue };
+            match conversion.apply(property, key, &mut self.collected.warnings) {
+                Ok(raw) => self.collected.settings.push(property.sets(key, raw)),
+                Err(error) => self.collected.errors.push(error),
+            }
+            applied.push((name, key));
+        }
+        for (name, _) in applied {
+            self.given.take(name);
+        }
+    }
+
+    /// Raises the memory for requests to the largest request, because Kafka has no such limit by default.
+    fn make_room_for_requests(&mut self) {
+        let memory = Limits::default().request_memory_bytes_max.bytes();
+        let settings = &mut self.collected.settings;
+        let larger = settings.iter().find(|it| {
+            let bytes = it.raw.integer().and_then(|bytes| u64::try_from(bytes).ok());
+            it.key == "limits.frame_bytes_max" && bytes > Some(memory)
+        });
+        if let Some(frame) = larger.cloned() {
+            let key = "limits.request_memory_bytes_max".to_owned();
+            settings.push(SourceSetting { key, ..frame });
+        }
+    }
+
+    /// Warns if Kafka's settings describe a broker without its folder. Each image has a default of its own, at which a
+    /// volume may be mounted.
+    fn check_folder(&mut self) {
+        let mut all = self.collected.settings.iter().chain(self.own);
+        let has_folder = all.clone().any(|it| it.key == "data_dirs");
+        if !has_folder && all.any(|it| it.key == "listeners" && it.alias.is_some()) {
+            let warning = "log.dirs is not set, so the data is in ./thalweg-data and not in the default folder of \
+                Kafka or its image: in a container, set KAFKA_LOG_DIRS to the folder of a volume";
+            self.collected.warnings.push(warning.to_owned());
+        }
+    }
+
+    /// Translates listeners and quorum to `listeners` and `join`.
+    fn network(&mut self) -> Result<(), ConfigError> {
+        check_roles(&mut self.given)?;
+        let listeners = KafkaListeners::take(&mut self.given, self.machine)?;
+        let quorum = Quorum::take(&mut self.given)?;
+        if quorum.is_none() && !self.has_own("join") {
+            self.collected.warnings.extend(check_zookeeper(&self.given)?);
+        }
+        let controller = match &quorum {
+            Some(quorum) => self.join(quorum, listeners.as_ref())?,
+            None => None,
+        };
+        if let Some(KafkaListeners { source, for_clients, .. }) = listeners {
+            self.set_list(&source, "listeners", for_clients.iter().chain(&controller));
+        }
+        Ok(())
+    }
+
+    /// Sets `join`, unless this node is the only voter. Returns the controller listener if other brokers may need it.
+    fn join(
+        &mut self,
+        quorum: &Quorum,
+        listeners: Option<&KafkaListeners>,
+    ) -> Result<Option<Listener>, ConfigError> {
+        let own_address = quorum.own_address(&self.ids(), listeners, self.machine);
+        let controller = listeners.and_then(|it| it.controller.clone()).map(|listener| {
+            let listed = own_address.filter(|address| !address.is_unspecified()).cloned();
+            Listener { advertised: listed.or(listener.advertised), ..listener }
+        });
+        let has_secret = self.has_own("cluster_secret_file");
+        if quorum.addresses().eq(own_address) {
+            // With a secret, nodes that are only brokers may come and join this one.
+            return Ok(controller.filter(|_| has_secret));
+        }
+        if self.has_own("join") {
+            return Ok(controller);
+        }
+        if self.own("join").is_some() {
+            let problem = "names other nodes, and an empty `join` would make this broker a cluster of its own: \
+                remove one of the two";
+            return Err(quorum.source.error(problem));
+        }
+        if own_address.is_some() && (controller.is_none() || self.own("listeners").is_some()) {
+            return Err(quorum.source.error(
+                "names the controller listeners of several nodes, and this broker opens none: keep it in Kafka's \
+                 `listeners`, or set `join` (THALWEG_JOIN) on all brokers to the list of their addresses",
+            ));
+        }
+        if !has_secret && let Some(remote) = quorum.addresses().find(|it| !it.is_loopback()) {
+            return Err(quorum.source.error(&format!(
+                "names a cluster with {remote}, and brokers on several machines need a common secret: give each \
+                 the same file of at least 16 bytes with --cluster-secret-file (THALWEG_CLUSTER_SECRET_FILE)"
+            )));
+        }
+        self.set_list(&quorum.source, "join", quorum.addresses());
+        Ok(controller)
+    }
+
+    /// The ids under which the voters may list this node, in the order of their precedence.
+    fn ids(&self) -> Vec<BrokerId> {
+        let own = self.own("node_id").and_then(Raw::integer).and_then(|id| id.try_into().ok());
+        let kafkas = ["node.id", "broker.id"].map(|name| self.given.get(name)?.value.parse().ok());
+        let kafkas = kafkas.into_iter().flatten().next();
+        own.into_iter().chain(kafkas).map(BrokerId::new).collect()
+    }
+
+    fn set_list(&mut self, source: &Property, key: &str, items: impl Iterator<Item: ToString>) {
+        let items = items.map(|item| Raw::Text(item.to_string())).collect();
+        self.collected.settings.push(source.sets(key, Raw::List(items)));
+    }
+}
