@@ -84,7 +84,9 @@ impl Connection {
     ) -> Self {
         let Opened { codec, mut frames, response, peer, admitted, usage } = opened;
         frames.set_bytes_max(limits.frame_bytes_max);
-        let client = ClientInfo { name: peer.name.clone(), host: peer.address.ip().to_string() };
+        // A listener on `[::]` sees IPv4 clients at mapped addresses.
+        let host = peer.address.ip().to_canonical().to_string();
+        let client = ClientInfo { name: peer.name.clone(), host };
         let inactivity = Inactivity::new(Arc::clone(&limits), codec.reads_when_asked());
         let (reader, writer) = stream.into_split();
         Self {

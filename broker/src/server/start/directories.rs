@@ -1,6 +1,6 @@
 //! Opens the log directories, starts their threads, and reports their state to readiness.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use thalweg_protocol::BrokerId;
@@ -41,6 +41,10 @@ pub(super) fn open_directories(
     fs: &Arc<dyn FileSystem>,
     config: &BrokerConfig,
 ) -> Result<Vec<Arc<LogDir>>, StartError> {
+    // Check all directories first, so that a start with Kafka's settings leaves no trace in any of them.
+    if let Some(dir) = config.data_dirs.iter().find(|dir| is_kafkas(&**fs, dir)) {
+        return Err(StartError::KafkasDirectory(dir.clone()));
+    }
     let open_files = OpenFiles::new(log_files_max(config));
     let free_bytes_min = config.storage.free_bytes_min.bytes();
     let options = LogDirOptions {
@@ -54,6 +58,17 @@ pub(super) fn open_directories(
         LogDir::open(Arc::clone(fs), path, &owner, options.clone()).map_err(StartError::from)
     };
     config.data_dirs.iter().map(open).collect()
+}
+
+/// Whether Kafka has formatted a directory. Its `meta.properties` names the broker, and has neither our heading nor a
+/// checksum; a damaged file of Thalweg has at least one of the two.
+fn is_kafkas(fs: &dyn FileSystem, dir: &Path) -> bool {
+    const BYTES_MAX: usize = 4096;
+    fs.read_small(&dir.join("meta.properties"), BYTES_MAX).is_ok_and(|bytes| {
+        let text = String::from_utf8_lossy(&bytes);
+        let has = |word: &str| text.contains(word);
+        (has("node.id=") || has("broker.id=")) && !has("Thalweg") && !has("crc32=")
+    })
 }
 
 /// The number of log files that all directories together keep open.

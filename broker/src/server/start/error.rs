@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use thalweg_storage::OpenDirError;
 
@@ -28,6 +29,11 @@ pub enum StartError {
     Secret(#[from] SecretError),
     #[error(transparent)]
     Directory(#[from] OpenDirError),
+    #[error(
+        "log directory {} holds the data of Kafka, which Thalweg cannot use and has not changed: choose an empty folder with `--data-dir`, and copy the records with MirrorMaker 2",
+        .0.display()
+    )]
+    KafkasDirectory(PathBuf),
     #[error(transparent)]
     MetadataLog(#[from] MetadataLogError),
     /// The log directories and the metadata belong to different brokers or clusters.

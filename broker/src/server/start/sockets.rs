@@ -71,10 +71,7 @@ pub(super) fn listener_name(index: usize) -> String {
 /// The address of each listener for clients.
 pub(super) fn endpoints(sockets: &Sockets) -> Vec<Endpoint> {
     let endpoint = |(place, (listener, at)): (usize, &(Listener, SocketAddr))| {
-        let (host, port) = match &listener.advertised {
-            Some(advertised) => (advertised.host.clone(), advertised.port),
-            None => (listener.address.host.clone(), at.port()),
-        };
+        let Address { host, port } = listener.advertised_at(at.port());
         Endpoint { listener: listener_name(place), host, port }
     };
     sockets.iter().enumerate().map(endpoint).collect()
