@@ -8,11 +8,9 @@ use thalweg_client::{Client, ClientBuilder};
 use tokio::runtime::Handle;
 use tokio::time::interval;
 
-use crate::complete;
-use crate::context;
 use crate::failure::{self, Failure};
 use crate::stderr::note;
-use crate::values;
+use crate::{advertised, complete, context, values};
 
 /// Time without an answer after which the command prints that it is still trying.
 const PATIENCE: Duration = Duration::from_secs(2);
@@ -53,7 +51,7 @@ impl Connect {
 
     fn builder(&self) -> Result<ClientBuilder, Failure> {
         let broker = context::broker_in_use(self.broker.as_deref(), self.context.as_deref())?;
-        let builder = Client::builder().bootstrap(&broker).client_name("thalweg-cli");
+        let builder = advertised::watch(Client::builder(), &broker).client_name("thalweg-cli");
         let connect_timeout = self.timeout.min(Duration::from_secs(5));
         Ok(builder.connect_timeout(connect_timeout).api_timeout(self.timeout))
     }
@@ -71,7 +69,8 @@ async fn tell_waits(client: Client) {
                     .last
                     .as_ref()
                     .map_or_else(|| format!("no answer yet ({})", it.operation), failure::reason);
-                note(&format!("still trying after {}: {reason}", values::span(it.waited)));
+                let text = format!("still trying after {}: {reason}", values::span(it.waited));
+                note(&failure::with_address_hint(&text));
                 tell_after = it.waited * PATIENCE_FACTOR;
             }
             Some(_) => {}

@@ -9,7 +9,7 @@ use crate::failure::Failure;
 use crate::reader::OutputReader;
 use crate::stderr::note;
 use crate::table::Table;
-use crate::wrap;
+use crate::{colour, wrap};
 
 /// How results are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -51,7 +51,7 @@ impl Console {
         let out = io::stdout();
         Self {
             width: wrap::terminal_width(&out),
-            colour: out.is_terminal() && std::env::var_os("NO_COLOR").is_none(),
+            colour: colour::is_wanted(&out),
             errors_are_terminal: io::stderr().is_terminal(),
             out: BufWriter::with_capacity(BUFFER_BYTES, Box::new(out)),
             format,

@@ -9,7 +9,7 @@ use thalweg_client::{
 };
 
 use crate::stderr::note;
-use crate::values;
+use crate::{advertised, values};
 
 /// Why a command has failed.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl Failure {
             Self::Failed(text) => (text, 1),
             Self::Usage(text) => (text, 2),
         };
-        note(&format!("error: {text}"));
+        note(&format!("error: {}", with_address_hint(text)));
         ExitCode::from(code)
     }
 
@@ -152,10 +152,17 @@ pub(crate) fn undelivered(error: &SendError) -> String {
     )
 }
 
+/// Adds advice if the message names an advertised address that cannot be reached. A broker runs at the user's address
+/// then, so the advice to start one is removed.
+pub(crate) fn with_address_hint(text: &str) -> String {
+    let Some(hint) = advertised::hint(text) else { return text.to_owned() };
+    format!("{}\n  hint: {hint}", text.replace(&format!("\n  hint: {UNREACHABLE}"), ""))
+}
+
 /// The warning about an outage during which the consumer keeps retrying.
 pub(crate) fn trying_on(error: ConsumeError) -> String {
     let text = Failure::from(error).into_text();
-    format!("{}; trying on", text.lines().next().unwrap_or_default())
+    with_address_hint(&format!("{}; trying on", text.lines().next().unwrap_or_default()))
 }
 
 /// The error for a request without an answer.

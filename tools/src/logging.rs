@@ -1,11 +1,13 @@
 //! Log output: on standard error, as text or JSON.
 
-use std::io::{self, IsTerminal};
+use std::io;
 
 use thalweg_broker::config::{LogConfig, LogFormat};
 use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
+
+use crate::colour;
 
 /// The modules of `thalweg_broker` whose code lies in other packages, each with the paths under which it logs there.
 const PACKAGES: &[(&str, &[&str])] = &[
@@ -59,7 +61,7 @@ pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let registry = tracing_subscriber::registry().with(wanted);
     match config.format {
-        LogFormat::Human => registry.with(lines.with_ansi(io::stderr().is_terminal())).init(),
+        LogFormat::Human => registry.with(lines.with_ansi(colour::is_wanted(&io::stderr()))).init(),
         LogFormat::Json => {
             registry.with(lines.json().flatten_event(true)).init();
             std::panic::set_hook(Box::new(|panic| tracing::error!("{panic}")));
@@ -80,7 +82,7 @@ pub(crate) fn for_clients(verbose: u8) {
     let library = if verbose == 0 { LevelFilter::ERROR } else { level };
     let lines = tracing_subscriber::fmt::layer()
         .with_writer(io::stderr)
-        .with_ansi(io::stderr().is_terminal())
+        .with_ansi(colour::is_wanted(&io::stderr()))
         .without_time();
     let wanted = Targets::new().with_default(level).with_target("thalweg_client", library);
     tracing_subscriber::registry().with(wanted).with(lines).init();

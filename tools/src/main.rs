@@ -4,12 +4,14 @@
 //! commands except `log` and `completions` use the client library.
 //! Exit codes: 0 success, 1 a failed operation, 2 bad usage.
 
+mod advertised;
 mod bench;
 mod broker;
 mod broker_state;
 mod cli;
 mod clock;
 mod cluster;
+mod colour;
 mod complete;
 mod confirm;
 mod connect;

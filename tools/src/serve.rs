@@ -10,11 +10,13 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use clap::Args;
+use rustix::net::sockopt::ipv6_v6only;
+use rustix::net::{AddressFamily, SocketType, socket};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 use thalweg_broker::Broker;
 use thalweg_broker::cluster::Image;
-use thalweg_broker::config::{BrokerConfig, LogFormat, Sources};
+use thalweg_broker::config::{BrokerConfig, LogFormat, Machine, Sources, is_named_properties};
 use thalweg_client::BrokerId;
 
 use self::beside::InstanceDefaults;
@@ -30,13 +32,18 @@ const START_MAX: Duration = Duration::from_secs(5);
 /// Options of `thalweg serve`. Each one stands for a setting of the configuration file.
 #[derive(Debug, Args)]
 #[command(after_help = "Settings come from the file, then the environment (THALWEG_NODE_ID, \
-    THALWEG_STORAGE__FREE_BYTES_MIN, …), then the options: the later wins.\n\
+    THALWEG_STORAGE__FREE_BYTES_MIN, …), then the options: the later wins. Settings under Kafka's names \
+    come before all of these.\n\
     SIGTERM and SIGINT stop in order: requests under way are answered, logs synced and marked clean. \
     A second signal stops at once.")]
 pub(crate) struct ServeArgs {
-    /// The configuration file, in TOML
+    /// The configuration file: TOML, or Kafka's server.properties
     #[arg(long, value_name = "FILE", env = "THALWEG_CONFIG")]
     config: Option<PathBuf>,
+
+    /// Also take settings from the variables of Kafka's container images, such as `KAFKA_LISTENERS`
+    #[arg(long)]
+    kafka_env: bool,
 
     /// A folder for data; repeat the option for each disk (default ./thalweg-data)
     #[arg(long = "data-dir", value_name = "FOLDER")]
@@ -171,15 +178,23 @@ impl ServeArgs {
         }
         let config =
             BrokerConfig::load(&sources).map_err(|errors| Failure::usage(errors.to_string()))?;
-        Ok(BrokerConfig { release: Some(env!("RELEASE").to_owned()), ..config })
+        Ok(BrokerConfig {
+            data_dirs: config.data_dirs.iter().map(|dir| absolute(dir)).collect(),
+            cluster_secret_file: config.cluster_secret_file.as_deref().map(absolute),
+            release: Some(env!("RELEASE").to_owned()),
+            ..config
+        })
     }
 
     fn sources(&self, file: Option<&Path>) -> Result<Sources, Failure> {
         let shown = |path: &PathBuf| path.display().to_string();
         let secret = self.cluster_secret_file.as_ref().map(shown);
-        let mut sources = Sources::new().environment(environment());
+        let sources = Sources::new().environment(environment()).machine(machine());
+        let mut sources = sources.with_kafka_variables(self.kafka_env);
         if let Some(file) = file {
-            let text = text::read_file(file).map_err(|error| Failure::usage(error.into_text()))?;
+            let read =
+                if is_named_properties(file) { text::read_properties } else { text::read_file };
+            let text = read(file).map_err(|error| Failure::usage(error.into_text()))?;
             sources = sources.text(file, text);
         }
         let folders: Vec<String> = self.data_dirs.iter().map(shown).collect();
@@ -214,6 +229,21 @@ fn environment() -> impl Iterator<Item = (String, String)> {
     let texts = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
     texts.filter(move |(name, _)| is_setting(name))
+}
+
+/// The path from the root, for people who do not know the working directory. It stays relative if this user may not enter a
+/// parent of that directory.
+fn absolute(path: &Path) -> PathBuf {
+    let reachable = std::env::current_dir().and_then(std::fs::metadata);
+    reachable.and_then(|_| std::path::absolute(path)).unwrap_or_else(|_| path.to_owned())
+}
+
+fn machine() -> Machine {
+    let is_ipv6_only = socket(AddressFamily::INET6, SocketType::STREAM, None).and_then(ipv6_v6only);
+    Machine {
+        name: rustix::system::uname().nodename().to_string_lossy().into_owned(),
+        is_dual_stack: is_ipv6_only == Ok(false),
+    }
 }
 
 /// Raises the soft limit of open files to the hard one. systemd and others start programs with a soft limit of 1,024, for

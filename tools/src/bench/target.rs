@@ -10,6 +10,7 @@ use thalweg_harness::process::ANY_PORT;
 use super::counters::Counters;
 use super::options::WorkloadArgs;
 use super::plan::Plan;
+use crate::advertised;
 use crate::broker::Broker;
 use crate::context::broker_in_use;
 use crate::failure::Failure;
@@ -83,8 +84,7 @@ impl Target {
     }
 
     fn builder(&self) -> ClientBuilder {
-        Client::builder()
-            .bootstrap(&self.address)
+        advertised::watch(Client::builder(), &self.address)
             .client_name("thalweg-bench")
             .connect_timeout(self.timeout.min(Duration::from_secs(5)))
             .api_timeout(self.timeout)

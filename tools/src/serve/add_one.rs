@@ -11,10 +11,9 @@ pub(super) fn command(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
         return "not without a listener for brokers: add one without kafka://".to_owned();
     };
     let bound_at = Address::new(&listener.address.host, bound.port());
-    let join = listener.advertised.as_ref().unwrap_or(&bound_at);
-    let is_local = join.is_loopback()
-        || join.is_unspecified()
-        || *join == bound_at && bound.ip().is_loopback();
+    let join = listener.advertised_at(bound.port());
+    let is_local =
+        join.is_loopback() || join.is_unspecified() || join == bound_at && bound.ip().is_loopback();
     let secret = config.cluster_secret_file.as_ref().map(|file| file.display());
     match (is_local, secret) {
         (true, None) => format!("thalweg serve --join {join}"),
@@ -36,7 +35,7 @@ pub(super) fn command(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
 /// The options that give another machine listeners like those of this broker. Their number and order must be the same.
 fn same_listeners(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
     let listeners = config.listeners.iter().zip(listen).map(|(listener, bound)| {
-        let port = listener.advertised.as_ref().map_or(bound.port(), |address| address.port);
+        let port = listener.advertised_at(bound.port()).port;
         match listener.protocol {
             Protocol::Auto => format!("--listen HOST:{port}"),
             protocol => format!("--listen {protocol}://HOST:{port}"),

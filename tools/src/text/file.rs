@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use super::decode::decoded;
-use super::encoding::{is_odd, problem};
+use super::encoding::{is_binary, is_odd, problem};
 use crate::failure::Failure;
 
 pub(crate) const STANDARD_INPUT: &str = "standard input";
@@ -16,6 +16,24 @@ pub(crate) fn name(path: &Path) -> String {
 
 /// Reads a whole file, or standard input for `-`.
 pub(crate) fn read_file(path: &Path) -> Result<String, Failure> {
+    read_with(path, |bytes| bytes)
+}
+
+/// Like [`read_file`], but takes lines that are not UTF-8 for Latin-1, the encoding of Java's properties.
+pub(crate) fn read_properties(path: &Path) -> Result<String, Failure> {
+    let convert = |line: &[u8]| {
+        if is_odd(line) && !is_binary(line) {
+            line.iter().copied().map(char::from).collect::<String>().into_bytes()
+        } else {
+            line.to_vec()
+        }
+    };
+    read_with(path, |bytes| {
+        bytes.split_inclusive(|byte| *byte == b'\n').flat_map(convert).collect()
+    })
+}
+
+fn read_with(path: &Path, to_utf8: impl Fn(Vec<u8>) -> Vec<u8>) -> Result<String, Failure> {
     let read = || -> io::Result<String> {
         let bytes: Box<dyn Read + Send> = if path == Path::new("-") {
             Box::new(io::stdin())
@@ -24,6 +42,7 @@ pub(crate) fn read_file(path: &Path) -> Result<String, Failure> {
         };
         let mut text = Vec::new();
         decoded(bytes)?.read_to_end(&mut text)?;
+        let text = to_utf8(text);
         if is_odd(&text) {
             return Err(not_text(&text));
         }

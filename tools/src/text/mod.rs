@@ -9,4 +9,4 @@ mod utf16;
 
 pub(crate) use decode::decoded;
 pub(crate) use encoding::{is_binary, is_odd, problem};
-pub(crate) use file::{STANDARD_INPUT, name, read_file};
+pub(crate) use file::{STANDARD_INPUT, name, read_file, read_properties};

@@ -5,6 +5,7 @@ mod apply;
 mod cluster;
 mod contexts;
 mod demo;
+mod from_kafka;
 mod input;
 mod json_output;
 mod logs;

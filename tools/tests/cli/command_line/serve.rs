@@ -4,7 +4,9 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process};
-use thalweg_harness::{Broker, ClosedPort, ignores_hangup, run, thalweg, wait};
+use thalweg_harness::{
+    Broker, ClosedPort, ignores_hangup, process, run, thalweg, until_blocking, wait,
+};
 
 use super::broker;
 
@@ -231,4 +233,35 @@ fn configuration_is_read_however_it_was_saved() {
         let ran = run(thalweg().arg("serve").arg("--config").arg(&path), b"");
         ran.failed(2, &["broker.toml", "listeners", "nowhere"]);
     }
+}
+
+#[test]
+fn data_folder_is_shown_from_the_root() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().canonicalize().unwrap().join("data");
+    let broker = Broker::start_through(thalweg().current_dir(&folder), "./data".as_ref(), &data);
+    broker.log_until(&format!("data     {}\n", data.display()));
+    let status = broker.run(&["cluster", "status", "--output", "json"]).good().json();
+    assert_eq!(status["brokers"][0]["directories"][0]["path"], data.to_str().unwrap());
+}
+
+#[test]
+fn wrong_advertised_address_is_named_in_the_hint() {
+    let (folder, wrong) = (tempfile::tempdir().unwrap(), ClosedPort::reserve());
+    let (mut command, data) = (thalweg(), folder.path().join("data"));
+    let listen = format!("127.0.0.1:0?advertised={}", wrong.address);
+    process::serve(&mut command, &data, &listen, "off", &["storage.free_bytes_min=1MiB"]);
+    let broker = Broker::spawn(&mut command, &data);
+    broker.run(&["topic", "create", "events"]).good();
+    let hint = format!("hint: a broker advertises {} ", wrong.address);
+    for (command, limit) in [("consume", "--timeout"), ("produce", "--delivery-timeout")] {
+        // On a busy machine the time may be over before the first answer.
+        let ran = until_blocking("the hint", || {
+            let ran = broker.run_with(&[command, "events", limit, "300ms"], b"line");
+            if ran.stderr.contains(&hint) { Ok(ran) } else { Err(ran.stderr) }
+        });
+        assert!(ran.code == 1 && !ran.stderr.contains("is a broker running"), "{ran:?}");
+    }
+    let given = ["consume", "events", "--timeout", "100ms", "--broker", &wrong.address];
+    assert!(!broker.run(&given).failed(1, &["is a broker running"]).stderr.contains("advertis"));
 }

@@ -1,6 +1,7 @@
 //! Runs `thalweg top` in a pseudo-terminal of 80 columns and 24 lines, presses keys, and reads the resulting screen, while
 //! the broker is running, killed and restarted.
 
+mod colours;
 mod documents;
 mod questions;
 mod tables;

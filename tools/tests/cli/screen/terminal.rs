@@ -109,6 +109,13 @@ impl Terminal {
         kill_process(pid, signal).unwrap();
     }
 
+    /// Whether any character on the screen has a colour.
+    pub fn has_colours(&self) -> bool {
+        let cells = (0..LINES.get()).flat_map(|line| (0..COLUMNS.get()).map(move |at| (line, at)));
+        let mut cells = cells.filter_map(|(line, at)| self.screen.screen().cell(line, at));
+        cells.any(|cell| cell.fgcolor() != vt100::Color::Default)
+    }
+
     /// Waits for the end of the program, and returns its exit code.
     pub fn end(&mut self) -> i32 {
         wait(&mut self.child).code().unwrap_or(-1)

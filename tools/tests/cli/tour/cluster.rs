@@ -66,7 +66,7 @@ fn every_line_of_the_cluster_tour_works() {
     };
 
     let status = printed_by("thalweg cluster status")[0];
-    let folders = ["./thalweg-data ", "./thalweg-data-2 ", "./thalweg-data-3 "];
+    let folders = ["/thalweg-data ", "/thalweg-data-2 ", "/thalweg-data-3 "];
     assert!(folders.iter().all(|folder| status.contains(folder)), "{status}");
     assert_eq!(printed_by("thalweg consume")[0].lines().count(), 3, "{printed:#?}");
     let described: Vec<_> =

@@ -1,0 +1,40 @@
+//! Recognises failures whose cause may be a wrong advertised address: the user's address works, and the one that the
+//! cluster names does not.
+//!
+//! Errors carry an address only as text, and not its source, so the connections of the whole process are watched here.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use thalweg_client::{Addresses, ClientBuilder, ConnectionEvent};
+
+/// The addresses that the cluster has named, each with whether a connection to it was ever opened.
+static REACHED: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
+
+/// A client that begins at the user's addresses, and whose connections to all others are watched.
+pub(crate) fn watch(builder: ClientBuilder, bootstrap: &str) -> ClientBuilder {
+    let given = bootstrap.into_addresses();
+    builder.bootstrap(bootstrap).on_connection(move |event| {
+        let (address, is_open) = match event {
+            ConnectionEvent::Opened { address } => (address, true),
+            ConnectionEvent::Failed { address, .. } => (address, false),
+            _ => return,
+        };
+        if !given.contains(&address) {
+            let mut reached = REACHED.lock().unwrap_or_else(PoisonError::into_inner);
+            *reached.entry(address).or_default() |= is_open;
+        }
+    })
+}
+
+/// Advice if `message` names an advertised address that was never reached.
+pub(crate) fn hint(message: &str) -> Option<String> {
+    let reached = REACHED.lock().unwrap_or_else(PoisonError::into_inner);
+    let words = message.split([' ', '\n', ',', ';', '(', ')']);
+    let mut words = words.map(|word| word.trim_end_matches(':'));
+    let address = words.find(|word| reached.get(*word) == Some(&false))?;
+    Some(format!(
+        "a broker advertises {address} as its address; if that broker runs, give it an address that this machine \
+         reaches, with `?advertised=HOST:PORT` in its setting `listeners` (in Kafka's names: advertised.listeners)"
+    ))
+}
