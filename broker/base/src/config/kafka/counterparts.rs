@@ -135,6 +135,9 @@ impl Conversion {
     ) -> Result<Raw, ConfigError> {
         let text = property.value.as_str();
         let factor = match self {
+            _ if text.starts_with(['"', '\'']) => {
+                return Err(property.invalid(text, "a value without quotation marks"));
+            }
             Id if text == "-1" => return Ok(Raw::Loose(String::new())),
             Same | Id => return Ok(Raw::Loose(text.to_owned())),
             Paths => {

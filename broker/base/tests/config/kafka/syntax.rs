@@ -44,6 +44,7 @@ fn errors_name_the_line_and_kafkas_setting() {
         "server.properties:5: num.partitions cannot be \"many\"; allowed is a whole number from 1 to 10000",
     ];
     assert_eq!(errors(&file(text)), expected);
+    is_refused(&file("log.dirs=\"/a\""), "without quotation marks");
     is_refused(&file("\nlog.dirs=C:\\users"), "server.properties:2: \\u needs four hexadecimal");
     is_refused(
         &container(&[("KAFKA_NODE_ID", "one")]),
