@@ -20,7 +20,7 @@ fn no_color_holds_for_logs_and_screens() {
         );
         let commands = [
             (serve, "WARN"),
-            (broker.command(&["-vvv", "topic", "list"]), "DEBUG"),
+            (broker.command(&["-vvv", "topic", "list"]), "TRACE"),
             (broker.command(&["top"]), "all partitions are led"),
         ];
         for (mut command, text) in commands {
