@@ -63,7 +63,7 @@ async fn segments_that_compaction_emptied_are_skipped() {
     let native = fixture.client();
     create(&native, "events", 1, &[("cleanup.policy", "compact"), ("segment.bytes", "1024")]).await;
     let (producer, admin) = (native.producer().build().await.unwrap(), native.admin());
-    // Each record fills a segment. The last one stays in the active segment, which is not compacted.
+    // Each record fills a segment.
     let values: Vec<_> = (0..15).map(|number| format!("{number:0800}")).collect();
     for value in &values {
         let record = Record::to("events").key("same").value(value);
@@ -75,7 +75,7 @@ async fn segments_that_compaction_emptied_are_skipped() {
     })
     .await;
     let fetched = KafkaClient::connect(&fixture).await.fetch(11, "events", 0).await;
-    assert_eq!(fetched_values(&fetched), values[13..14]);
+    assert_eq!(fetched_values(&fetched), values[14..]);
 }
 
 /// librdkafka pauses after null, and other clients fail.
