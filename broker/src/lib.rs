@@ -13,6 +13,7 @@ mod frontend;
 pub mod replication;
 mod server;
 
+pub use thalweg_auth as auth;
 use thalweg_base::transport;
 pub use thalweg_base::{self as base, config, metrics};
 pub use thalweg_cluster as cluster;

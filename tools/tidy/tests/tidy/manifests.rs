@@ -7,16 +7,22 @@ use std::path::Path;
 /// The folders of the packages, each with the packages that it may depend on, without their prefix `thalweg-`.
 const ORDER: &[(&str, &[&str])] = &[
     ("protocol", &[]),
-    ("client", &["protocol"]),
+    ("protocol/sasl", &["protocol"]),
+    ("protocol/tls", &[]),
+    ("client", &["protocol", "sasl", "tls"]),
     ("broker/storage", &["protocol"]),
     ("broker/base", &["protocol", "storage"]),
     ("broker/groups", &["protocol", "storage", "base"]),
     ("broker/cluster", &["protocol", "storage", "base"]),
     ("broker/partition", &["protocol", "storage", "base"]),
-    ("broker", &["protocol", "storage", "base", "groups", "cluster", "partition"]),
+    ("broker/auth", &["protocol", "sasl", "tls", "base", "cluster"]),
+    (
+        "broker",
+        &["protocol", "sasl", "tls", "storage", "base", "groups", "cluster", "auth", "partition"],
+    ),
     ("tools/harness", &["protocol", "storage"]),
-    ("tools/testing", &["broker", "client"]),
-    ("tools", &["protocol", "storage", "broker", "client", "test", "harness"]),
+    ("tools/testing", &["sasl", "tls", "broker", "client"]),
+    ("tools", &["protocol", "sasl", "tls", "storage", "broker", "client", "test", "harness"]),
 ];
 
 /// Finds dependencies that violate this order.

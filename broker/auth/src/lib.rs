@@ -1,0 +1,1 @@
+//! Logins, rights, quotas and the audit log of a broker.

@@ -1,0 +1,1 @@
+//! The mechanisms of SASL as pure state machines, for broker and client.

@@ -1,0 +1,1 @@
+//! TLS for broker and client: key files, configurations and the stream.
