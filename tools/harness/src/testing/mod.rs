@@ -18,6 +18,7 @@ pub mod golden;
 #[cfg(feature = "defects")]
 pub mod histories;
 pub mod kafka;
+mod log;
 pub mod member;
 mod mutate;
 pub mod observe;
@@ -31,6 +32,7 @@ pub use environment::{Turn, ignores_hangup, number, runtime, say};
 pub use files::copy_folder;
 #[cfg(feature = "defects")]
 pub use gate::Gate;
+pub use log::Log;
 pub use mutate::mutate;
 pub use wait::{
     DEADLINE, Observation, PATIENCE, get, get_blocking, until, until_async, until_blocking, within,

@@ -1,7 +1,6 @@
 //! Errors between brokers say what is wrong and what to do.
 
-use std::io::{self, Write};
-
+use thalweg_harness::{Log, until};
 use thalweg_protocol::BrokerEpoch;
 use thalweg_protocol::frame::{FrameReader, decode_request_header, response_frame};
 use thalweg_protocol::native::{Api, ApiRange, HandshakeResponse, PREFACE, ResponseHeader};
@@ -10,41 +9,20 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use super::super::socket::FrameSocket;
 use super::*;
 
-/// The log of one thread.
-#[derive(Clone, Default)]
-struct Log(Arc<Mutex<Vec<u8>>>);
-
-impl Write for Log {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        Write::write(&mut *self.0.lock().unwrap(), bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
-}
-
 /// Lets a broker of `cluster` with the secret `ours` call one of `other` with the secret `theirs`. Both log the reason.
 async fn refused(
     (cluster, ours): (ClusterId, &ClusterSecret),
     (other, theirs): (ClusterId, &ClusterSecret),
     reason: &str,
 ) -> PeerError {
-    let log = Log::default();
-    let writer = log.clone();
-    let subscriber =
-        tracing_subscriber::fmt().with_ansi(false).with_writer(move || writer.clone()).finish();
-    let _logged = tracing::subscriber::set_default(subscriber);
+    let log = Log::of_thread();
     let called = Called::start(2, other, theirs, 0);
     let links = caller(cluster, ours, &[called.address]);
     let error = links.call(a_call(), PATIENCE).await.unwrap_err();
     assert!(!error.may_have_happened(), "{error}");
     assert!(error.to_string().contains(reason), "{error}");
-    let sides = ["cannot call another broker", "connection closed"];
-    let log = String::from_utf8(log.0.lock().unwrap().clone()).unwrap();
-    for side in sides {
-        let line = log.lines().find(|line| line.contains(side));
-        assert!(line.is_some_and(|line| line.contains(reason)), "{side}: {log}");
+    for side in ["cannot call another broker", "connection closed"] {
+        until(side, || log.has_line(&[side, reason]).then_some(()).ok_or_else(|| log.text())).await;
     }
     error
 }
