@@ -8,6 +8,7 @@ use thalweg_protocol::{BrokerId, ClusterId};
 
 use super::groups::GroupsConfig;
 use super::listener::{Address, Listener, Voter};
+use super::security::{AccessConfig, AuditConfig, OidcConfig, TlsConfig};
 use super::setting::{Allowed, Key, Raw, Section, Value, settings};
 use super::topic_entries::TopicOverrides;
 use crate::{ByteSize, Millis};
@@ -36,18 +37,25 @@ settings! {
         /// The file with the secret that all brokers of the cluster share; other brokers are rejected. Not set: brokers
         /// accept each other on this machine only.
         cluster_secret_file: Option<PathBuf> = None, Allowed::Form("the path of a file");
+        /// A second secret that is accepted, and tried after the first, while the brokers move to a new secret. An empty
+        /// file stands for brokers without a secret.
+        cluster_secret_previous_file: Option<PathBuf> = None, Allowed::Form("the path of a file");
+        /// How often the broker looks whether its certificates, secrets and password files have changed.
+        reload_interval_ms: Millis = Millis::seconds(5), Allowed::Time(Millis::new(10), Millis::hours(1));
         /// The folders for the data, one per disk. A new partition goes to the folder with the fewest.
         data_dirs: Vec<PathBuf> = vec![PathBuf::from("./thalweg-data")],
             Allowed::Form("a list of one or more different folders");
         /// Where clients and other brokers connect. Each is [PROTOCOL://]HOST:PORT[?advertised=HOST:PORT], or a table
         /// with address, advertised and protocol. The protocol is "native", "kafka" (for existing Kafka clients) or
         /// "auto" (both). "advertised" is the address that clients connect to. Port 0 takes a free one.
+        /// A listener may have its own "tls" (the mode), certificate, key, client CAs and passwords, named as in the
+        /// section `tls`, and a list of its only "logins": `HOST:PORT?tls=off&logins=SCRAM-SHA-512+anonymous`.
         listeners: Vec<Listener> = vec![Listener::at(Address::new("127.0.0.1", 9092))],
             Allowed::Form(
                 "a list of one or more listeners such as \"127.0.0.1:9092\" or \
                  \"0.0.0.0:9092?advertised=broker-1.example:9092\"",
             );
-        /// Where /healthz, /readyz and /metrics are served, over plain HTTP and without a password: keep it
+        /// Where /healthz, /readyz and /metrics are served. It follows `tls.mode` and `access.mode`: without them, keep it
         /// on a private address. Port 0 takes a free one; "off" serves nothing.
         http_address: Option<Address> = Some(Address::new("127.0.0.1", 9644)),
             Allowed::Form("HOST:PORT such as \"127.0.0.1:9644\", or \"off\"");
@@ -94,6 +102,14 @@ settings! {
         drain_ms_max: Millis = Millis::seconds(10), Allowed::Time(Millis::new(0), Millis::hours(1));
     }
     with {
+        /// Encryption for clients, between brokers and on the HTTP port.
+        tls: TlsConfig,
+        /// Logins and rights.
+        access: AccessConfig,
+        /// Logins with tokens.
+        oidc: OidcConfig,
+        /// The record of logins, denials and administrative changes.
+        audit: AuditConfig,
         /// Limits that protect the broker from its clients.
         limits: Limits,
         /// Disks, files, and the threads that maintain them.
@@ -127,10 +143,10 @@ settings! {
         connections_max: u32 = 10_000, Allowed::Count(1, 1_000_000);
         /// Connections at a time from one address.
         connections_per_address_max: u32 = 1_000, Allowed::Count(1, 1_000_000);
-        /// Connections at a time that have not finished their handshake; each may take 16 KiB of memory. A further one
-        /// closes the one that has waited longest.
+        /// Connections at a time that have not finished their handshake; each may take 16 KiB of memory, or 128 KiB
+        /// with TLS. A further one closes the one that has waited longest of the address that has the most.
         handshakes_max: u32 = 1_000, Allowed::Count(1, 1_000_000);
-        /// The time after which a connection that has not finished its handshake is closed.
+        /// The time after which a connection that has not finished its handshake and its login is closed.
         handshake_ms_max: Millis = Millis::seconds(10),
             Allowed::Time(Millis::new(10), Millis::hours(1));
         /// The time after which a connection without requests is closed.
@@ -238,6 +254,10 @@ settings! {
 /// All settings except those of topics, in the order of the sample file.
 pub(super) fn keys() -> Vec<Key> {
     let mut keys = BrokerConfig::keys();
+    keys.extend(TlsConfig::keys());
+    keys.extend(AccessConfig::keys());
+    keys.extend(OidcConfig::keys());
+    keys.extend(AuditConfig::keys());
     keys.extend(Limits::keys());
     keys.extend(StorageConfig::keys());
     keys.extend(GroupsConfig::keys());

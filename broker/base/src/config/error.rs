@@ -64,6 +64,11 @@ pub enum ConfigError {
         /// The allowed values, in words.
         allowed: String,
     },
+    /// A password on the command line.
+    #[error(
+        "{origin}: other users of this machine can see the options of a process; put the password into a file, and set {key}_file"
+    )]
+    Password { key: String, origin: Origin },
     /// A `--set` without `=`.
     #[error("option --set {0:?}: write it as key=value")]
     Pair(String),

@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use thalweg_protocol::BrokerId;
 
+use super::security::ListenerSecurity;
 use super::setting::{Raw, Value};
 
 /// A host and a port: `127.0.0.1:9092`, `broker-1.example:9092`, `[::1]:9092`.
@@ -111,12 +112,14 @@ pub struct Listener {
     /// The address that clients connect to; `None` means `address` with the actual port.
     pub advertised: Option<Address>,
     pub protocol: Protocol,
+    pub security: ListenerSecurity,
 }
 
 impl Listener {
     /// Accepts both protocols at `address`, which is also advertised.
-    pub const fn at(address: Address) -> Self {
-        Self { address, advertised: None, protocol: Protocol::Auto }
+    pub fn at(address: Address) -> Self {
+        let security = ListenerSecurity::default();
+        Self { address, advertised: None, protocol: Protocol::Auto, security }
     }
 
     /// The address for clients, once the listener is bound to `port`. If the system has chosen the port, an advertised
@@ -130,50 +133,68 @@ impl Listener {
         }
     }
 
-    /// Reads a table of the file, or `[PROTOCOL://]HOST:PORT[?advertised=HOST:PORT]`.
+    /// The listener as a table of the file, with its inline passwords.
+    pub(super) fn to_table(&self) -> Raw {
+        let own = &self.security;
+        let mut fields =
+            vec![("address", self.address.to_string()), ("protocol", self.protocol.to_string())];
+        fields.extend(self.advertised.iter().map(|address| ("advertised", address.to_string())));
+        fields.extend(own.shown());
+        fields.extend(own.key_password.iter().map(|it| ("key_password", it.expose().to_owned())));
+        fields.extend(own.ca_password.iter().map(|it| ("ca_password", it.expose().to_owned())));
+        let field = |(name, value): (&str, String)| (name.to_owned(), 0, Raw::Text(value));
+        Raw::Table(fields.into_iter().map(field).collect())
+    }
+
+    /// Reads a table of the file, or `[PROTOCOL://]HOST:PORT[?NAME=VALUE&NAME=VALUE]`.
     fn read_one(raw: &Raw) -> Option<Self> {
-        match raw {
+        let mut fields = match raw {
             Raw::Table(fields) => {
-                let field = |name: &str| fields.iter().find(|(key, ..)| key == name);
-                let text = |name: &str| field(name).map(|(.., raw)| raw.text());
-                Some(Self {
-                    address: text("address")??.parse().ok()?,
-                    advertised: match text("advertised") {
-                        Some(advertised) => Some(advertised?.parse().ok()?),
-                        None => None,
-                    },
-                    protocol: match text("protocol") {
-                        Some(protocol) => Protocol::from_name(protocol?)?,
-                        None => Protocol::Auto,
-                    },
-                })
+                fields.iter().map(|(name, _, raw)| (name.as_str(), raw.clone())).collect()
             }
-            other => {
-                let text = other.text()?;
-                let (protocol, rest) = match text.split_once("://") {
-                    Some((name, rest)) => (Protocol::from_name(name)?, rest),
-                    None => (Protocol::Auto, text),
-                };
-                let (address, advertised) = match rest.split_once("?advertised=") {
-                    Some((address, advertised)) => (address, Some(advertised.parse().ok()?)),
-                    None => (rest, None),
-                };
-                Some(Self { address: address.parse().ok()?, advertised, protocol })
+            other => Self::split(other.text()?)?,
+        };
+        fields.sort_by_key(|(name, _)| *name);
+        if !fields.is_sorted_by(|one, next| one.0 < next.0) {
+            return None;
+        }
+        let (_, address) = fields.iter().find(|(name, _)| *name == "address")?;
+        let mut listener = Self::at(address.text()?.parse().ok()?);
+        for (name, raw) in &fields {
+            match *name {
+                "address" => {}
+                "advertised" => listener.advertised = Some(raw.text()?.parse().ok()?),
+                "protocol" => listener.protocol = Protocol::from_name(raw.text()?)?,
+                _ => listener.security.set(name, raw)?,
             }
         }
+        Some(listener)
+    }
+
+    /// The fields of a listener that is written as a text. Passwords are refused, because such a text may be an option.
+    fn split(text: &str) -> Option<Vec<(&str, Raw)>> {
+        let (place, options) = text.split_once('?').map_or((text, None), |it| (it.0, Some(it.1)));
+        let (protocol, address) = place.split_once("://").unwrap_or(("auto", place));
+        let mut fields = vec![("protocol", protocol), ("address", address)];
+        for option in options.into_iter().flat_map(|options| options.split('&')) {
+            fields.push(option.split_once('=').filter(|(name, _)| !name.ends_with("password"))?);
+        }
+        Some(fields.into_iter().map(|(name, value)| (name, Raw::Text(value.to_owned()))).collect())
     }
 }
 
+/// Leaves out inline passwords.
 impl fmt::Display for Listener {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.protocol != Protocol::Auto {
             write!(f, "{}://", self.protocol)?;
         }
         write!(f, "{}", self.address)?;
-        match &self.advertised {
-            Some(advertised) => write!(f, "?advertised={advertised}"),
-            None => Ok(()),
+        let advertised = self.advertised.iter().map(|address| ("advertised", address.to_string()));
+        for (index, (name, value)) in advertised.chain(self.security.shown()).enumerate() {
+            write!(f, "{}{name}={value}", if index == 0 { '?' } else { '&' })?;
         }
+        Ok(())
     }
 }
 
@@ -219,7 +240,20 @@ fn format_list<T: fmt::Display>(items: &[T]) -> String {
 }
 
 impl Value for Vec<Listener> {
-    const FIELDS: &'static [&'static str] = &["address", "advertised", "protocol"];
+    const FIELDS: &'static [&'static str] = &[
+        "address",
+        "advertised",
+        "protocol",
+        "tls",
+        "cert_file",
+        "key_file",
+        "key_password_file",
+        "key_password",
+        "client_ca_file",
+        "ca_password_file",
+        "ca_password",
+        "logins",
+    ];
 
     fn read(raw: &Raw) -> Option<Self> {
         let listeners: Option<Self> = raw.list()?.iter().map(Listener::read_one).collect();

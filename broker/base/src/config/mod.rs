@@ -14,7 +14,9 @@ mod likely_seconds;
 mod listener;
 mod nearest;
 mod overlay;
+mod protection;
 mod sample;
+mod security;
 mod setting;
 mod topic;
 mod topic_description;
@@ -31,6 +33,11 @@ pub use kafka::{Machine, counterparts_table, is_named_properties};
 pub use likely_seconds::LikelySeconds;
 pub use listener::{Address, AddressError, Listener, Protocol, Voter};
 pub use overlay::Sources;
+pub use security::{
+    AccessConfig, AccessMode, AuditConfig, CertificateName, InlinePassword, KeyFiles,
+    ListenerSecurity, Login, Logins, OidcConfig, Password, ServerTls, Text, TlsConfig, TlsMode,
+    TrustFile, UserName,
+};
 pub use topic::TopicConfig;
 pub use topic_description::{DescribedSetting, SettingSource, TopicSources};
 pub use topic_entries::{ListEdit, TopicOverrides};

@@ -3,6 +3,7 @@
 //!
 //! Owns the order of the sources, the names that each one uses, and the list of all errors.
 
+use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -20,10 +21,12 @@ const PREFIX: &str = "THALWEG_";
 
 /// Variables of the command line tools, which are not settings of the broker.
 const VARIABLES_OF_TOOLS: &[&str] =
-    &["THALWEG_BROKER", "THALWEG_CONFIG", "THALWEG_CONTEXT", "THALWEG_OUTPUT"];
+    &["THALWEG_BROKER", "THALWEG_CONFIG", "THALWEG_CONTEXT", "THALWEG_OUTPUT", "THALWEG_PASSWORD"];
+
+const SECURITY_SECTIONS: [&str; 4] = ["tls.", "access.", "oidc.", "audit."];
 
 /// The sources of a broker's settings. Nothing is read before [`BrokerConfig::load`].
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Sources {
     /// Values that replace defaults.
     defaults: Vec<Flag>,
@@ -37,7 +40,14 @@ pub struct Sources {
     flags: Vec<Flag>,
 }
 
-#[derive(Clone, Debug)]
+/// Leaves out the values, which may be passwords.
+impl fmt::Debug for Sources {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sources").field("file", &self.file).finish_non_exhaustive()
+    }
+}
+
+#[derive(Clone)]
 enum Flag {
     /// `--set key=value`.
     Set(String),
@@ -173,8 +183,9 @@ impl Sources {
         }
         let mut own = Vec::new();
         for property in kafka::parse_properties(path, &text)? {
-            // Both have `listeners`.
-            if property.name != "listeners" && is_setting(&property.name) {
+            // Both have `listeners`. A misspelt setting for security must not end among the ignored ones.
+            let is_for_security = SECURITY_SECTIONS.iter().any(|it| property.name.starts_with(it));
+            if is_for_security || (property.name != "listeners" && is_setting(&property.name)) {
                 own.push(property.sets(&property.name, Raw::Loose(property.value.clone())));
             } else {
                 kafkas.insert(property);
@@ -217,12 +228,27 @@ fn option(flag: &Flag) -> Result<SourceSetting, ConfigError> {
         Flag::Set(pair) => {
             let (key, value) =
                 pair.split_once('=').ok_or_else(|| ConfigError::Pair(pair.clone()))?;
-            (key.trim(), value, format!("--set {pair}"))
+            let key = key.trim();
+            (key, value, format!("--set {}", if may_be_password(key, value) { key } else { pair }))
         }
         Flag::Named { name, key, value } => (key.as_str(), value.as_str(), name.clone()),
     };
-    let raw = Raw::Loose(value.to_owned());
-    Ok(SourceSetting { key: key.to_owned(), raw, origin: Origin::Flag(text), alias: None })
+    let origin = Origin::Flag(text);
+    if key.ends_with("_password") && is_setting(key) {
+        return Err(ConfigError::Password { origin, key: key.to_owned() });
+    }
+    Ok(SourceSetting {
+        key: key.to_owned(),
+        raw: Raw::Loose(value.to_owned()),
+        origin,
+        alias: None,
+    })
+}
+
+/// Whether a value must stay out of messages. The name may be misspelt, and a listener's value has names of its own.
+fn may_be_password(key: &str, value: &str) -> bool {
+    let key = key.to_ascii_lowercase();
+    (key.contains("pas") && !key.ends_with("_file")) || value.contains("password=")
 }
 
 impl BrokerConfig {
@@ -255,6 +281,10 @@ impl BrokerConfig {
     fn put(&mut self, key: &str, raw: &Raw) -> Result<(), Refused> {
         match key.split_once('.') {
             None => self.set(key, raw),
+            Some(("tls", name)) => self.tls.set(name, raw),
+            Some(("access", name)) => self.access.set(name, raw),
+            Some(("oidc", name)) => self.oidc.set(name, raw),
+            Some(("audit", name)) => self.audit.set(name, raw),
             Some(("limits", name)) => self.limits.set(name, raw),
             Some(("storage", name)) => self.storage.set(name, raw),
             Some(("groups", name)) => self.groups.set(name, raw),
@@ -269,6 +299,10 @@ impl BrokerConfig {
     pub(super) fn format_default(&self, key: &Key) -> String {
         let text = match key.section {
             "" => self.format_value(key.name),
+            "tls" => self.tls.format_value(key.name),
+            "access" => self.access.format_value(key.name),
+            "oidc" => self.oidc.format_value(key.name),
+            "audit" => self.audit.format_value(key.name),
             "limits" => self.limits.format_value(key.name),
             "storage" => self.storage.format_value(key.name),
             "groups" => self.groups.format_value(key.name),
@@ -301,7 +335,9 @@ fn explain(setting: &SourceSetting, refused: Refused) -> ConfigError {
     match refused {
         Refused::Unknown => unknown(key, origin),
         Refused::Value(allowed) => {
-            ConfigError::Value { key, origin, found: raw.format_value(), allowed }
+            let found = Some(raw.format_value()).filter(|found| !may_be_password(&key, found));
+            let found = found.unwrap_or_else(|| "this value".to_owned());
+            ConfigError::Value { key, origin, found, allowed }
         }
         Refused::Within { key: inner, line, nearest } => {
             let origin = match origin {

@@ -21,6 +21,10 @@ const TOPIC_HEAD: &str = "
 ";
 
 const SECTIONS: &[(&str, &str)] = &[
+    ("tls", "Encryption for clients, between brokers and on the HTTP port."),
+    ("access", "Logins and rights."),
+    ("oidc", "Logins with tokens of an OIDC provider (OAUTHBEARER)."),
+    ("audit", "The record of logins, denials and administrative changes."),
     ("limits", "Limits that protect the broker from its clients."),
     ("storage", "Disks, files, and the threads that maintain them."),
     ("groups", "Consumer groups and their committed offsets."),

@@ -27,6 +27,7 @@ pub(super) fn broker(config: &BrokerConfig) -> Vec<String> {
     }
     join(config, &mut wrong);
     listeners(config, &mut wrong);
+    wrong.extend(config.security_errors());
     let defaults = TopicConfig::resolve(&config.topic_defaults, &super::TopicOverrides::new());
     if let Err(error) = defaults.check() {
         wrong.push(format!("topic_defaults: {error}"));
@@ -87,8 +88,9 @@ fn listeners(config: &BrokerConfig, wrong: &mut Vec<String>) {
         if everywhere && listener.advertised.is_none() {
             wrong.push(format!(
                 "listeners: {} means all addresses of this machine, and clients cannot connect to it; add the \
-                 address that they can use: \"{listener}?advertised=HOST:PORT\"",
+                 address that they can use: \"{}?advertised=HOST:PORT\"",
                 listener.address,
+                super::Listener { security: super::ListenerSecurity::default(), ..listener.clone() },
             ));
         }
     }

@@ -8,6 +8,7 @@ mod bad_input;
 mod kafka;
 mod overlay;
 mod sample;
+mod security;
 mod topics;
 
 use std::path::PathBuf;

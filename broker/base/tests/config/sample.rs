@@ -75,10 +75,22 @@ fn uncommented_sample_equals_the_defaults() {
     let fields = shown.matches(['{', ',']).count();
     assert!(fields > 30, "{shown}");
     for name in shown.split([' ', '{', ',']).filter_map(|word| word.strip_suffix(':')) {
-        let sections = ["limits", "storage", "groups", "log", "metrics", "topic_defaults"];
+        let sections = [
+            "tls",
+            "access",
+            "oidc",
+            "audit",
+            "limits",
+            "storage",
+            "groups",
+            "log",
+            "metrics",
+            "topic_defaults",
+        ];
         let others =
             ["address", "advertised", "protocol", "host", "port", "entries", "warnings", "release"];
-        if others.contains(&name) {
+        let of_listeners = ["security", "logins"];
+        if others.contains(&name) || of_listeners.contains(&name) {
             continue;
         }
         let line =

@@ -1,7 +1,7 @@
 //! Advice for a name of Kafka where only Thalweg's names count.
 
 use super::counterparts::{COUNTERPARTS, Conversion, PARTS};
-use super::security::is_about_security;
+use super::security::{counterpart, is_about_security};
 
 /// The beginnings of frequent names without a counterpart. A similar name of Thalweg would mean something else.
 const WITHOUT_COUNTERPART: &[&str] = &[
@@ -41,8 +41,13 @@ pub(in crate::config) fn hint(key: &str) -> Option<String> {
         };
         return Some(format!("Thalweg has {ours:?} for it, a list with {form}"));
     }
+    if let Some(ours) = counterpart(name) {
+        return Some(format!("Thalweg has {ours:?} for it"));
+    }
     if is_about_security(name) || name.starts_with("ssl.") || name.starts_with("sasl.") {
-        return Some("Thalweg has no TLS, SASL or ACLs".to_owned());
+        return Some(
+            "the settings for security are in the sections tls, access and oidc".to_owned(),
+        );
     }
     let is_kafkas = WITHOUT_COUNTERPART.iter().any(|beginning| name.starts_with(beginning));
     is_kafkas.then(|| "this setting of Kafka has no counterpart".to_owned())

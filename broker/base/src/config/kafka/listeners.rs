@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::given::{KafkaSettings, Property};
-use super::security::refusal;
 use super::variables::BITNAMI_PREFIX;
 use crate::config::error::{ConfigError, Origin};
 use crate::config::listener::{Address, Listener, Protocol};
 
 const PLAINTEXT: &str = "PLAINTEXT";
+/// The older way to name the listener between brokers.
+const BY_PROTOCOL: &str = "security.inter.broker.protocol";
 const SECURE_PROTOCOLS: [&str; 3] = ["SSL", "SASL_PLAINTEXT", "SASL_SSL"];
 
 /// The facts that complete a listener of Kafka without a host, such as `PLAINTEXT://:9092`.
@@ -29,14 +30,31 @@ impl Default for Machine {
 /// Addresses by the names of their listeners, in capitals. A host may be empty.
 type Named = BTreeMap<String, Address>;
 
+/// One listener with Kafka's name and security protocol.
+#[derive(Clone)]
+pub(super) struct KafkaListener {
+    /// In capitals.
+    pub(super) name: String,
+    pub(super) has_tls: bool,
+    pub(super) has_sasl: bool,
+    pub(super) listener: Listener,
+}
+
+impl KafkaListener {
+    /// The beginning of the settings that apply only to this listener.
+    pub(super) fn prefix(&self) -> String {
+        format!("listener.name.{}.", self.name.to_ascii_lowercase())
+    }
+}
+
 /// The listeners of a Kafka broker.
 pub(super) struct KafkaListeners {
     /// The setting that names them.
     pub(super) source: Property,
     /// The listener between brokers, then the others by name, so that all brokers have the same order.
-    pub(super) for_clients: Vec<Listener>,
+    pub(super) for_clients: Vec<KafkaListener>,
     /// The listener at which other brokers find this one through the list of voters.
-    pub(super) controller: Option<Listener>,
+    pub(super) controller: Option<KafkaListener>,
 }
 
 impl KafkaListeners {
@@ -51,23 +69,27 @@ impl KafkaListeners {
         let (source, bound) = match (settings.take("listeners"), &advertising) {
             (Some(listeners), _) => parse(&listeners).map(|bound| (listeners, bound))?,
             (None, Some(advertising)) => (advertising.clone(), implied(advertising, &advertised)),
-            (None, None) => {
-                let check = |map| check_protocols(map, &default_listener(), Some(map), &[]);
-                return map.as_ref().map_or(Ok(()), check).map(|()| None);
-            }
+            (None, None) => match map.as_ref().filter(|map| secures_default_listener(map)) {
+                Some(map) => (map.clone(), default_listener()),
+                None => return Ok(None),
+            },
         };
         let controllers: Vec<String> = match settings.take("controller.listener.names") {
             Some(names) => names.items().map(str::to_ascii_uppercase).collect(),
             None => vec!["CONTROLLER".to_owned()],
         };
-        check_protocols(&source, &bound, map.as_ref(), &controllers)?;
+        let protocols = protocols(&source, &bound, map.as_ref(), &controllers)?;
         if let Some(advertising) = &advertising {
-            check_protocols(advertising, &advertised, map.as_ref(), &controllers)?;
             let mut names = advertised.keys().filter(|name| !controllers.contains(name));
             names.try_for_each(|name| check_exists(advertising, name, &bound))?;
         }
         let mut internal = PLAINTEXT.to_owned();
-        if let Some(property) = settings.take("inter.broker.listener.name") {
+        let by_name = settings.take("inter.broker.listener.name");
+        let is_listener = |it: &Property| bound.contains_key(&it.value.to_ascii_uppercase());
+        let by_protocol = settings.get(BY_PROTOCOL).is_some_and(is_listener);
+        if let Some(property) =
+            by_name.or_else(|| by_protocol.then(|| settings.take(BY_PROTOCOL))?)
+        {
             internal = property.value.to_ascii_uppercase();
             check_exists(&property, &internal, &bound)?;
         }
@@ -77,15 +99,30 @@ impl KafkaListeners {
             return Err(source.error("has no listener for clients: add PLAINTEXT://:9092"));
         }
         for_clients.sort_by_key(|(name, _)| **name != internal);
-        let complete =
-            |(name, address): (&String, &Address)| listener(address, advertised.get(name), machine);
-        let controller = controllers.iter().find_map(|name| bound.get_key_value(name));
-        Ok(Some(Self {
-            for_clients: for_clients.into_iter().map(complete).collect(),
-            controller: controller
-                .map(|it| Listener { protocol: Protocol::Native, ..complete(it) }),
-            source,
-        }))
+        let complete = |(name, address): (&String, &Address)| {
+            let protocol = protocols.get(name).map_or(PLAINTEXT, String::as_str);
+            KafkaListener {
+                name: name.clone(),
+                has_tls: protocol.ends_with("SSL"),
+                has_sasl: protocol.starts_with("SASL"),
+                listener: listener(address, advertised.get(name), machine),
+            }
+        };
+        let mut controller =
+            controllers.iter().find_map(|it| bound.get_key_value(it)).map(complete);
+        if let Some(controller) = &mut controller {
+            controller.listener.protocol = Protocol::Native;
+        }
+        let for_clients = for_clients.into_iter().map(complete).collect();
+        Ok(Some(Self { source, for_clients, controller }))
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = &KafkaListener> {
+        self.for_clients.iter().chain(&self.controller)
+    }
+
+    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut KafkaListener> {
+        self.for_clients.iter_mut().chain(&mut self.controller)
     }
 }
 
@@ -138,13 +175,19 @@ fn default_listener() -> Named {
     Named::from([(PLAINTEXT.to_owned(), Address::new("", 9092))])
 }
 
-/// Refuses listeners that are not known to be plain text. The map may name other protocols for unused names.
-fn check_protocols(
+/// Whether the map gives the listener that Kafka opens by default another protocol than its name says.
+fn secures_default_listener(map: &Property) -> bool {
+    let found = protocols(map, &default_listener(), Some(map), &[]);
+    !found.is_ok_and(|found| found.values().all(|protocol| protocol == PLAINTEXT))
+}
+
+/// The security protocol of each listener. The map may name other protocols for unused names.
+fn protocols(
     property: &Property,
     listeners: &Named,
     map: Option<&Property>,
     controllers: &[String],
-) -> Result<(), ConfigError> {
+) -> Result<BTreeMap<String, String>, ConfigError> {
     let mut protocols = BTreeMap::new();
     if let Some(map) = map {
         for item in map.items() {
@@ -154,21 +197,19 @@ fn check_protocols(
                 .insert(name.trim().to_ascii_uppercase(), protocol.trim().to_ascii_uppercase());
         }
     }
-    for name in listeners.keys() {
+    let protocol_of = |name: &String| {
         let is_plain = controllers.contains(name) && !SECURE_PROTOCOLS.contains(&name.as_str());
         let implied = if is_plain { PLAINTEXT } else { name };
         let protocol = protocols.get(name).map_or(implied, String::as_str);
-        if SECURE_PROTOCOLS.contains(&protocol) {
-            return Err(refusal(property, &format!("{protocol} on the listener {name}")));
-        }
-        if protocol != PLAINTEXT {
+        if protocol != PLAINTEXT && !SECURE_PROTOCOLS.contains(&protocol) {
             return Err(property.error(&format!(
                 "has the listener {name}, whose protocol is unknown: listener.security.protocol.map needs \
-                 {name}:{PLAINTEXT}"
+                 {name}:{PLAINTEXT}, or SSL, SASL_SSL or SASL_PLAINTEXT"
             )));
         }
-    }
-    Ok(())
+        Ok((name.clone(), protocol.to_owned()))
+    };
+    listeners.keys().map(protocol_of).collect()
 }
 
 fn check_exists(property: &Property, name: &str, bound: &Named) -> Result<(), ConfigError> {
@@ -195,5 +236,5 @@ fn listener(bound: &Address, advertised: Option<&Address>, machine: &Machine) ->
         let host = if has_host { &it.host } else { &machine.name };
         Address::new(host, if it.port == 0 { bound.port } else { it.port })
     });
-    Listener { address, advertised, protocol: Protocol::Auto }
+    Listener { advertised, ..Listener::at(address) }
 }

@@ -49,8 +49,8 @@ impl Quorum {
         let by_id = ids.iter().find_map(|id| self.voters.iter().find(|it| it.0 == Some(*id)));
         by_id.map(|(_, address)| address).or_else(|| {
             let listeners = listeners?;
-            let controller = listeners.controller.as_ref()?;
-            let all = listeners.for_clients.iter().chain([controller]);
+            let controller = &listeners.controller.as_ref()?.listener;
+            let all = listeners.all().map(|it| &it.listener);
             let own = all.flat_map(|it| it.advertised.iter().chain([&it.address]));
             let hosts: Vec<&String> = own.map(|it| &it.host).chain([&machine.name]).collect();
             self.addresses().find(|it| {

@@ -3,10 +3,10 @@
 use thalweg_protocol::BrokerId;
 
 use super::counterparts::COUNTERPARTS;
-use super::given::{KafkaSettings, Property};
+use super::given::KafkaSettings;
 use super::listeners::{KafkaListeners, Machine};
 use super::quorum::{Quorum, check_roles, check_zookeeper};
-use super::security::refusals;
+use super::security::translate_security;
 use crate::config::broker::Limits;
 use crate::config::error::ConfigError;
 use crate::config::listener::Listener;
@@ -25,7 +25,6 @@ pub(in crate::config) fn translate(
     machine: &Machine,
     collected: &mut Collected,
 ) {
-    collected.errors.extend(refusals(&given));
     let mut translation = Translation { given, own, machine, collected };
     if let Err(error) = translation.network() {
         translation.collected.errors.push(error);
@@ -104,10 +103,11 @@ impl Translation<'_> {
         }
     }
 
-    /// Translates listeners and quorum to `listeners` and `join`.
+    /// Translates listeners with their security, and the quorum to `join`.
     fn network(&mut self) -> Result<(), ConfigError> {
         check_roles(&mut self.given)?;
-        let listeners = KafkaListeners::take(&mut self.given, self.machine)?;
+        let mut listeners = KafkaListeners::take(&mut self.given, self.machine)?;
+        translate_security(&mut self.given, listeners.as_mut(), self.own, self.collected)?;
         let quorum = Quorum::take(&mut self.given)?;
         if quorum.is_none() && !self.has_own("join") {
             self.collected.warnings.extend(check_zookeeper(&self.given)?);
@@ -117,7 +117,9 @@ impl Translation<'_> {
             None => None,
         };
         if let Some(KafkaListeners { source, for_clients, .. }) = listeners {
-            self.set_list(&source, "listeners", for_clients.iter().chain(&controller));
+            let all = for_clients.iter().map(|it| &it.listener).chain(&controller);
+            let tables = Raw::List(all.map(Listener::to_table).collect());
+            self.collected.settings.push(source.sets("listeners", tables));
         }
         Ok(())
     }
@@ -129,7 +131,8 @@ impl Translation<'_> {
         listeners: Option<&KafkaListeners>,
     ) -> Result<Option<Listener>, ConfigError> {
         let own_address = quorum.own_address(&self.ids(), listeners, self.machine);
-        let controller = listeners.and_then(|it| it.controller.clone()).map(|listener| {
+        let controller = listeners.and_then(|it| it.controller.clone()).map(|controller| {
+            let listener = controller.listener;
             let listed = own_address.filter(|address| !address.is_unspecified()).cloned();
             Listener { advertised: listed.or(listener.advertised), ..listener }
         });
@@ -158,7 +161,8 @@ impl Translation<'_> {
                  the same file of at least 16 bytes with --cluster-secret-file (THALWEG_CLUSTER_SECRET_FILE)"
             )));
         }
-        self.set_list(&quorum.source, "join", quorum.addresses());
+        let addresses = quorum.addresses().map(|address| Raw::Text(address.to_string()));
+        self.collected.settings.push(quorum.source.sets("join", Raw::List(addresses.collect())));
         Ok(controller)
     }
 
@@ -168,10 +172,5 @@ impl Translation<'_> {
         let kafkas = ["node.id", "broker.id"].map(|name| self.given.get(name)?.value.parse().ok());
         let kafkas = kafkas.into_iter().flatten().next();
         own.into_iter().chain(kafkas).map(BrokerId::new).collect()
-    }
-
-    fn set_list(&mut self, source: &Property, key: &str, items: impl Iterator<Item: ToString>) {
-        let items = items.map(|item| Raw::Text(item.to_string())).collect();
-        self.collected.settings.push(source.sets(key, Raw::List(items)));
     }
 }

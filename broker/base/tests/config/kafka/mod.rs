@@ -2,6 +2,7 @@
 
 mod cluster;
 mod listeners;
+mod security;
 mod settings;
 mod syntax;
 

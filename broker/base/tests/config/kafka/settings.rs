@@ -178,34 +178,6 @@ fn ignored_settings_are_named_without_values() {
 }
 
 #[test]
-fn demand_for_security_stops_the_start() {
-    for text in [
-        "listeners=SSL://:9093",
-        "listeners=PLAINTEXT://:9092,sasl_plaintext://:9093",
-        "advertised.listeners=SASL_SSL://a:9093",
-        "listeners=PLAINTEXT://:1\nlistener.security.protocol.map=PLAINTEXT:SASL_SSL",
-        "listeners=PLAINTEXT://:1,CONTROLLER://:2\nlistener.security.protocol.map=controller:ssl",
-        "listeners=PLAINTEXT://:1,SSL://:2\ncontroller.listener.names=SSL",
-        "listener.security.protocol.map=PLAINTEXT:SSL",
-        "security.inter.broker.protocol=SSL",
-        "authorizer.class.name=org.example.Authorizer",
-        "ssl.client.auth=required",
-        "ssl.keystore.key=hunter2",
-        "sasl.enabled.mechanisms=PLAIN",
-        "listener.name.a.plain.sasl.jaas.config=Login required password=\"hunter2\";",
-    ] {
-        for sources in [file(text), file(text).set("listeners=127.0.0.1:0")] {
-            is_refused(&sources, "Thalweg has no TLS, SASL or ACLs");
-            let error = errors(&sources).remove(0);
-            assert!(error.starts_with("server.properties:1: ") && !error.contains("hunter2"));
-        }
-    }
-    load(&file(
-        "authorizer.class.name=\nssl.client.auth=none\nsecurity.inter.broker.protocol=PLAINTEXT",
-    ));
-}
-
-#[test]
 fn name_of_kafka_gets_its_counterpart_as_hint() {
     let retention = "\"topic_defaults.retention.ms\", which needs the unit, as in 24h";
     for (name, expected) in [
@@ -217,7 +189,8 @@ fn name_of_kafka_gets_its_counterpart_as_hint() {
         ("retention.ms", "\"topic_defaults.retention.ms\""),
         ("advertised.listeners", "\"listeners\" for it, a list with HOST:PORT?advertised="),
         ("controller.quorum.voters", "\"join\""),
-        ("ssl.keystore.type", "no TLS"),
+        ("ssl.keystore.location", "\"tls.cert_file\""),
+        ("ssl.keystore.type", "the sections tls, access and oidc"),
         ("num.io.threads", "no counterpart"),
     ] {
         is_refused(&Sources::new().set(format!("{name}=1")), expected);

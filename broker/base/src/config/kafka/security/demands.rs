@@ -1,0 +1,132 @@
+//! The names of Kafka's settings for security, and the refusal of those that cannot have their effect.
+
+use crate::config::error::ConfigError;
+use crate::config::kafka::given::{KafkaSettings, Property};
+
+/// Settings that have a counterpart, for hints.
+const COUNTERPARTS: &[(&str, &str)] = &[
+    ("authorizer.class.name", "access.mode"),
+    ("sasl.oauthbearer.expected.audience", "oidc.audience"),
+    ("sasl.oauthbearer.expected.issuer", "oidc.issuer"),
+    ("sasl.oauthbearer.jwks.endpoint.url", "oidc.jwks_url"),
+    ("sasl.oauthbearer.sub.claim.name", "oidc.claim"),
+    ("ssl.client.auth", "tls.mode"),
+    ("ssl.key.password", "tls.key_password_file"),
+    ("ssl.keystore.location", "tls.cert_file"),
+    ("ssl.keystore.password", "tls.key_password_file"),
+    ("ssl.principal.mapping.rules", "tls.principal"),
+    ("ssl.truststore.location", "tls.client_ca_file"),
+    ("ssl.truststore.password", "tls.ca_password_file"),
+    ("super.users", "access.super_users"),
+];
+
+/// Settings that ask for security, each with the value that does not. Passwords, types of stores and the like ask for
+/// nothing by themselves.
+const DEMANDS: &[(&str, &str)] = &[
+    ("allow.everyone.if.no.acl.found", "true"),
+    ("sasl.enabled.mechanisms", "GSSAPI"),
+    ("sasl.jaas.config", ""),
+    ("sasl.mechanism.controller.protocol", "GSSAPI"),
+    ("sasl.mechanism.inter.broker.protocol", "GSSAPI"),
+    ("security.inter.broker.protocol", "PLAINTEXT"),
+    ("security.protocol", "PLAINTEXT"),
+    ("ssl.client.auth", "none"),
+    ("ssl.keystore.filename", ""),
+    ("ssl.keystore.location", ""),
+];
+
+const CLASS: &str =
+    "names a Java class, which Thalweg cannot run: remove it only if its checks are not needed";
+const INLINE: &str = "has PEM text inline: save the text in a file, and name that in ssl.keystore.location or ssl.truststore.location";
+
+/// Restrictions without a counterpart, each with the values that restrict nothing, and the advice.
+const UNSUPPORTED: &[(&str, &[&str], &str)] = &[
+    ("alter.config.policy.class.name", &[], CLASS),
+    ("authorizer.class.name", AUTHORIZERS, CLASS),
+    ("create.topic.policy.class.name", &[], CLASS),
+    (
+        "principal.builder.class",
+        &["org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder"],
+        CLASS,
+    ),
+    ("sasl.oauthbearer.jwt.validator.class", JWT_VALIDATORS, CLASS),
+    ("sasl.server.callback.handler.class", CALLBACK_HANDLERS, CLASS),
+    (
+        "ssl.cipher.suites",
+        &[],
+        "cannot be applied: remove it if AES-GCM and ChaCha20-Poly1305 with forward secrecy are all acceptable",
+    ),
+    (
+        "ssl.engine.factory.class",
+        &["org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"],
+        CLASS,
+    ),
+    ("ssl.keystore.certificate.chain", &[], INLINE),
+    ("ssl.keystore.key", &[], INLINE),
+    ("ssl.truststore.certificates", &[], INLINE),
+    (
+        "tls.client.auth",
+        &["none"],
+        "belongs to Bitnami's scripts: set KAFKA_CFG_SSL_CLIENT_AUTH instead",
+    ),
+];
+
+const AUTHORIZERS: &[&str] = &[
+    "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    "kafka.security.authorizer.AclAuthorizer",
+    "kafka.security.auth.SimpleAclAuthorizer",
+];
+
+const JWT_VALIDATORS: &[&str] = &[
+    "org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator",
+    "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
+];
+
+const CALLBACK_HANDLERS: &[&str] = &[
+    "org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler",
+    "org.apache.kafka.common.security.oauthbearer.secured.OAuthBearerValidatorCallbackHandler",
+];
+
+/// Whether `name` is `setting`, perhaps for one listener, as in `listener.name.external.plain.sasl.jaas.config`.
+fn is(name: &str, setting: &str) -> bool {
+    name.strip_suffix(setting).is_some_and(|prefix| {
+        prefix.is_empty() || (prefix.starts_with("listener.name.") && prefix.ends_with('.'))
+    })
+}
+
+/// Thalweg's name for one of Kafka's settings.
+pub(in crate::config::kafka) fn counterpart(name: &str) -> Option<&'static str> {
+    COUNTERPARTS.iter().find(|(kafkas, _)| is(name, kafkas)).map(|(_, ours)| *ours)
+}
+
+pub(in crate::config::kafka) fn is_about_security(name: &str) -> bool {
+    counterpart(name).is_some()
+        || DEMANDS.iter().any(|(demand, _)| is(name, demand))
+        || UNSUPPORTED.iter().any(|(setting, ..)| is(name, setting))
+}
+
+/// The errors for restrictions without a counterpart.
+pub(super) fn unsupported(settings: &KafkaSettings) -> impl Iterator<Item = ConfigError> {
+    settings.iter().filter(|property| property.is_set()).filter_map(|property| {
+        if is(&property.name, "ssl.enabled.protocols")
+            && !property.items().any(|it| it == "TLSv1.2")
+        {
+            return Some(property.error(
+                "excludes TLSv1.2, which Thalweg always accepts: add it if that is acceptable",
+            ));
+        }
+        let (_, harmless, advice) =
+            UNSUPPORTED.iter().find(|(name, ..)| is(&property.name, name))?;
+        (!harmless.contains(&property.value.as_str())).then(|| property.error(advice))
+    })
+}
+
+/// The settings that ask for security.
+pub(super) fn demands(settings: &KafkaSettings) -> impl Iterator<Item = &Property> {
+    settings.iter().filter(|property| {
+        let asks = |(name, harmless): &(&str, &str)| {
+            is(&property.name, name) && !property.value.eq_ignore_ascii_case(harmless)
+        };
+        property.is_set() && DEMANDS.iter().any(asks)
+    })
+}

@@ -1,0 +1,13 @@
+//! Kafka's settings for TLS, SASL and authorization.
+//!
+//! Invariant: a client that Kafka would keep out with these settings is kept out. A restriction without a counterpart stops
+//! the start.
+
+mod demands;
+mod lookup;
+mod sasl;
+mod ssl;
+mod translation;
+
+pub(super) use demands::{counterpart, is_about_security};
+pub(super) use translation::translate_security;

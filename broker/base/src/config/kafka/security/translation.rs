@@ -1,0 +1,167 @@
+//! Decides from listeners and authorizer whether access is enforced, and which logins each listener accepts.
+
+use super::demands::{demands, unsupported};
+use super::lookup::Lookup;
+use super::sasl::{mechanisms, translate_tokens};
+use super::ssl::{ClientAuth, translate_principal, translate_ssl};
+use crate::config::error::ConfigError;
+use crate::config::kafka::given::{KafkaSettings, Property};
+use crate::config::kafka::listeners::{KafkaListener, KafkaListeners};
+use crate::config::security::{Login, Logins};
+use crate::config::setting::{Collected, Raw, SourceSetting};
+
+/// Adds the sections `tls`, `access` and `oidc` to `collected`, and the overrides to `listeners`.
+pub(in crate::config::kafka) fn translate_security(
+    given: &mut KafkaSettings,
+    listeners: Option<&mut KafkaListeners>,
+    own: &[SourceSetting],
+    collected: &mut Collected,
+) -> Result<(), ConfigError> {
+    collected.errors.extend(unsupported(given));
+    let mut lookup = Lookup { given, own, collected, used: Vec::new() };
+    let authorizer = lookup.get("authorizer.class.name");
+    check_demands(&lookup, authorizer.is_some(), listeners.as_deref())?;
+    let with_sasl = listeners.as_deref().filter(|it| it.all().any(|it| it.has_sasl));
+    let enforcing = authorizer.cloned().or_else(|| with_sasl.map(|it| it.source.clone()));
+    if let Some(source) = &enforcing {
+        enforce(&mut lookup, source)?;
+    }
+    if let Some(listeners) = listeners {
+        translate_ssl(&mut lookup, listeners)?;
+        if enforcing.is_some() {
+            translate_logins(&mut lookup, listeners)?;
+        }
+    }
+    warn_of_replaced_modes(&mut lookup);
+    let used = lookup.used;
+    for name in used {
+        given.take(&name);
+    }
+    Ok(())
+}
+
+/// Refuses settings that ask for security where they would have no effect.
+fn check_demands(
+    lookup: &Lookup<'_>,
+    has_authorizer: bool,
+    listeners: Option<&KafkaListeners>,
+) -> Result<(), ConfigError> {
+    let all = || listeners.into_iter().flat_map(KafkaListeners::all);
+    let secured = all().find(|it| it.has_tls || it.has_sasl);
+    if let Some((listeners, secured)) = listeners.zip(secured)
+        && lookup.has_own("listeners")
+    {
+        return Err(listeners.source.error(&format!(
+            "secures {}, which would be lost because Thalweg's own `listeners` (--listen) replace it: remove one of the two",
+            secured.name
+        )));
+    }
+    for demand in demands(lookup.given) {
+        if demand.name.starts_with("listener.name.")
+            && !all().any(|it| demand.name.starts_with(&it.prefix()))
+        {
+            return Err(
+                demand.error("asks for security on a listener that `listeners` does not have")
+            );
+        }
+        if secured.is_none() && !has_authorizer {
+            return Err(demand.error(
+                "asks for security, but there is no authorizer and no listener with SSL, SASL_SSL or SASL_PLAINTEXT: \
+                 remove it only if everybody who can reach this broker may read and change all data",
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Thalweg has no logins without ACLs, so SASL alone enforces both.
+fn enforce(lookup: &mut Lookup<'_>, source: &Property) -> Result<(), ConfigError> {
+    lookup.set(source, "access.mode", Raw::Text("enforce".to_owned()));
+    lookup.warn(
+        source,
+        "access is enforced, and Kafka's users and ACLs are not imported: a client has only the rights that it gets \
+         with `thalweg user` or kafka-acls",
+    );
+    if let Some(everyone) = lookup.get("allow.everyone.if.no.acl.found")
+        && everyone.value.eq_ignore_ascii_case("true")
+    {
+        lookup.warn(
+            everyone,
+            "despite allow.everyone.if.no.acl.found, a resource without ACLs is denied",
+        );
+    }
+    let Some(supers) = lookup.get("super.users") else { return Ok(()) };
+    let mut names = Vec::new();
+    for principal in supers.value.split(';').map(str::trim).filter(|it| !it.is_empty()) {
+        match principal.strip_prefix("User:") {
+            // Kafka needs the first for plain connections between brokers, and takes the second for a name.
+            Some(name @ ("ANONYMOUS" | "*")) => {
+                lookup.warn(
+                    supers,
+                    &format!("despite super.users, {name} has only the rights of its ACLs"),
+                );
+            }
+            Some(_) => names.push(Raw::Text(principal.to_owned())),
+            None => {
+                return Err(supers.invalid(principal, "User:NAME, with semicolons between several"));
+            }
+        }
+    }
+    lookup.set(supers, "access.super_users", Raw::List(names));
+    Ok(())
+}
+
+/// Gives each listener the logins that it has in Kafka, and no others.
+fn translate_logins(
+    lookup: &mut Lookup<'_>,
+    listeners: &mut KafkaListeners,
+) -> Result<(), ConfigError> {
+    let source = listeners.source.clone();
+    for listener in listeners.all_mut() {
+        let logins = logins(lookup, &source, listener)?;
+        if logins.contains(Login::Certificate) {
+            translate_principal(lookup, &source, listener)?;
+        }
+        if listener.has_sasl && !listener.has_tls {
+            lookup.set(&source, "access.allow_cleartext", Raw::Bool(true));
+        }
+        listener.listener.security.logins = Some(logins);
+    }
+    let has_tokens = |it: &&KafkaListener| {
+        it.listener.security.logins.is_some_and(|logins| logins.contains(Login::OauthBearer))
+    };
+    translate_tokens(lookup, &source, &listeners.all().filter(has_tokens).collect::<Vec<_>>())
+}
+
+fn logins(
+    lookup: &mut Lookup<'_>,
+    source: &Property,
+    listener: &KafkaListener,
+) -> Result<Logins, ConfigError> {
+    if listener.has_sasl {
+        return mechanisms(lookup, source, listener);
+    }
+    let none = Logins::default();
+    Ok(match ClientAuth::of(lookup, listener)? {
+        ClientAuth::None => none.with(Login::Anonymous),
+        ClientAuth::Requested => none.with(Login::Anonymous).with(Login::Certificate),
+        ClientAuth::Required => none.with(Login::Certificate),
+    })
+}
+
+/// A mode under Thalweg's name takes precedence like any setting, for a migration, but never unnoticed.
+fn warn_of_replaced_modes(lookup: &mut Lookup<'_>) {
+    for key in ["tls.mode", "access.mode"] {
+        let translated =
+            lookup.collected.settings.iter().rfind(|it| it.key == key && it.alias.is_some());
+        let own = lookup.own.iter().rfind(|it| it.key == key);
+        if let Some((translated, own)) = translated.zip(own)
+            && translated.raw.text() != own.raw.text()
+        {
+            let (origin, mode) = (&own.origin, translated.raw.format_value());
+            let warning =
+                format!("{origin}: {key} replaces {mode}, which follows from Kafka's settings");
+            lookup.collected.warnings.push(warning);
+        }
+    }
+}
