@@ -1194,3 +1194,144 @@ tests:
             exp_annotations:
               summary: 'Records are damaged on every replica.'
               description: 'Replicas on one have marked the ranges as lost.'
+
+  - name: ThalwegCertificateExpires is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_certificate_expiry_timestamp_seconds{job="thalweg",instance="one",file="a.pem"}'
+        values: '9000000x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegCertificateExpires
+        exp_alerts: []
+
+  - name: ThalwegCertificateExpires rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_certificate_expiry_timestamp_seconds{job="thalweg",instance="one",file="a.pem"}'
+        values: '2000000x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegCertificateExpires
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+              file: a.pem
+            exp_annotations:
+              summary: 'The certificate a.pem of one expires within 30 days.'
+              description: 'Clients and brokers cannot connect afterwards.'
+
+  - name: ThalwegReloadFailing is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_reloads_failing{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegReloadFailing
+        exp_alerts: []
+
+  - name: ThalwegReloadFailing rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_reloads_failing{job="thalweg",instance="one"}'
+        values: '1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegReloadFailing
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Broker one cannot use a changed certificate, secret or password.'
+              description: 'It keeps the earlier content, and would not start again.'
+
+  - name: ThalwegLoginsFailing is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_logins_total{job="thalweg",instance="one",outcome="failed"}'
+        values: '0+6x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegLoginsFailing
+        exp_alerts: []
+
+  - name: ThalwegLoginsFailing rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_logins_total{job="thalweg",instance="one",outcome="failed"}'
+        values: '0+600x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegLoginsFailing
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Logins at one fail more than once a second.'
+              description: 'A client has an old password, or somebody is guessing.'
+
+  - name: ThalwegTokenKeysStale is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_oidc_key_refreshes_total{job="thalweg",instance="one",outcome="failed"}'
+        values: '3x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegTokenKeysStale
+        exp_alerts: []
+
+  - name: ThalwegTokenKeysStale rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_oidc_key_refreshes_total{job="thalweg",instance="one",outcome="failed"}'
+        values: '0+1x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegTokenKeysStale
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+              outcome: failed
+            exp_annotations:
+              summary: 'Broker one cannot fetch the keys of the OIDC provider.'
+              description: 'Tokens with new keys are refused.'
+
+  - name: ThalwegAuditIncomplete is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_audit_dropped_total{job="thalweg",instance="one"}'
+        values: '3x120'
+      - series: 'thalweg_audit_write_failures_total{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegAuditIncomplete
+        exp_alerts: []
+
+  - name: ThalwegAuditIncomplete rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_audit_dropped_total{job="thalweg",instance="one"}'
+        values: '0+1x120'
+      - series: 'thalweg_audit_write_failures_total{job="thalweg",instance="one"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegAuditIncomplete
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              instance: one
+              job: thalweg
+            exp_annotations:
+              summary: 'Lines are missing in the audit log of one.'
+              description: 'There are too many logins and denials, or the file cannot be written.'

@@ -341,3 +341,47 @@ groups:
         annotations:
           summary: 'Broker {{ $labels.instance }} does not show the lag of all groups.'
           description: '{{ $value }} groups and partitions of groups have no series, and no alert.'
+
+      - alert: ThalwegCertificateExpires
+        expr: 'thalweg_certificate_expiry_timestamp_seconds - time() < 30 * 86400'
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'The certificate {{ $labels.file }} of {{ $labels.instance }} expires within 30 days.'
+          description: 'Clients and brokers cannot connect afterwards.'
+
+      - alert: ThalwegReloadFailing
+        expr: 'thalweg_reloads_failing > 0'
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Broker {{ $labels.instance }} cannot use a changed certificate, secret or password.'
+          description: 'It keeps the earlier content, and would not start again.'
+
+      - alert: ThalwegLoginsFailing
+        expr: 'sum by (job, instance) (rate(thalweg_logins_total{outcome="failed"}[10m])) > 1'
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Logins at {{ $labels.instance }} fail more than once a second.'
+          description: 'A client has an old password, or somebody is guessing.'
+
+      - alert: ThalwegTokenKeysStale
+        expr: 'increase(thalweg_oidc_key_refreshes_total{outcome="failed"}[3h]) > 0 unless ignoring (outcome) increase(thalweg_oidc_key_refreshes_total{outcome="succeeded"}[3h]) > 0'
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Broker {{ $labels.instance }} cannot fetch the keys of the OIDC provider.'
+          description: 'Tokens with new keys are refused.'
+
+      - alert: ThalwegAuditIncomplete
+        expr: 'increase(thalweg_audit_dropped_total[15m]) + increase(thalweg_audit_write_failures_total[15m]) > 0'
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Lines are missing in the audit log of {{ $labels.instance }}.'
+          description: 'There are too many logins and denials, or the file cannot be written.'

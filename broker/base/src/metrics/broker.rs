@@ -18,6 +18,7 @@ use super::process;
 use super::registry::Registry;
 use super::replication::ReplicationMetrics;
 use super::requests::RequestMetrics;
+use super::security::SecurityMetrics;
 use super::topics::{PartitionMetrics, Partitions, TopicSeries, Topics};
 use crate::config::{BrokerConfig, MetricsConfig};
 use crate::{Clock, SystemClock};
@@ -32,6 +33,7 @@ pub struct Metrics {
     pub compaction: Arc<CompactionMetrics>,
     pub replication: Arc<ReplicationMetrics>,
     pub health: Arc<HealthMetrics>,
+    pub security: Arc<SecurityMetrics>,
     pub coordinator: Arc<CoordinatorMetrics>,
     /// Of single groups, with their lag.
     pub groups: Arc<GroupSeries>,
@@ -86,6 +88,7 @@ impl Metrics {
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
             replication: Arc::new(ReplicationMetrics::new(&registry)),
             health: Arc::new(HealthMetrics::new(&registry)),
+            security: Arc::new(SecurityMetrics::new(&registry)),
             coordinator: Arc::new(CoordinatorMetrics::new(&registry)),
             groups: Arc::new(GroupSeries::new(
                 registry.clone(),

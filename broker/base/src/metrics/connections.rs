@@ -9,7 +9,7 @@ use super::names;
 use super::registry::Registry;
 
 /// The `reason` of closed connections.
-const CLOSE_REASONS: [&str; 17] = [
+const CLOSE_REASONS: [&str; 22] = [
     "answer_memory",
     "client",
     "connections_max",
@@ -18,15 +18,20 @@ const CLOSE_REASONS: [&str; 17] = [
     "handshake_late",
     "handshakes_max",
     "idle",
+    "login_failed",
+    "login_required",
     "not_accepted",
     "pins_deleted",
     "protocol",
+    "session_ended",
     "slow_frame",
     "slow_reader",
     "socket",
     "stopping",
+    "tls",
     "turned_away",
     "unanswerable",
+    "user_connections_max",
 ];
 
 /// The protocols that listeners serve, by the released label `door`.

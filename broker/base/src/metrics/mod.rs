@@ -22,6 +22,7 @@ mod process;
 mod registry;
 mod replication;
 mod requests;
+mod security;
 mod text;
 mod topics;
 
@@ -38,4 +39,5 @@ pub use names::{ALL, Kind, Metric, Unit};
 pub use registry::{CONTENT_TYPE, amount};
 pub use replication::{LagMetrics, ReplicationMetrics};
 pub use requests::{Phase, RequestMetrics};
+pub use security::{LoginOutcome, QuotaKind, SecurityMetrics, TlsFailure};
 pub use topics::{PartitionFigures, PartitionMetrics, TopicMetrics, TopicSeries};

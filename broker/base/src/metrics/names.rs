@@ -339,6 +339,42 @@ metrics! {
         "Records that the group has still to read, by its committed offset.";
     GROUP_LAG_SECONDS = Gauge, "thalweg_group_lag_seconds", Seconds, ["group", "topic", "partition"],
         "Age of the next record that the group will read; 0 at the end. No series if this broker has no in-sync replica of the partition.";
+
+    // security
+    TLS_CONNECTIONS = Gauge, "thalweg_tls_connections", Count, [],
+        "Open connections that use TLS.";
+    TLS_FAILURES = Counter, "thalweg_tls_failures_total", Count, ["cause"],
+        "Connections that were closed because of TLS: `plain_client`, `tls_client` on a plain port, `certificate` or `handshake`.";
+    CERTIFICATE_EXPIRY = Gauge, "thalweg_certificate_expiry_timestamp_seconds", Seconds, ["file"],
+        "When the server certificate that is in use expires, in seconds since 1970.";
+    RELOADS = Counter, "thalweg_reloads_total", Count, [],
+        "Changed certificates, secrets, passwords and token keys that came into use without a restart.";
+    RELOADS_FAILING = Gauge, "thalweg_reloads_failing", Count, [],
+        "Changed certificates, secrets, passwords and token keys that cannot be used; the earlier ones stay in use.";
+    LOGINS = Counter, "thalweg_logins_total", Count, ["mechanism", "outcome"],
+        "Logins that `succeeded`, `failed` or were `abandoned`.";
+    LOGINS_DELAYED = Counter, "thalweg_logins_delayed_total", Count, [],
+        "Logins that had to wait because many from their address have failed.";
+    PASSWORD_CHECKS = Gauge, "thalweg_password_checks", Count, [],
+        "Checks of passwords that run or wait.";
+    OIDC_REFRESHES = Counter, "thalweg_oidc_key_refreshes_total", Count, ["outcome"],
+        "Attempts to fetch the keys of the OIDC provider.";
+    DENIALS = Counter, "thalweg_access_denials_total", Count, ["mode"],
+        "Missing rights: refused in the mode `enforce`, only logged in the mode `report`.";
+    USERS = Gauge, "thalweg_users", Count, [],
+        "Users with a password in the cluster.";
+    ACLS = Gauge, "thalweg_acls", Count, [],
+        "ACLs in the cluster.";
+    QUOTAS = Gauge, "thalweg_quotas", Count, [],
+        "Users and client ids with quotas in the cluster.";
+    THROTTLED = Counter, "thalweg_throttled_responses_total", Count, ["quota"],
+        "Responses with a throttle time.";
+    THROTTLED_SECONDS = Counter, "thalweg_throttled_seconds_total", Seconds, ["quota"],
+        "The sum of the throttle times of responses.";
+    AUDIT_DROPPED = Counter, "thalweg_audit_dropped_total", Count, [],
+        "Logins and denials that are missing in the audit log because there were too many.";
+    AUDIT_WRITE_FAILURES = Counter, "thalweg_audit_write_failures_total", Count, [],
+        "Lines that went to the broker's log because `audit.file` could not be written.";
 }
 
 #[cfg(test)]

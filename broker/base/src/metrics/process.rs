@@ -17,7 +17,7 @@ struct Figures {
 
 /// Sets the process's figures before each rendering.
 pub(super) fn watch(registry: &Registry) {
-    let cpu = registry.measured(names::PROCESS_CPU);
+    let cpu = registry.measured(names::PROCESS_CPU, &[]);
     let resident = registry.gauge(names::PROCESS_MEMORY, &[]);
     let anonymous = registry.gauge(names::PROCESS_ANONYMOUS, &[]);
     let virtual_memory = registry.gauge(names::PROCESS_VIRTUAL, &[]);

@@ -90,10 +90,10 @@ impl Registry {
         self.real(metric, values)
     }
 
-    /// A counter with fractions that the kernel counts. The caller sets it, and never to a lower value.
-    pub(super) fn measured(&self, metric: &'static Metric) -> Gauge {
+    /// A counter with fractions. The caller sets or increments it, and never lowers it.
+    pub(super) fn measured(&self, metric: &'static Metric, values: &[&str]) -> Gauge {
         assert_eq!(metric.kind, Kind::Counter, "{}", metric.name);
-        self.real(metric, &[])
+        self.real(metric, values)
     }
 
     /// Like [`Registry::counter`].

@@ -146,7 +146,7 @@ thalweg_syncs_total{directory="/\\\n\"ä"} 18446744073709551615
     #[test]
     fn exact_text() {
         let registry = Registry::new();
-        registry.measured(names::PROCESS_CPU).set(0.25);
+        registry.measured(names::PROCESS_CPU, &[]).set(0.25);
         let runs = registry.histogram(names::COMPACTION_SECONDS, &[]);
         for run in [Duration::from_nanos(1), Duration::from_secs(2), Duration::from_secs(4_000)] {
             runs.record_time(run);

@@ -3,7 +3,10 @@ use std::time::Duration;
 use thalweg_protocol::{ErrorCode, Offset};
 
 use super::*;
-use crate::metrics::{DirectoryState, PartitionFigures, Phase};
+use crate::config::Login;
+use crate::metrics::{
+    DirectoryState, LoginOutcome, PartitionFigures, Phase, QuotaKind, TlsFailure,
+};
 
 fn metrics(partition_series_max: u32, topic_series_max: u32) -> Arc<Metrics> {
     let config =
@@ -234,6 +237,22 @@ fn series_with_fixed_labels_start_at_zero() {
         let labels = format!("door=\"native\",request=\"produce\",code=\"{code}\"");
         has(&text, &format!("thalweg_request_errors_total{{{labels}}} 0"));
     }
+}
+
+#[test]
+fn security_series_have_the_labels_of_their_events() {
+    let metrics = metrics(10, 10);
+    let security = &metrics.security;
+    security.login(Login::ScramSha512, LoginOutcome::Abandoned);
+    security.tls_failed(TlsFailure::Certificate);
+    security.throttled(QuotaKind::Fetch, Duration::from_millis(1_500));
+    security.certificate_expires(Path::new("a.pem"), TimestampMs::new(7_000));
+    let text = metrics.render();
+    has(&text, "thalweg_logins_total{mechanism=\"SCRAM-SHA-512\",outcome=\"abandoned\"} 1");
+    has(&text, "thalweg_logins_total{mechanism=\"PLAIN\",outcome=\"failed\"} 0");
+    has(&text, "thalweg_tls_failures_total{cause=\"certificate\"} 1");
+    has(&text, "thalweg_throttled_seconds_total{quota=\"fetch\"} 1.5");
+    has(&text, "thalweg_certificate_expiry_timestamp_seconds{file=\"a.pem\"} 7");
 }
 
 #[cfg(target_os = "linux")]
