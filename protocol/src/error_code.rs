@@ -81,9 +81,9 @@ codes! {
     InvalidRequest = 4, Never, "invalid request";
     /// The handshake must come first.
     HandshakeRequired = 5, Never, "handshake required";
-    /// The broker requires authentication, or does not know the mechanism.
+    /// The password or token is wrong, or the broker does not offer the mechanism.
     AuthenticationFailed = 6, Never, "authentication failed";
-    /// Only brokers may do this: for example, write to an internal topic.
+    /// The user has no right to this, or only brokers may do it.
     NotAuthorized = 7, Never, "not authorized";
     /// The deadline passed.
     TimedOut = 8, Later, "timed out";
@@ -210,6 +210,24 @@ codes! {
     IllegalGeneration = 127, Never, "illegal generation";
     /// The session timeout of the classic member is out of range.
     InvalidSessionTimeout = 128, Never, "invalid session timeout";
+
+    // Security
+    /// The client must log in first.
+    AuthenticationRequired = 140, Never, "authentication required";
+    /// The connection is not encrypted, and the broker or the request needs encryption.
+    TlsRequired = 141, Never, "TLS required";
+    /// The user has as many connections to this broker as its quota allows.
+    TooManyConnections = 142, Later, "too many connections";
+    /// The broker has no users, ACLs or quotas, because its `access.mode` is `open`.
+    SecurityDisabled = 143, Never, "security disabled";
+    /// No user of this name, or no such credential of the user.
+    UnknownUser = 144, Never, "unknown user";
+    /// A user of this name exists.
+    UserExists = 145, Never, "user exists";
+    /// The user name, the password or a part of a credential is not allowed.
+    InvalidCredential = 146, Never, "invalid credential";
+    /// The cluster has as many users, ACLs or quotas as its limits allow.
+    AccessLimit = 147, Never, "too many users, ACLs or quotas";
 }
 
 impl ErrorCode {

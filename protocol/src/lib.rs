@@ -2,13 +2,14 @@
 //! on disk.
 //!
 //! Owns the record batch ([`batch`]), the native protocol ([`native`]), Kafka's protocol
-//! ([`kafka`]), the frames of both ([`frame`]), and the shared identifiers and error codes. Never
-//! does I/O, reads a clock or awaits.
+//! ([`kafka`]), the frames of both ([`frame`]), users, ACLs and quotas as values ([`access`]), and
+//! the shared identifiers and error codes. Never does I/O, reads a clock or awaits.
 //!
 //! Invariant: decoding never panics, and allocates no more than the received bytes justify.
 
 #![warn(missing_docs)]
 
+pub mod access;
 pub mod batch;
 pub mod codec;
 mod error_code;

@@ -362,6 +362,7 @@ public final class KafkaOracle {
                 case "int16" -> NODES.numberNode((short) number());
                 case "int32" -> NODES.numberNode((int) number());
                 case "int64" -> NODES.numberNode(number());
+                case "float64" -> NODES.numberNode(number() / 8.0);
                 case "uuid" -> NODES.textNode(new Uuid(random.nextLong(), number()).toString());
                 case "string" -> NODES.textNode(text());
                 case "bytes", "records" -> NODES.binaryNode(bytes());

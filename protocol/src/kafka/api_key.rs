@@ -91,6 +91,8 @@ apis! {
     InitProducerId(init_producer_id::InitProducerIdRequest) = 22, 0..=5, 0..=5, 2;
     OffsetForLeaderEpoch(offset_for_leader_epoch::OffsetForLeaderEpochRequest) = 23, 2..=4, 2..=4, 4;
     DescribeAcls(describe_acls::DescribeAclsRequest) = 29, 1..=3, 1..=3, 2;
+    CreateAcls(create_acls::CreateAclsRequest) = 30, 1..=3, 1..=3, 2;
+    DeleteAcls(delete_acls::DeleteAclsRequest) = 31, 1..=3, 1..=3, 2;
     DescribeConfigs(describe_configs::DescribeConfigsRequest) = 32, 1..=4, 1..=4, 4;
     AlterConfigs(alter_configs::AlterConfigsRequest) = 33, 0..=2, 0..=2, 2;
     DescribeLogDirs(describe_log_dirs::DescribeLogDirsRequest) = 35, 1..=5, 1..=5, 2;
@@ -100,6 +102,10 @@ apis! {
     IncrementalAlterConfigs(incremental_alter_configs::IncrementalAlterConfigsRequest) = 44, 0..=1, 0..=1, 1;
     ListPartitionReassignments(list_partition_reassignments::ListPartitionReassignmentsRequest) = 46, 0..=0, 0..=0, 0;
     OffsetDelete(offset_delete::OffsetDeleteRequest) = 47, 0..=0, 0..=0, never;
+    DescribeClientQuotas(describe_client_quotas::DescribeClientQuotasRequest) = 48, 0..=1, 0..=1, 1;
+    AlterClientQuotas(alter_client_quotas::AlterClientQuotasRequest) = 49, 0..=1, 0..=1, 1;
+    DescribeUserScramCredentials(describe_user_scram_credentials::DescribeUserScramCredentialsRequest) = 50, 0..=0, 0..=0, 0;
+    AlterUserScramCredentials(alter_user_scram_credentials::AlterUserScramCredentialsRequest) = 51, 0..=0, 0..=0, 0;
     DescribeCluster(describe_cluster::DescribeClusterRequest) = 60, 0..=2, 0..=2, 0;
     DescribeProducers(describe_producers::DescribeProducersRequest) = 61, 0..=0, 0..=0, 0;
     ConsumerGroupHeartbeat(consumer_group_heartbeat::ConsumerGroupHeartbeatRequest) = 68, 0..=1, 0..=1, 0;

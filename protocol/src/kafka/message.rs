@@ -55,6 +55,8 @@ macro_rules! message {
                 Self { $($field: message!(@default $kind, [$($default)?]),)* }
             }
 
+            $(message!(@throttle $field);)*
+
             fn encode(&self, writer: &mut $crate::codec::Writer) {
                 $(message!(
                     @encode writer, self.$field,
@@ -104,6 +106,13 @@ macro_rules! message {
             }
         }
     )+};
+
+    (@throttle throttle_time_ms) => {
+        fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+            Some(&mut self.throttle_time_ms)
+        }
+    };
+    (@throttle $field:ident) => {};
 
     (@versions []) => { $crate::kafka::Versions { min: 0, max: u16::MAX } };
     (@versions [$min:literal]) => { $crate::kafka::Versions { min: $min, max: u16::MAX } };

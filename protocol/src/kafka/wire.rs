@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::schema::Shape;
 use super::{ApiKey, ErrorCode};
+use crate::access::{QuotaValue, Secret};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::{
     BrokerId, DirectoryId, GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex,
@@ -30,6 +31,11 @@ pub trait Wire: Sized {
 
     /// Decodes a value; `what` names the field in errors.
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError>;
+
+    /// The field `throttle_time_ms`, which most responses have.
+    fn throttle_time_ms(&mut self) -> Option<&mut i32> {
+        None
+    }
 }
 
 /// A request message with its response type.
@@ -171,6 +177,41 @@ impl Literal for bool {
 
     fn literal(value: Self) -> Self {
         value
+    }
+}
+
+impl Wire for QuotaValue {
+    const SHAPE: Shape = Shape::Plain("float64");
+    const BYTES_MIN: usize = 8;
+
+    fn absent() -> Self {
+        Self::new(0.0)
+    }
+
+    fn encode(&self, writer: &mut Writer) {
+        writer.put(&self.get().to_be_bytes());
+    }
+
+    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
+        reader.array(what).map(f64::from_be_bytes).map(Self::new)
+    }
+}
+
+impl Wire for Secret {
+    const SHAPE: Shape = Bytes::SHAPE;
+    const BYTES_MIN: usize = Bytes::BYTES_MIN;
+
+    fn absent() -> Self {
+        Self::default()
+    }
+
+    fn encode(&self, writer: &mut Writer) {
+        encode_length(Some(self.expose().len()), writer);
+        writer.put(self.expose());
+    }
+
+    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
+        Bytes::decode(reader, what).map(|bytes| Self::from(&bytes[..]))
     }
 }
 

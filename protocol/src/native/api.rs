@@ -130,6 +130,14 @@ apis! {
     ReplicaRead(ReplicaReadRequest) = 44, "replica_read", 0..=0;
     /// Lists or chooses the brokers that keep the metadata.
     Voters(VotersRequest) = 50, "voters", 0..=0;
+    /// Lists users, ACLs and quotas.
+    DescribeAccess(DescribeAccessRequest) = 60, "describe_access", 0..=0;
+    /// Changes users, ACLs and quotas.
+    AlterAccess(AlterAccessRequest) = 61, "alter_access", 0..=0;
+    /// Whether a user may do something, and why.
+    ExplainAccess(ExplainAccessRequest) = 62, "explain_access", 0..=0;
+    /// The security settings of a broker, and the clients that lack TLS, a login or a right.
+    SecurityStatus(SecurityStatusRequest) = 63, "security_status", 0..=0;
 }
 
 message! {

@@ -1,11 +1,15 @@
 //! One round of authentication; a mechanism may take several.
 
+use std::fmt;
+
 use bytes::Bytes;
 
 use super::wire::message;
 use super::{Api, Request};
 
 message! {
+    without Debug;
+
     /// The client's next token.
     pub struct AuthenticateRequest {
         /// One of the mechanisms in the handshake response.
@@ -20,6 +24,22 @@ message! {
         pub done: bool,
         /// Data of the mechanism.
         pub token: Bytes,
+    }
+}
+
+/// Leaves out the token, which may contain a password.
+impl fmt::Debug for AuthenticateRequest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AuthenticateRequest")
+            .field("mechanism", &self.mechanism)
+            .finish_non_exhaustive()
+    }
+}
+
+/// Leaves out the token, with which a password could be guessed offline.
+impl fmt::Debug for AuthenticateResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("AuthenticateResponse").field("done", &self.done).finish_non_exhaustive()
     }
 }
 

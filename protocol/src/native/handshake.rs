@@ -80,7 +80,7 @@ message! {
         pub apis: Vec<ApiRange>,
         /// Names of optional features that the broker has.
         pub features: Vec<String>,
-        /// Mechanisms to authenticate with; empty: not needed.
+        /// The SASL mechanisms, if a login is required; else empty.
         pub mechanisms: Vec<String>,
         /// The maximum length of a request, in bytes.
         pub frame_bytes_max: u32,
@@ -90,6 +90,33 @@ message! {
         pub bytes_in_flight_max: u32,
         /// The broker closes a connection after this time without a request, in milliseconds.
         pub idle_timeout_ms: u32,
+    }
+}
+
+impl HandshakeResponse {
+    /// Precedes a mechanism in `features`. An optional login cannot be offered in `mechanisms`,
+    /// because clients from before logins give up when that list has an entry.
+    const LOGIN_FEATURE: &str = "login:";
+
+    /// Offers SASL mechanisms.
+    pub fn offer_login(&mut self, mechanisms: &[&str], required: bool) {
+        let (list, prefix) = if required {
+            (&mut self.mechanisms, "")
+        } else {
+            (&mut self.features, Self::LOGIN_FEATURE)
+        };
+        list.extend(mechanisms.iter().map(|mechanism| format!("{prefix}{mechanism}")));
+    }
+
+    /// The offered SASL mechanisms, whether the login is required or optional.
+    pub fn login_mechanisms(&self) -> impl Iterator<Item = &str> {
+        let optional = self.features.iter().filter_map(|it| it.strip_prefix(Self::LOGIN_FEATURE));
+        self.mechanisms.iter().map(String::as_str).chain(optional)
+    }
+
+    /// Whether the client must log in before its first request.
+    pub fn requires_login(&self) -> bool {
+        !self.mechanisms.is_empty()
     }
 }
 

@@ -38,6 +38,23 @@ impl Tags {
     pub fn push(&mut self, number: u16, value: Bytes) {
         self.0.push(Tag { number, value });
     }
+
+    fn encode_field(&mut self, number: u16, value: Option<&impl Wire>) {
+        if let Some(value) = value {
+            let mut writer = Writer::new();
+            value.encode(&mut writer);
+            self.push(number, writer.into_bytes());
+        }
+    }
+
+    /// Ignores bytes after the value, so that later releases can extend the field.
+    fn decode_field<T: Wire>(
+        &self,
+        number: u16,
+        what: &'static str,
+    ) -> Result<Option<T>, DecodeError> {
+        self.get(number).map(|value| T::decode(&mut Reader::new(value.clone()), what)).transpose()
+    }
 }
 
 /// A `u16` count and the fields.
@@ -76,6 +93,14 @@ message! {
         /// Fields of later releases.
         pub tags: Tags,
     }
+
+    /// The result of a login.
+    pub struct LoggedIn {
+        /// The user of the connection.
+        pub user: String,
+        /// The time after which the next request closes the connection, in milliseconds.
+        pub lifetime_ms: Option<u64>,
+    }
 }
 
 /// The header of a response. A response with an error has no body.
@@ -87,20 +112,29 @@ pub struct ResponseHeader {
     pub throttle_ms: u32,
     /// Why the request as a whole failed; tagged field 0.
     pub error: Option<ApiError>,
+    /// The result of the login that this response completes; tagged field 1.
+    pub login: Option<LoggedIn>,
 }
 
 impl ResponseHeader {
     /// The tagged field that carries [`Self::error`].
     const ERROR_TAG: u16 = 0;
+    /// The tagged field that carries [`Self::login`].
+    const LOGIN_TAG: u16 = 1;
 
     /// The header of a successful response.
     pub const fn ok(correlation: u32) -> Self {
-        Self { correlation, throttle_ms: 0, error: None }
+        Self { correlation, throttle_ms: 0, error: None, login: None }
     }
 
     /// The header of a response that consists of an error.
     pub const fn failed(correlation: u32, error: ApiError) -> Self {
-        Self { correlation, throttle_ms: 0, error: Some(error) }
+        Self { correlation, throttle_ms: 0, error: Some(error), login: None }
+    }
+
+    /// The header of the response that completes a login.
+    pub const fn logged_in(correlation: u32, login: LoggedIn) -> Self {
+        Self { correlation, throttle_ms: 0, error: None, login: Some(login) }
     }
 }
 
@@ -111,11 +145,8 @@ impl Wire for ResponseHeader {
         self.correlation.encode(writer);
         self.throttle_ms.encode(writer);
         let mut tags = Tags::default();
-        if let Some(error) = &self.error {
-            let mut value = Writer::new();
-            error.encode(&mut value);
-            tags.push(Self::ERROR_TAG, value.into_bytes());
-        }
+        tags.encode_field(Self::ERROR_TAG, self.error.as_ref());
+        tags.encode_field(Self::LOGIN_TAG, self.login.as_ref());
         tags.encode(writer);
     }
 
@@ -123,10 +154,8 @@ impl Wire for ResponseHeader {
         let correlation = u32::decode(reader, what)?;
         let throttle_ms = u32::decode(reader, what)?;
         let tags = Tags::decode(reader, what)?;
-        let error = tags
-            .get(Self::ERROR_TAG)
-            .map(|value| ApiError::decode(&mut Reader::new(value.clone()), what))
-            .transpose()?;
-        Ok(Self { correlation, throttle_ms, error })
+        let error = tags.decode_field(Self::ERROR_TAG, what)?;
+        let login = tags.decode_field(Self::LOGIN_TAG, what)?;
+        Ok(Self { correlation, throttle_ms, error, login })
     }
 }

@@ -3,6 +3,8 @@
 //! Owns the wire format of every message, as specified in `docs/native-protocol.md` and pinned by
 //! golden files in `tests/golden/native`. Knows no sockets: [`crate::frame`] splits the frames.
 
+mod access;
+mod alter_access;
 mod alter_topics;
 mod api;
 mod authenticate;
@@ -15,11 +17,13 @@ mod delete_groups;
 mod delete_offsets;
 mod delete_records;
 mod delete_topics;
+mod describe_access;
 mod describe_cluster;
 mod describe_groups;
 mod describe_replicas;
 mod describe_topics;
 mod elect_leaders;
+mod explain_access;
 mod fetch;
 mod fetch_offsets;
 mod find_coordinator;
@@ -38,11 +42,13 @@ mod remove_broker;
 mod replica_fetch;
 mod replica_read;
 mod replica_synced;
+mod security_status;
 mod stray_replicas;
 mod upgrade_cluster;
 mod voters;
 mod wire;
 
+pub use alter_access::{AccessChange, AlterAccessRequest, AlterAccessResponse};
 pub use alter_topics::{AlterTopic, AlterTopicsRequest, AlterTopicsResponse, ConfigChange};
 pub use api::{Api, ApiRange, Request};
 pub use authenticate::{AuthenticateRequest, AuthenticateResponse};
@@ -65,6 +71,9 @@ pub use delete_records::{
     DeletedRecordsPartition, DeletedRecordsTopic,
 };
 pub use delete_topics::{DeleteTopicsRequest, DeleteTopicsResponse, TopicResult};
+pub use describe_access::{
+    DescribeAccessRequest, DescribeAccessResponse, DescribedCredential, DescribedUser,
+};
 pub use describe_cluster::{
     DescribeClusterRequest, DescribeClusterResponse, DescribedBroker, DescribedDirectory,
 };
@@ -81,6 +90,7 @@ pub use describe_topics::{
     DescribedPartition, DescribedTopic,
 };
 pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, Elected, Election};
+pub use explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 #[expect(deprecated, reason = "the released names stay")]
 pub use fetch::{Arriving, GoesOn, Look};
 pub use fetch::{
@@ -94,7 +104,7 @@ pub use group_heartbeat::{
     GroupSubscription,
 };
 pub use handshake::{HandshakeRequest, HandshakeResponse, Purpose};
-pub use header::{PREFACE, RequestHeader, ResponseHeader, Tag, Tags};
+pub use header::{LoggedIn, PREFACE, RequestHeader, ResponseHeader, Tag, Tags};
 pub use init_producer::{InitProducerRequest, InitProducerResponse};
 pub use leader_epoch::{
     LeaderEpochPartition, LeaderEpochRequest, LeaderEpochResponse, LeaderEpochTopic,
@@ -126,6 +136,9 @@ pub use replica_fetch::{
 pub use replica_read::{ReplicaReadRequest, ReplicaReadResponse};
 pub use replica_synced::{
     ReplicaSyncedPartition, ReplicaSyncedRequest, ReplicaSyncedResponse, ReplicaSyncedTopic,
+};
+pub use security_status::{
+    ListenerSecurity, SecurityStatusRequest, SecurityStatusResponse, SeenClient, SeenDenial,
 };
 pub use stray_replicas::{StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
 pub use upgrade_cluster::{UpgradeClusterRequest, UpgradeClusterResponse};

@@ -24,7 +24,7 @@ pub trait Wire: Sized {
 /// order.
 ///
 /// A field with `where version >= N` is encoded from version N on. In earlier versions it has its
-/// default.
+/// default. After `without Debug;`, messages with secrets implement that trait themselves.
 macro_rules! message {
     (@bytes_min $kind:ty) => { <$kind as $crate::native::Wire>::BYTES_MIN };
     (@bytes_min $kind:ty, $since:literal) => { 0 };
@@ -42,14 +42,14 @@ macro_rules! message {
             Default::default()
         }
     };
-    ($(
+    (@derive $traits:tt $(
         $(#[$meta:meta])*
         pub struct $name:ident {
             $($(#[$field_meta:meta])* pub $field:ident: $kind:ty $(where version >= $since:literal)?,)*
         }
     )+) => {$(
         $(#[$meta])*
-        #[derive(Clone, Debug, PartialEq, Eq)]
+        #[derive $traits]
         pub struct $name {
             $($(#[$field_meta])* pub $field: $kind,)*
         }
@@ -77,6 +77,8 @@ macro_rules! message {
             }
         }
     )+};
+    (without Debug; $($structs:tt)+) => { message!(@derive (Clone, PartialEq, Eq) $($structs)+); };
+    ($($structs:tt)+) => { message!(@derive (Clone, Debug, PartialEq, Eq) $($structs)+); };
 }
 pub(super) use message;
 

@@ -32,8 +32,8 @@ fn describe(shape: &Shape, outer: Versions, indent: usize, text: &mut String) {
         if min > max {
             continue;
         }
-        write!(text, "{:indent$}{} {} {min}-{max}", "", field.name, type_name(&field.shape))
-            .unwrap();
+        let name = field.name.trim_start_matches("r#");
+        write!(text, "{:indent$}{name} {} {min}-{max}", "", type_name(&field.shape)).unwrap();
         if let Some(from) = field.null_from {
             write!(text, " null {}+", from.max(min)).unwrap();
         }

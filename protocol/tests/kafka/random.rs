@@ -169,7 +169,7 @@ fn size(number: &str) -> usize {
         "bool" | "int8" => 1,
         "int16" => 2,
         "int32" => 4,
-        "int64" => 8,
+        "int64" | "float64" => 8,
         "uuid" => 16,
         _ => panic!("{number} has no fixed size"),
     }

@@ -83,6 +83,11 @@ fn wire_type(kind: &str) -> (String, Option<String>) {
         "ErrorCode" | "KeyPartitioning" => "u16",
         "Acks" => "i8",
         "Purpose" | "ConfigSource" | "GroupKind" | "GroupState" => "u8",
+        "Operation" | "ResourceKind" | "ScramHash" => "u8",
+        "Acl" => "acl",
+        "AclFilter" => "filter",
+        "Quota" => "quota",
+        "AccessChange" => "change",
         part => return ("{ }".to_owned(), Some(part.to_owned())),
     };
     (name.to_owned(), None)

@@ -11,11 +11,12 @@ use thalweg_protocol::frame::{
     request_frame, response_frame_in,
 };
 use thalweg_protocol::native::{
-    Api, ApiError, AuthenticateResponse, MetadataRequest, PREFACE, Request, RequestHeader,
-    ResponseHeader, Tags,
+    Api, ApiError, AuthenticateResponse, LoggedIn, MetadataRequest, PREFACE, Request,
+    RequestHeader, ResponseHeader, Tags,
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, ProducerId, Sequence, TimestampMs};
 
+use super::access_samples;
 use super::broker_samples;
 use super::cluster_samples;
 use super::group_samples;
@@ -134,6 +135,14 @@ fn group_requests_match_vectors() {
     check(group_samples::list_groups());
     check(group_samples::delete_groups());
     check(group_samples::delete_offsets());
+}
+
+#[test]
+fn access_requests_match_vectors() {
+    check(access_samples::describe_access());
+    check(access_samples::alter_access());
+    check(access_samples::explain_access());
+    check(access_samples::security_status());
 }
 
 #[test]
@@ -256,7 +265,7 @@ fn unknown_request_tags_are_separate_from_body() {
 fn unknown_response_tags_are_skipped() {
     let vector = vectors::named("header_response_tagged");
     let (header, body) = decode_response_header(vector.frame()).unwrap();
-    assert_eq!(header, ResponseHeader { correlation: 7, throttle_ms: 250, error: None });
+    assert_eq!(header, ResponseHeader { throttle_ms: 250, ..ResponseHeader::ok(7) });
     let expected = AuthenticateResponse { done: true, token: Bytes::new() };
     assert_eq!(decode_body(body), Ok(expected));
 }
@@ -270,4 +279,37 @@ fn error_response_matches_vector() {
     let (found, body) = decode_response_header(vector.frame()).unwrap();
     assert_eq!(found, header);
     assert_eq!(body.remaining(), 0);
+}
+
+#[test]
+fn login_response_matches_vector() {
+    let vector = vectors::named("header_response_login");
+    let login = LoggedIn { user: "billing".into(), lifetime_ms: Some(3_600_000) };
+    let header = ResponseHeader::logged_in(9, login);
+    let body = AuthenticateResponse { done: true, token: Bytes::new() };
+    assert_eq!(response_frame_in(0, &header, Some(&body)).concat(), vector.bytes);
+    assert_eq!(decode_response_header(vector.frame()).unwrap().0, header);
+}
+
+#[test]
+fn optional_login_leaves_mechanisms_empty() {
+    for required in [false, true] {
+        let (_, mut response) = samples::handshake();
+        response.mechanisms.clear();
+        response.offer_login(&["SCRAM-SHA-512", "PLAIN"], required);
+        assert_eq!(response.login_mechanisms().collect::<Vec<_>>(), ["SCRAM-SHA-512", "PLAIN"]);
+        assert_eq!(response.requires_login(), required);
+        assert_eq!(response.mechanisms.is_empty(), !required);
+        assert_eq!(response.features.contains(&"login:PLAIN".to_owned()), !required);
+    }
+}
+
+#[test]
+fn passwords_and_tokens_are_not_printed() {
+    let (mut request, mut response) = samples::authenticate();
+    request.token = Bytes::from_static(b"pencil");
+    response.token = request.token.clone();
+    let printed = format!("{request:?} {response:?} {:?}", access_samples::alter_access());
+    assert!(printed.contains("billing"), "{printed}");
+    assert!(!printed.contains("pencil") && !printed.contains("112, 101"), "{printed}");
 }

@@ -6,6 +6,7 @@
 //! truncates and changes vectors and measures the allocations of decoding; `cost` measures those of
 //! valid messages; `document` compares `docs/native-protocol.md` with the code.
 
+mod access_samples;
 mod broker_samples;
 mod cluster_samples;
 mod cost;

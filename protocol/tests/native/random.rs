@@ -4,6 +4,7 @@ use std::fmt::Debug;
 
 use bytes::Bytes;
 use fastrand::Rng;
+use thalweg_protocol::access::*;
 use thalweg_protocol::frame::{
     FrameReader, decode_body, decode_request_header, decode_response_header, error_frame,
     request_frame, response_frame,
@@ -122,9 +123,47 @@ choices! {
     GroupKind: Self::Consumer, Self::Classic;
 }
 
-impl Sample for GroupState {
+macro_rules! listed {
+    ($($name:ident),*) => {$(
+        impl Sample for $name {
+            fn sample(rng: &mut Rng) -> Self {
+                Self::ALL[rng.usize(..Self::ALL.len())]
+            }
+        }
+    )*};
+}
+listed!(GroupState, Operation, ResourceKind, PatternKind, PatternFilter, Permission);
+listed!(ScramHash, QuotaKey);
+
+impl Sample for Secret {
     fn sample(rng: &mut Rng) -> Self {
-        *rng.choice(&Self::ALL).unwrap()
+        Bytes::sample(rng).to_vec().into()
+    }
+}
+
+impl Sample for QuotaName {
+    fn sample(rng: &mut Rng) -> Self {
+        Option::<String>::sample(rng).map_or(Self::Default, Self::Named)
+    }
+}
+
+impl Sample for QuotaValue {
+    fn sample(rng: &mut Rng) -> Self {
+        Self::new(f64::from_bits(Sample::sample(rng)))
+    }
+}
+
+impl Sample for AccessChange {
+    fn sample(rng: &mut Rng) -> Self {
+        match rng.u8(0..7) {
+            0 => Self::AddUser { user: Sample::sample(rng), password: Sample::sample(rng) },
+            1 => Self::SetPassword { user: Sample::sample(rng), password: Sample::sample(rng) },
+            2 => Self::RemoveUser { user: Sample::sample(rng) },
+            3 => Self::AddAcl(Sample::sample(rng)),
+            4 => Self::RemoveAcls(Sample::sample(rng)),
+            5 => Self::SetQuota(Sample::sample(rng)),
+            _ => Self::RemoveQuota { entity: Sample::sample(rng), key: Sample::sample(rng) },
+        }
     }
 }
 
@@ -178,7 +217,8 @@ macro_rules! messages {
 messages! {
     ApiError { code, message }
     RequestHeader { api, version, correlation, timeout_ms, tags }
-    ResponseHeader { correlation, throttle_ms, error }
+    ResponseHeader { correlation, throttle_ms, error, login }
+    LoggedIn { user, lifetime_ms }
     ApiRange { api, version_min, version_max }
     HandshakeRequest { client_name, client_version, purpose, features }
     HandshakeResponse {
@@ -367,6 +407,28 @@ messages! {
     ClusterCallResponse { body }
     ProbeRequest {}
     ProbeResponse { incarnation }
+    Pattern { resource, kind, name }
+    Acl { user, host, pattern, operation, permission }
+    AclFilter { user, host, resource, name, pattern, operation, permission }
+    ScramCredential { hash, iterations, salt, stored_key, server_key }
+    QuotaEntity { user, client_id }
+    Quota { entity, key, value }
+    DescribeAccessRequest { users, acls, quotas }
+    DescribeAccessResponse { users, acls, quotas }
+    DescribedUser { name, credentials }
+    DescribedCredential { hash, iterations }
+    AlterAccessRequest { changes, validate_only }
+    AlterAccessResponse { removed_acls, metadata_index }
+    ExplainAccessRequest { user, host, operation, resource, name }
+    ExplainAccessResponse { allowed, super_user, acl }
+    SecurityStatusRequest {}
+    SecurityStatusResponse {
+        broker, caller, metadata_index, access_mode, tls_mode, has_secret, has_previous_secret,
+        listeners, clients, denials, is_incomplete,
+    }
+    ListenerSecurity { name, address, tls_mode, logins, certificate_expires }
+    SeenClient { user, host, client_name, tls, connections, last_seen }
+    SeenDenial { user, operation, resource, count, last_seen }
 }
 
 /// Encodes and decodes one random request and response of each kind.
@@ -440,6 +502,11 @@ fn minimum_sizes_are_correct() {
     fewest_bytes::<ReplicaFetchedPartition>();
     fewest_bytes::<DescribedTopic>();
     fewest_bytes::<OffsetQuery>();
+    fewest_bytes::<Acl>();
+    fewest_bytes::<AclFilter>();
+    fewest_bytes::<AccessChange>();
+    fewest_bytes::<Quota>();
+    fewest_bytes::<ScramCredential>();
     fewest_bytes::<Vec<String>>();
     fewest_bytes::<Option<EpochEnd>>();
 }

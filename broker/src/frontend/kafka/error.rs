@@ -209,11 +209,14 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
             kafka::ErrorCode::INVALID_REQUEST
         }
         ErrorCode::UnsupportedVersion => kafka::ErrorCode::UNSUPPORTED_VERSION,
-        ErrorCode::AuthenticationFailed => kafka::ErrorCode::SASL_AUTHENTICATION_FAILED,
-        ErrorCode::NotAuthorized => kafka::ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-        ErrorCode::TimedOut | ErrorCode::OutcomeUnknown | ErrorCode::Overloaded => {
-            kafka::ErrorCode::REQUEST_TIMED_OUT
+        ErrorCode::AuthenticationFailed | ErrorCode::AuthenticationRequired => {
+            kafka::ErrorCode::SASL_AUTHENTICATION_FAILED
         }
+        ErrorCode::NotAuthorized => kafka::ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+        ErrorCode::TimedOut
+        | ErrorCode::OutcomeUnknown
+        | ErrorCode::Overloaded
+        | ErrorCode::TooManyConnections => kafka::ErrorCode::REQUEST_TIMED_OUT,
         ErrorCode::UnknownTopic | ErrorCode::UnknownPartition => {
             kafka::ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
         }
@@ -265,6 +268,11 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
         ErrorCode::IllegalGeneration => kafka::ErrorCode::ILLEGAL_GENERATION,
         ErrorCode::RebalanceInProgress => kafka::ErrorCode::REBALANCE_IN_PROGRESS,
         ErrorCode::InvalidSessionTimeout => kafka::ErrorCode::INVALID_SESSION_TIMEOUT,
+        ErrorCode::SecurityDisabled => kafka::ErrorCode::SECURITY_DISABLED,
+        ErrorCode::UnknownUser => kafka::ErrorCode::RESOURCE_NOT_FOUND,
+        ErrorCode::UserExists => kafka::ErrorCode::DUPLICATE_RESOURCE,
+        ErrorCode::InvalidCredential => kafka::ErrorCode::UNACCEPTABLE_CREDENTIAL,
+        ErrorCode::TlsRequired | ErrorCode::AccessLimit => kafka::ErrorCode::POLICY_VIOLATION,
         _ => kafka::ErrorCode::UNKNOWN_SERVER_ERROR,
     }
 }

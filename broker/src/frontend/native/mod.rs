@@ -3,6 +3,7 @@
 //! Each message implements [`Translate`](request::Translate) in the file of its family, beside the function that makes its
 //! response.
 
+mod access;
 mod by_topic;
 mod cluster;
 mod decode;

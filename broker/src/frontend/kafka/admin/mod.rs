@@ -1,6 +1,7 @@
 //! Topics, settings and log directories for Kafka's admin clients and tools, and errors for the security that this broker
 //! does not have.
 
+mod access;
 mod configs;
 mod delete_records;
 mod entries;

@@ -1,8 +1,7 @@
-//! Errors for clients that want to authenticate or to see access rules: this broker has neither.
+//! Errors for clients that want to authenticate: this broker has no logins.
 
-use thalweg_protocol::ErrorCode::{AuthenticationFailed, InvalidRequest};
+use thalweg_protocol::ErrorCode::AuthenticationFailed;
 use thalweg_protocol::kafka::ErrorCode;
-use thalweg_protocol::kafka::describe_acls::{DescribeAclsRequest, DescribeAclsResponse};
 use thalweg_protocol::kafka::sasl_authenticate::{
     SaslAuthenticateRequest, SaslAuthenticateResponse,
 };
@@ -32,18 +31,5 @@ impl Translate for SaslAuthenticateRequest {
             ..Default::default()
         };
         context.respond(Reply::new(vec![AuthenticationFailed], response))
-    }
-}
-
-impl Translate for DescribeAclsRequest {
-    fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let response = DescribeAclsResponse {
-            error_code: ErrorCode::SECURITY_DISABLED,
-            error_message: Some(
-                "this broker has no access control: every client may do everything".to_owned(),
-            ),
-            ..Default::default()
-        };
-        context.respond(Reply::new(vec![InvalidRequest], response))
     }
 }

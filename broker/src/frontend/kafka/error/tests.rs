@@ -54,6 +54,14 @@ const NEVER_IN_FETCH: &[ErrorCode] = &[
     ErrorCode::RebalanceInProgress,
     ErrorCode::IllegalGeneration,
     ErrorCode::InvalidSessionTimeout,
+    ErrorCode::AuthenticationRequired,
+    ErrorCode::TlsRequired,
+    ErrorCode::TooManyConnections,
+    ErrorCode::SecurityDisabled,
+    ErrorCode::UnknownUser,
+    ErrorCode::UserExists,
+    ErrorCode::InvalidCredential,
+    ErrorCode::AccessLimit,
 ];
 
 #[test]

@@ -1,0 +1,5 @@
+//! Requests about users, ACLs and quotas.
+
+mod disabled;
+
+pub(crate) use disabled::Disabled;

@@ -1,0 +1,49 @@
+//! Lists users, ACLs and quotas.
+
+use super::wire::message;
+use super::{Api, Request};
+use crate::access::{Acl, AclFilter, Quota, ScramHash};
+
+message! {
+    /// Names the lists that the response is to have.
+    pub struct DescribeAccessRequest {
+        /// Whether to list the users that have a password.
+        pub users: bool,
+        /// The ACLs to list.
+        pub acls: Option<AclFilter>,
+        /// Whether to list the quotas.
+        pub quotas: bool,
+    }
+
+    /// The lists, each sorted, as the responding broker knows them.
+    pub struct DescribeAccessResponse {
+        /// The users.
+        pub users: Vec<DescribedUser>,
+        /// The ACLs.
+        pub acls: Vec<Acl>,
+        /// The quotas.
+        pub quotas: Vec<Quota>,
+    }
+
+    /// A user that has a password.
+    pub struct DescribedUser {
+        /// Its name.
+        pub name: String,
+        /// The stored forms of its password.
+        pub credentials: Vec<DescribedCredential>,
+    }
+
+    /// The public part of a credential.
+    #[derive(Copy)]
+    pub struct DescribedCredential {
+        /// The hash function.
+        pub hash: ScramHash,
+        /// The rounds of PBKDF2.
+        pub iterations: u32,
+    }
+}
+
+impl Request for DescribeAccessRequest {
+    const API: Api = Api::DescribeAccess;
+    type Response = DescribeAccessResponse;
+}
