@@ -1,8 +1,8 @@
-use rustls::RootCertStore;
-use rustls::pki_types::PrivatePkcs8KeyDer;
 use tokio::net::TcpListener;
 
 use super::*;
+use crate::config::{ClientCertificates, client_config, server_config};
+use crate::issuing::{Authority, always};
 
 async fn sockets() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -12,21 +12,14 @@ async fn sockets() -> (TcpStream, TcpStream) {
 
 /// The results of a handshake, the client's first. The server's certificate is for `localhost`.
 async fn handshake(name: &'static str) -> (io::Result<Stream>, io::Result<Stream>) {
-    let issued = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
-    let key = PrivatePkcs8KeyDer::from(issued.signing_key.serialize_der());
-    let provider = || Arc::new(rustls::crypto::ring::default_provider());
-    let server = ServerConfig::builder_with_provider(provider());
-    let server = server.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
-    let server = server.with_single_cert(vec![issued.cert.der().clone()], key.into()).unwrap();
-    let mut roots = RootCertStore::empty();
-    roots.add(issued.cert.der().clone()).unwrap();
-    let client = ClientConfig::builder_with_provider(provider());
-    let client = client.with_safe_default_protocol_versions().unwrap();
-    let client = client.with_root_certificates(roots).with_no_client_auth();
+    let authority = Authority::new("test", always()).unwrap();
+    let identity = authority.issue_broker(&["localhost"], always()).unwrap().identity().unwrap();
+    let server = server_config(&identity, ClientCertificates::Ignored).unwrap();
+    let client = client_config(&authority.trust(), None);
     let (near, far) = sockets().await;
     tokio::join!(
-        Stream::connect(near, Arc::new(client), name.try_into().unwrap()),
-        Stream::accept(far, Arc::new(server))
+        Stream::connect(near, client, name.try_into().unwrap()),
+        Stream::accept(far, server)
     )
 }
 
