@@ -278,7 +278,10 @@ impl Fetched {
 
     /// The offset at which to read on, if compaction has removed all records of these batches.
     pub fn next_if_emptied(&self) -> Option<Offset> {
-        let read = self.read.as_ref().filter(|read| !read.bytes().is_empty())?;
+        let read = self.read.as_ref()?;
+        if read.bytes().is_empty() || read.begins_with_records() {
+            return None;
+        }
         let mut batches = BatchReader::new(read.bytes().clone());
         let is_emptied = batches.all(|batch| batch.is_ok_and(|it| it.header.record_count == 0));
         is_emptied.then(|| read.next())

@@ -4,6 +4,7 @@
 
 use std::fmt::Debug;
 use std::io;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -151,6 +152,12 @@ pub trait Map: Debug + Send + Sync + 'static {
 
     /// Loads the range into memory. Blocks on the disk.
     fn populate(&self, position: usize, bytes: usize) -> io::Result<()>;
+
+    /// Fills `buffer` from `position` on through the file. Fails where touching the map would raise a signal.
+    fn read(&self, position: usize, buffer: &mut [u8]) -> io::Result<()>;
+
+    /// The addresses of the map in memory; empty if its slices are copies.
+    fn addresses(&self) -> Range<usize>;
 }
 
 /// The error of [`FileSystem::read_small`] for a file that is too large.

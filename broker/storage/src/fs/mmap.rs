@@ -13,6 +13,7 @@
 
 use std::fs;
 use std::io::{self, IoSliceMut};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
@@ -25,6 +26,9 @@ use super::file_system::Map;
 /// The distance between the bytes that [`Map::is_resident`] checks. The kernel reads ahead and reclaims pages in pieces
 /// of about this size; checking each page of 1 MiB would need 256 system calls.
 const PROBE_BYTES: usize = 64 * 1024;
+
+/// The smallest size of a page.
+const PAGE_BYTES_MIN: usize = 4096;
 
 /// The size of one read if the kernel cannot populate a map.
 const READ_BYTES: usize = 64 * 1024;
@@ -71,7 +75,7 @@ impl FileMap {
         let mut at = position;
         while at < end {
             let part = buffer.get_mut(..READ_BYTES.min(end - at)).unwrap_or_default();
-            self.file.read_exact_at(part, u64::try_from(at).map_err(io::Error::other)?)?;
+            self.read(at, part)?;
             at += part.len();
         }
         Ok(())
@@ -90,9 +94,9 @@ impl Map for FileMap {
     fn is_resident(&self, position: usize, bytes: usize) -> bool {
         self.assert_within(position, bytes);
         let end = position + bytes;
-        bytes == 0
-            || ((position..end).step_by(PROBE_BYTES).all(|at| self.is_byte_resident(at))
-                && self.is_byte_resident(end - 1))
+        let is_one_page = position % PAGE_BYTES_MIN + bytes <= PAGE_BYTES_MIN;
+        (position..end).step_by(PROBE_BYTES).all(|at| self.is_byte_resident(at))
+            && (is_one_page || self.is_byte_resident(end - 1))
     }
 
     fn populate(&self, position: usize, bytes: usize) -> io::Result<()> {
@@ -109,6 +113,15 @@ impl Map for FileMap {
             }
             other => other,
         }
+    }
+
+    fn read(&self, position: usize, buffer: &mut [u8]) -> io::Result<()> {
+        self.file.read_exact_at(buffer, u64::try_from(position).map_err(io::Error::other)?)
+    }
+
+    fn addresses(&self) -> Range<usize> {
+        let start = self.memory.as_ptr().addr();
+        start..start + self.memory.len()
     }
 }
 

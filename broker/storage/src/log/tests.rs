@@ -18,6 +18,7 @@ mod deletion;
 mod half_done;
 mod idle;
 mod lost_range;
+mod mapped;
 mod nonblocking;
 mod preallocation;
 mod producers;

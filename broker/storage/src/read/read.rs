@@ -7,6 +7,7 @@
 //! block use [`LogReader::read_nonblocking`], and leave the read to another thread if it needs the disk or a long
 //! verification.
 
+use std::sync::Arc;
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -18,12 +19,16 @@ use super::segment_pin::SegmentPin;
 use super::verify::{first_damage, first_damage_in_file, has_right_epoch, is_good};
 use crate::defects::{Defect, planted};
 use crate::error::ReadError;
-use crate::fs::{self, File, Resident, Salvaging, would_block};
+use crate::fs::{self, File, Map, Resident, Salvaging, would_block};
 use crate::segment::{BadRange, Damage, LocatedBatch, Lookup, Segment, Walk, WalkStep};
 use crate::state::EpochTable;
 
 /// The most bytes that a read verifies on a thread that must not block: a matter of microseconds.
 const VERIFIED_AT_ONCE_BYTES: u64 = 256 * 1024;
+
+/// Reads below this size return a copy. The encoder of a response would copy them from the map, where a failing disk
+/// raises `SIGBUS`.
+const MAPPED_BYTES_MIN: usize = 1024;
 
 /// Whole batches as stored in the log. The bytes stay valid and unchanged while they are held, even if the log is
 /// truncated or deleted.
@@ -34,13 +39,22 @@ pub struct Read {
     base: Offset,
     next: Offset,
     was_cold: bool,
+    begins_with_records: bool,
     pin: Option<SegmentPin>,
 }
 
 impl Read {
     /// No batches; the next read begins at `from`.
     pub const fn empty(from: Offset) -> Self {
-        Self { bytes: Bytes::new(), base: from, next: from, was_cold: false, pin: None }
+        let (was_cold, begins_with_records) = (false, false);
+        Self {
+            bytes: Bytes::new(),
+            base: from,
+            next: from,
+            was_cold,
+            begins_with_records,
+            pin: None,
+        }
     }
 
     /// An empty batch, shortened so that it begins at `from`, an offset inside it.
@@ -75,6 +89,11 @@ impl Read {
     /// Keeps track of the disk space that the bytes occupy; `None` if there are no bytes.
     pub fn pin(&self) -> Option<SegmentPin> {
         self.pin.clone().filter(|_| !self.bytes.is_empty())
+    }
+
+    /// Whether the first batch has records. Does not touch the bytes.
+    pub const fn begins_with_records(&self) -> bool {
+        self.begins_with_records
     }
 
     /// Whether the read had to wait for the disk.
@@ -216,8 +235,8 @@ impl LogReader {
             ReadError::Corrupt { path: path(), from, next_good, is_lost }
         };
         match read {
-            InSegment::Read(mut read) => {
-                read.pin = Some(SegmentPin::new(segment, self.dir()));
+            InSegment::Read(mut read, map) => {
+                read.pin = Some(SegmentPin::new(segment, self.dir(), map));
                 Ok(InLog::Read(read))
             }
             InSegment::Nothing => Ok(InLog::Nothing),
@@ -247,7 +266,8 @@ enum InLog {
 
 /// The result of a search in one segment.
 enum InSegment {
-    Read(Read),
+    /// With the map that contains the bytes, unless they are a copy.
+    Read(Read, Option<Arc<dyn Map>>),
     Nothing,
     Bad(BadRange),
     /// An intact batch says that the records are gone.
@@ -327,10 +347,10 @@ impl SegmentRead<'_> {
             return Ok(InSegment::Lost(BadRange { from: header.base_offset, next_good }));
         }
         if is_uncommitted || too_large {
-            return Ok(InSegment::Read(Read::empty(from)));
+            return Ok(InSegment::Read(Read::empty(from), None));
         }
         if is_shortened {
-            return Ok(InSegment::Read(Read::shortened(header, from)));
+            return Ok(InSegment::Read(Read::shortened(header, from), None));
         }
         // End the read before the next range that is known to be damaged.
         let bad = segment.bad().next_from(from);
@@ -352,21 +372,29 @@ impl SegmentRead<'_> {
         last: &LocatedBatch,
     ) -> io::Result<InSegment> {
         let (position, length) = (first.position, last.end() - first.position);
-        let (bytes, map) = self.segment.slice(position, length)?;
+        let map = self.segment.map(position, length)?;
         let at = usize::try_from(position).map_err(io::Error::other)?;
+        let count = usize::try_from(length).map_err(io::Error::other)?;
         let was_cold = file.may_block();
         let is_fresh = !was_cold && self.segment.is_fresh(position);
         // Spare followers that keep up the system calls: their bytes were just written.
         let is_newest = is_fresh && self.bounds.is_replica && last.end() == self.visible;
         if was_cold {
-            if let Err(error) = map.populate(at, bytes.len()) {
+            if let Err(error) = map.populate(at, count) {
                 // The bytes must not be touched: an unreadable page of a map raises a signal.
                 let damage = first_damage_in_file(file, first, last.end(), self.epochs)?;
                 return self.read_around(file, damage.ok_or(error)?);
             }
-        } else if !is_newest && !map.is_resident(at, bytes.len()) {
+        } else if !is_newest && !map.is_resident(at, count) {
             return Err(would_block());
         }
+        let (bytes, map) = if count < MAPPED_BYTES_MIN {
+            let mut copy = vec![0; count];
+            map.read(at, &mut copy)?;
+            (copy.into(), None)
+        } else {
+            (Arc::clone(&map).slice(at, count), Some(map))
+        };
         if !is_fresh {
             if self.is_too_long(length) {
                 return Ok(InSegment::TooLong);
@@ -376,7 +404,9 @@ impl SegmentRead<'_> {
             }
         }
         let (base, next) = (first.header.base_offset, last.header.next_offset());
-        Ok(InSegment::Read(Read { bytes, base, next, was_cold, pin: None }))
+        let begins_with_records = first.header.record_count > 0;
+        let read = Read { bytes, base, next, was_cold, begins_with_records, pin: None };
+        Ok(InSegment::Read(read, map))
     }
 
     fn is_too_long(&self, bytes_to_verify: u64) -> bool {

@@ -1,11 +1,14 @@
-//! Lets a response see whether its bytes occupy disk space that is needed.
+//! Ties the bytes of a response to their segment: to see whether they occupy disk space that is needed, and to copy them
+//! without touching the map.
 //!
 //! The file system frees the blocks of a deleted segment only when no reader holds a slice of it any more. If the disk
 //! is full, the server can close connections that hold such slices for too long.
 
-use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
+use std::{fmt, io};
 
+use crate::fs::Map;
 use crate::log_dir::{DirState, LogDir};
 use crate::segment::Segment;
 
@@ -14,11 +17,33 @@ use crate::segment::Segment;
 pub struct SegmentPin {
     segment: Arc<Segment>,
     dir: Arc<LogDir>,
+    /// `None` if the bytes are a copy.
+    map: Option<Arc<dyn Map>>,
 }
 
 impl SegmentPin {
-    pub(crate) fn new(segment: &Arc<Segment>, dir: &Arc<LogDir>) -> Self {
-        Self { segment: Arc::clone(segment), dir: Arc::clone(dir) }
+    pub(crate) fn new(
+        segment: &Arc<Segment>,
+        dir: &Arc<LogDir>,
+        map: Option<Arc<dyn Map>>,
+    ) -> Self {
+        Self { segment: Arc::clone(segment), dir: Arc::clone(dir), map }
+    }
+
+    /// The addresses of the map that contains the bytes. The ranges of two pins are equal or disjoint.
+    pub fn addresses(&self) -> Range<usize> {
+        self.map.as_ref().map_or(0..0, |map| map.addresses())
+    }
+
+    /// Copies `source` to `target`, which has the same length. Reads the file if `source` lies in the map: if its page was
+    /// evicted and the disk fails, that returns an error, whereas touching the map raises `SIGBUS`.
+    pub fn copy(&self, source: &[u8], target: &mut [u8]) -> io::Result<()> {
+        let (address, addresses) = (source.as_ptr().addr(), self.addresses());
+        if let Some(map) = self.map.as_ref().filter(|_| addresses.contains(&address)) {
+            return map.read(address - addresses.start, target);
+        }
+        target.copy_from_slice(source);
+        Ok(())
     }
 
     /// Whether the file is deleted while its directory has too little space for writes.

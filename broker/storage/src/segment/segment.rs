@@ -17,7 +17,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use bytes::Bytes;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::deleted::DeletedFiles;
@@ -322,8 +321,8 @@ impl Segment {
         Ok(())
     }
 
-    /// Returns `bytes` bytes from `position` on without a copy, and the map that contains them.
-    pub(crate) fn slice(&self, position: u64, bytes: u64) -> io::Result<(Bytes, Arc<dyn Map>)> {
+    /// Returns a map that contains `bytes` bytes from `position` on.
+    pub(crate) fn map(&self, position: u64, bytes: u64) -> io::Result<Arc<dyn Map>> {
         let end = position + bytes;
         assert!(end <= self.visible(), "a slice beyond what readers may see");
         if end > self.map_bytes.load(Ordering::Acquire) {
@@ -331,9 +330,7 @@ impl Segment {
             self.map_bytes.fetch_max(end.next_power_of_two(), Ordering::AcqRel);
             self.slot.remap(to_usize(self.map_bytes.load(Ordering::Acquire))?);
         }
-        let map = self.slot.map()?;
-        let slice = Arc::clone(&map).slice(to_usize(position)?, to_usize(bytes)?);
-        Ok((slice, map))
+        self.slot.map()
     }
 
     /// Records the timestamps of an appended batch.

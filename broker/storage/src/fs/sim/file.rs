@@ -1,6 +1,7 @@
 //! An open file of the simulated disk, and its maps.
 
 use std::io;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard};
 
@@ -271,6 +272,15 @@ impl Map for SimMap {
         self.copy(position, bytes)?;
         self.is_warm.store(true, Ordering::Relaxed);
         Ok(())
+    }
+
+    fn read(&self, position: usize, buffer: &mut [u8]) -> io::Result<()> {
+        buffer.copy_from_slice(&self.copy(position, buffer.len())?);
+        Ok(())
+    }
+
+    fn addresses(&self) -> Range<usize> {
+        0..0
     }
 }
 
