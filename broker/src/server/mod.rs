@@ -31,6 +31,7 @@ mod response_order;
 mod send_queue;
 mod start;
 mod stop;
+mod write;
 
 pub use peers::SecretError;
 pub use recover::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};

@@ -15,9 +15,9 @@ use tokio::time::Instant;
 
 use super::byte_budget::ByteShare;
 use super::request_timer::RequestTimer;
+use super::write::write_some;
 use crate::base::Clock;
 use crate::frontend::EncodedResponse;
-use crate::transport::write_some;
 
 /// How long unsent responses may pin deleted segments whose space is needed, without progress. The client can fetch again.
 pub(super) const PINNED_MAX: Duration = Duration::from_secs(2);

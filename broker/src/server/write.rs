@@ -11,7 +11,10 @@ const CHUNKS_MAX: usize = 64;
 
 /// Writes as much as the socket takes now and returns the number of bytes; waits while it takes nothing. Written bytes
 /// leave `chunks`. Dropping the future loses nothing, because it ends as soon as bytes were written.
-pub async fn write_some(stream: &TcpStream, chunks: &mut VecDeque<Bytes>) -> io::Result<usize> {
+pub(super) async fn write_some(
+    stream: &TcpStream,
+    chunks: &mut VecDeque<Bytes>,
+) -> io::Result<usize> {
     loop {
         match try_write(stream, chunks) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => stream.writable().await?,
