@@ -1,5 +1,17 @@
 //! Logins, rights, quotas and the audit log of a broker.
+//!
+//! Owns the decisions about clients: whose connection it is, what it may do, and how fast. [`Auth`] holds all parts. Users,
+//! ACLs and quotas are metadata, and come with the image. Never reads or writes a client's socket.
 
+mod audit;
+mod auth;
 mod identity;
+mod reload;
+mod status;
+mod text;
 
+pub use audit::{Audit, AuditCapture, AuditEvent, AuditOutcome};
+pub use auth::{Auth, AuthError, AuthOptions};
 pub use identity::{Identity, Principal};
+pub use reload::Reloader;
+pub use status::{ClientKey, ConnectedClient, DenialKey, Sightings, Status, StatusReport};

@@ -15,7 +15,7 @@ const ORDER: &[(&str, &[&str])] = &[
     ("broker/groups", &["protocol", "storage", "base"]),
     ("broker/cluster", &["protocol", "storage", "base"]),
     ("broker/partition", &["protocol", "storage", "base"]),
-    ("broker/auth", &["protocol", "sasl", "tls", "base", "cluster"]),
+    ("broker/auth", &["protocol", "sasl", "tls", "storage", "base", "cluster"]),
     (
         "broker",
         &["protocol", "sasl", "tls", "storage", "base", "groups", "cluster", "auth", "partition"],

@@ -1,0 +1,142 @@
+//! The events of the audit log, and their lines.
+
+use std::fmt::Write;
+use std::net::IpAddr;
+
+use serde::Serialize;
+use thalweg_protocol::TimestampMs;
+use time::{Duration, OffsetDateTime};
+
+use crate::text::shortened;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AuditOutcome {
+    LoggedIn,
+    LoginFailed,
+    /// The broker has closed a connection whose credential has ended.
+    SessionEnded,
+    Denied,
+    /// The request was carried out, but `access.mode = "enforce"` would have refused it.
+    WouldDeny,
+    /// An administrative request was admitted. It may still have failed.
+    Allowed,
+    /// A change of users, ACLs or quotas was stored.
+    Changed,
+    Reloaded,
+    ReloadFailed,
+}
+
+impl AuditOutcome {
+    /// Whether each such event gets a line. Clients without any right can cause the others, at any rate.
+    pub(super) const fn is_change(self) -> bool {
+        matches!(self, Self::Allowed | Self::Changed | Self::Reloaded | Self::ReloadFailed)
+    }
+}
+
+/// Empty texts are left out of the line. No text may contain a secret.
+#[derive(Clone, Copy, Debug)]
+pub struct AuditEvent<'a> {
+    pub outcome: AuditOutcome,
+    /// Such as `User:alice`. Empty for an unknown name, which may be a password in the wrong field.
+    pub principal: &'a str,
+    pub address: Option<IpAddr>,
+    pub client_id: &'a str,
+    /// The name of the request, or the mechanism of a login.
+    pub request: &'a str,
+    pub operation: &'a str,
+    pub resource: &'a str,
+    /// The cause of a failure, or the content of a change.
+    pub detail: &'a str,
+}
+
+impl AuditEvent<'_> {
+    /// An event whose other fields are empty.
+    pub const fn new(outcome: AuditOutcome) -> Self {
+        Self {
+            outcome,
+            principal: "",
+            address: None,
+            client_id: "",
+            request: "",
+            operation: "",
+            resource: "",
+            detail: "",
+        }
+    }
+}
+
+/// An event that owns its texts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub(super) struct Entry {
+    pub(super) outcome: AuditOutcome,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    principal: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    address: Option<IpAddr>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    client_id: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    request: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    operation: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    resource: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    detail: String,
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    time: String,
+    #[serde(flatten)]
+    entry: &'a Entry,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    repeats: Option<u64>,
+}
+
+impl Entry {
+    pub(super) fn of(event: &AuditEvent<'_>) -> Self {
+        // The content of a change stays whole, so that long names cannot hide a part of it.
+        let is_change = event.outcome.is_change();
+        Self {
+            outcome: event.outcome,
+            principal: shortened(event.principal),
+            address: event.address,
+            client_id: shortened(event.client_id),
+            request: shortened(event.request),
+            operation: shortened(event.operation),
+            resource: shortened(event.resource),
+            detail: if is_change { event.detail.to_owned() } else { shortened(event.detail) },
+        }
+    }
+
+    /// The line without its end. With `repeats`, it stands for so many events after the first.
+    pub(super) fn line(&self, time: TimestampMs, repeats: Option<u64>) -> String {
+        let line = Line { time: utc(time), entry: self, repeats };
+        escape_for_terminals(
+            &serde_json::to_string(&line).expect("texts and numbers are valid JSON"),
+        )
+    }
+}
+
+/// The time as in RFC 3339.
+fn utc(time: TimestampMs) -> String {
+    let time = OffsetDateTime::UNIX_EPOCH.saturating_add(Duration::milliseconds(time.get()));
+    let (hour, minute, second, ms) = time.to_hms_milli();
+    format!("{}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z", time.date())
+}
+
+/// JSON allows characters that end a line in some viewers, command a terminal, or reverse the text around them.
+fn escape_for_terminals(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for char in json.chars() {
+        if char.is_control() || matches!(char, '\u{2028}'..='\u{202E}' | '\u{2066}'..='\u{2069}') {
+            // Writing to a string cannot fail.
+            _ = write!(escaped, "\\u{:04x}", u32::from(char));
+        } else {
+            escaped.push(char);
+        }
+    }
+    escaped
+}

@@ -1,0 +1,169 @@
+//! Records events, and writes their lines in the background.
+
+use std::io;
+use std::mem;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use thalweg_base::config::BrokerConfig;
+use thalweg_base::metrics::{Metrics, SecurityMetrics};
+use thalweg_base::{Clock, SystemClock, run_blocking};
+use thalweg_storage::MutexExt;
+use tokio::sync::Notify;
+use tokio::time::{Instant, interval_at};
+
+use super::event::{AuditEvent, AuditOutcome, Entry};
+use super::file::append;
+use super::repeats::{Repeats, Seen};
+use crate::status::Status;
+
+/// Equal logins and denials within this time share a line.
+const PERIOD: Duration = Duration::from_mins(1);
+
+/// Lines that wait for the file. Further changes go to the broker's log, and further logins and denials are dropped.
+pub(super) const QUEUE_LINES_MAX: usize = 10_000;
+
+/// The audit log of one broker. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Audit(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    /// `None`: the lines go to the broker's log.
+    file: Option<PathBuf>,
+    repeats: Mutex<Repeats>,
+    queue: Mutex<Vec<String>>,
+    queued: Notify,
+    /// Whether the last write has failed. Locked during a write, which keeps the lines in order.
+    is_failing: Mutex<bool>,
+    status: Arc<Status>,
+    clock: Arc<dyn Clock>,
+    metrics: Arc<SecurityMetrics>,
+}
+
+impl Audit {
+    /// Creates the file if it is missing, so that a wrong path stops the start.
+    pub(crate) fn open(
+        file: Option<PathBuf>,
+        status: Arc<Status>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<SecurityMetrics>,
+    ) -> io::Result<Self> {
+        file.iter().try_for_each(|file| append(file, &[]))?;
+        Ok(Self::new(file, status, clock, metrics))
+    }
+
+    fn new(
+        file: Option<PathBuf>,
+        status: Arc<Status>,
+        clock: Arc<dyn Clock>,
+        metrics: Arc<SecurityMetrics>,
+    ) -> Self {
+        let (repeats, queue, is_failing) = (Mutex::default(), Mutex::default(), Mutex::default());
+        let queued = Notify::new();
+        Self(Arc::new(Shared { file, repeats, queue, queued, is_failing, status, clock, metrics }))
+    }
+
+    /// An audit log for tests, whose lines stay in its queue.
+    pub fn capturing() -> (Self, AuditCapture) {
+        let metrics = Arc::clone(&Metrics::new(&BrokerConfig::default()).security);
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let status = Status::new(Arc::clone(&clock), Arc::clone(&metrics));
+        let audit = Self::new(Some(PathBuf::new()), status, clock, metrics);
+        (audit.clone(), AuditCapture(audit))
+    }
+
+    pub fn record(&self, event: &AuditEvent<'_>) {
+        let Shared { repeats, status, clock, metrics, .. } = &*self.0;
+        match event.outcome {
+            AuditOutcome::Denied => metrics.denied.increment(1),
+            AuditOutcome::WouldDeny => {
+                metrics.would_deny.increment(1);
+                status.would_deny(event.principal, event.address, event.operation, event.resource);
+            }
+            _ => {}
+        }
+        let entry = Entry::of(event);
+        let is_change = event.outcome.is_change();
+        let seen = if is_change { Seen::First } else { repeats.locked().count(&entry) };
+        match seen {
+            Seen::First => self.enqueue(entry.line(clock.wall(), None), is_change),
+            Seen::Repeat => {}
+            Seen::Surplus => metrics.audit_dropped.increment(1),
+        }
+    }
+
+    /// Writes everything that was recorded, with the counts of repeats. Blocks.
+    pub fn flush(&self) {
+        // The queue is emptied first, to have room for the counts.
+        self.write();
+        let repeated = self.0.repeats.locked().end_period();
+        let now = self.0.clock.wall();
+        for (entry, repeats) in repeated {
+            self.enqueue(entry.line(now, Some(repeats)), false);
+        }
+        self.write();
+    }
+
+    /// Writes lines as they are recorded, and the counts of repeats after each period.
+    pub(crate) async fn run(self) {
+        let mut periods = interval_at(Instant::now() + PERIOD, PERIOD);
+        loop {
+            let audit = self.clone();
+            tokio::select! {
+                () = self.0.queued.notified() => run_blocking(move || audit.write()).await,
+                _ = periods.tick() => run_blocking(move || audit.flush()).await,
+            }
+        }
+    }
+
+    fn enqueue(&self, line: String, is_change: bool) {
+        if self.0.file.is_none() {
+            return log(&line);
+        }
+        let mut queue = self.0.queue.locked();
+        if queue.len() < QUEUE_LINES_MAX {
+            queue.push(line);
+            self.0.queued.notify_one();
+        } else if is_change {
+            drop(queue);
+            self.0.metrics.audit_write_failures.increment(1);
+            log(&line);
+        } else {
+            self.0.metrics.audit_dropped.increment(1);
+        }
+    }
+
+    fn write(&self) {
+        let mut is_failing = self.0.is_failing.locked();
+        let lines = mem::take(&mut *self.0.queue.locked());
+        let Some(file) = self.0.file.as_ref().filter(|_| !lines.is_empty()) else { return };
+        let written = append(file, &lines);
+        if let Err(error) = &written {
+            if !*is_failing {
+                let file = file.display();
+                tracing::error!(%file, %error, "cannot write audit.file; its lines go to this log meanwhile");
+            }
+            self.0.metrics.audit_write_failures.increment(lines.len() as u64);
+            for line in &lines {
+                log(line);
+            }
+        }
+        *is_failing = written.is_err();
+    }
+}
+
+fn log(line: &str) {
+    tracing::info!(target: "audit", "{line}");
+}
+
+/// The lines of [`Audit::capturing`].
+#[derive(Debug)]
+pub struct AuditCapture(Audit);
+
+impl AuditCapture {
+    pub fn lines(&self) -> Vec<serde_json::Value> {
+        self.0.0.queue.locked().iter().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    }
+}

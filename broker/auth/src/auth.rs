@@ -1,0 +1,72 @@
+//! Creates the parts of a broker's security, and starts their tasks.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use thalweg_base::config::BrokerConfig;
+use thalweg_base::metrics::SecurityMetrics;
+use thalweg_base::{Clock, Tasks};
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+
+use crate::audit::Audit;
+use crate::reload::Reloader;
+use crate::status::Status;
+
+#[derive(Debug)]
+pub struct AuthOptions {
+    pub config: Arc<BrokerConfig>,
+    pub clock: Arc<dyn Clock>,
+    pub metrics: Arc<SecurityMetrics>,
+    pub tasks: Tasks,
+    /// Runs the background tasks.
+    pub runtime: Handle,
+    /// Ends the background tasks.
+    pub stop: CancellationToken,
+}
+
+impl AuthOptions {
+    /// Runs a supervised task until the broker stops.
+    pub(crate) fn spawn(
+        &self,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
+        self.tasks.spawn(name, &self.runtime, self.stop.clone().run_until_cancelled_owned(task));
+    }
+}
+
+/// The parts of one broker's security. They exist before the broker has its metadata, and get the image with each call.
+#[derive(Debug)]
+pub struct Auth {
+    pub audit: Audit,
+    pub status: Arc<Status>,
+    pub reloader: Reloader,
+}
+
+/// Why a broker cannot start with its settings for security.
+#[derive(Debug, thiserror::Error)]
+pub enum AuthError {
+    #[error("cannot write audit.file {}: {source}", path.display())]
+    AuditFile { path: PathBuf, source: io::Error },
+}
+
+impl Auth {
+    /// Blocks while it reads the files that the settings name.
+    pub fn start(options: &AuthOptions) -> Result<Self, AuthError> {
+        let AuthOptions { config, clock, metrics, .. } = options;
+        let status = Status::new(Arc::clone(clock), Arc::clone(metrics));
+        let file = &config.audit.file;
+        let audit =
+            Audit::open(file.clone(), Arc::clone(&status), Arc::clone(clock), Arc::clone(metrics))
+                .map_err(|source| AuthError::AuditFile {
+                    path: file.clone().unwrap_or_default(),
+                    source,
+                })?;
+        let reloader = Reloader::new(audit.clone(), Arc::clone(metrics));
+        options.spawn("audit", audit.clone().run());
+        options.spawn("reload", reloader.clone().run(config.reload_interval_ms.duration()));
+        Ok(Self { audit, status, reloader })
+    }
+}
