@@ -83,9 +83,9 @@ impl MetadataHandle {
         RequestId { broker: self.broker, incarnation: self.incarnation, sequence }
     }
 
-    /// Like [`submit`](Self::submit), for a request that another broker has sent. A repeated request gets the result of
-    /// the first one.
-    pub async fn submit_as(
+    /// Passes a request to this broker's metadata thread, after the checks of the controller's service. A repeated request
+    /// gets the result of the first one.
+    pub(crate) async fn submit_as(
         &self,
         id: RequestId,
         request: ControllerRequest,
@@ -124,17 +124,6 @@ impl MetadataHandle {
         timeout: Duration,
     ) -> Result<R::Response, MetadataError> {
         R::take(self.submit(request.into(), timeout).await?).map_err(|other| unexpected(&other))
-    }
-
-    /// Like [`submit_through`](Self::submit_through), and returns the response that the request names.
-    pub async fn execute_through<R: Request>(
-        &self,
-        controller: &dyn ControllerLink,
-        request: R,
-        timeout: Duration,
-    ) -> Result<R::Response, MetadataError> {
-        let response = self.submit_through(controller, request.into(), timeout).await?;
-        R::take(response).map_err(|other| unexpected(&other))
     }
 
     /// Registers this broker's start: returns its new epoch, and starts a new leader epoch for every partition that it

@@ -92,7 +92,7 @@ pub use metadata::replay_error::ReplayError;
 pub use metadata::request_id::{AnsweredRequest, RequestId};
 pub use metadata::sickness::Sickness;
 pub use metadata::voters::{VoterId, Voters};
-pub use metadata_error::MetadataError;
+pub use metadata_error::{MetadataError, RequestResult};
 pub use peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
     Heartbeat, HeartbeatReply, Probe, Probed, Usage, probe_broker,
@@ -107,4 +107,4 @@ pub use replies::Replies;
 pub use request::{ControllerRequest, ControllerResponse, Random};
 pub use submission::{Submission, Submitted};
 pub use unfencing::Unfencing;
-pub use worker::{ControllerCore, MetadataOptions, MetadataWorker, RequestResult};
+pub use worker::{ControllerCore, MetadataOptions, MetadataWorker};

@@ -6,6 +6,9 @@ use thalweg_protocol::ErrorCode;
 
 use crate::controller::Refusal;
 use crate::log::metadata_log::MetadataLogError;
+use crate::request::ControllerResponse;
+
+pub type RequestResult = Result<ControllerResponse, MetadataError>;
 
 /// Why a request to the metadata failed.
 #[derive(Clone, Debug, thiserror::Error)]

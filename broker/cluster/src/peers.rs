@@ -21,6 +21,8 @@ use crate::metadata::field::fields;
 use crate::metadata::image::{Broker, Endpoint};
 use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
+use crate::metadata_error::RequestResult;
+use crate::request::ControllerRequest;
 
 /// A call to the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +31,7 @@ pub enum ClusterCall {
     Submit {
         /// Distinguishes repeated requests from new ones.
         id: RequestId,
-        /// The [`ControllerRequest`](crate::ControllerRequest), encoded in a version that the controller supports.
+        /// The [`ControllerRequest`], encoded in a version that the controller supports.
         request: Bytes,
     },
     /// Shows that a broker is alive.
@@ -191,9 +193,14 @@ fields! {
 /// Sends calls to the controller. The implementation knows the addresses of brokers, and follows
 /// [`ClusterReply::NotController`] to the controller.
 pub trait ControllerLink: Debug + Send + Sync + 'static {
-    /// Whether this broker is the controller, so that requests need not be encoded.
-    fn is_here(&self) -> bool {
-        false
+    /// Executes a request without encoding it, if this broker is the controller. `None`: send the request as a call.
+    fn execute_here<'a>(
+        &'a self,
+        _id: RequestId,
+        _request: &'a ControllerRequest,
+        _timeout: Duration,
+    ) -> BoxFuture<'a, Option<RequestResult>> {
+        Box::pin(async { None })
     }
 
     /// Sends one call. Ends by the timeout.

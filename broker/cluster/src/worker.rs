@@ -11,7 +11,7 @@ use thalweg_base::{Clock, Readiness, Tasks};
 use thalweg_protocol::{BrokerId, TopicId};
 use tokio::sync::mpsc;
 
-pub use self::core::{ControllerCore, RequestResult};
+pub use self::core::ControllerCore;
 use crate::controller::Rules;
 use crate::handle::MetadataHandle;
 use crate::job::{Job, Work};

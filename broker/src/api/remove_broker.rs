@@ -41,10 +41,7 @@ impl Call for Request {
             let Self { broker, accept_loss } = self;
             let before = services.metadata.image();
             let remove = RemoveBroker { broker, accept_loss };
-            // The controller's service checks that the broker does not answer.
-            let controller = services.lease.controller();
-            let removal =
-                services.metadata.execute_through(controller, remove, context.timeout).await?;
+            let removal = services.metadata.execute(remove, context.timeout).await?;
             if removal.not_replaced > 0 {
                 for topic in before.topics() {
                     warn_of_minimum(&services, topic.name.as_str());

@@ -1,4 +1,4 @@
-//! Sends a change of the metadata to the controller, which is this broker's metadata thread or another broker.
+//! Sends a change of the metadata to the controller, on this broker or on another broker.
 
 use std::time::Duration;
 
@@ -22,28 +22,14 @@ impl MetadataHandle {
             return self.submit_as(id, request, timeout).await;
         };
         let deadline = Instant::now() + timeout;
-        let mut here = None;
-        if link.is_here() {
-            match self.submit_as(id, request.clone(), timeout).await {
-                Err(error) if error.is_lost_lead() => here = Some(error),
-                result => return result,
-            }
-        }
+        let here = match link.execute_here(id, &request, timeout).await {
+            Some(Err(error)) if error.is_lost_lead() => Some(error),
+            Some(result) => return result,
+            None => None,
+        };
         let left = deadline.saturating_duration_since(Instant::now());
         let submission = Submission::new(id, &request, &self.image(), here.as_ref());
         self.forward(link.as_ref(), submission, left).await
-    }
-
-    /// Like [`submit`](Self::submit), but sends the request through `controller` even if this broker is the controller. Its
-    /// service then checks with other brokers whether the request is safe.
-    pub async fn submit_through(
-        &self,
-        controller: &dyn ControllerLink,
-        request: ControllerRequest,
-        timeout: Duration,
-    ) -> Result<ControllerResponse, MetadataError> {
-        let submission = Submission::new(self.next_request(), &request, &self.image(), None);
-        self.forward(controller, submission, timeout).await
     }
 
     /// Sends a request to the controller, and returns once the image here includes its effect.

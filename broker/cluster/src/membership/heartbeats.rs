@@ -84,11 +84,6 @@ impl Heartbeats {
         self.status.subscribe()
     }
 
-    /// The connection to the controller, or its service if this broker is the controller.
-    pub fn controller(&self) -> &dyn ControllerLink {
-        self.options.controller.as_ref()
-    }
-
     /// Waits until this broker's image is current enough for a read that must not be outdated.
     pub async fn current(&self) {
         let mut newest = self.options.image_applied.clone();

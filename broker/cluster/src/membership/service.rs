@@ -1,6 +1,7 @@
 //! Answers the calls of other brokers: those for the controller, and those between voters.
 
 use std::fmt;
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::{BrokerId, ErrorCode};
 use thalweg_storage::MutexExt;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use crate::admission::Admission;
 use crate::cold_start::ColdStart;
@@ -23,6 +25,7 @@ use crate::log::metadata_log::MetadataPosition;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
+use crate::metadata_error::{MetadataError, RequestResult};
 use crate::peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Probe,
     Probed, probe_broker,
@@ -286,27 +289,38 @@ impl ControllerService {
                 return ClusterReply::failed(ErrorCode::UnsupportedVersion, message);
             }
         };
+        match self.execute(id, request, timeout).await {
+            Continue(result) => self.replies().submitted(result),
+            Break(reply) => not_admitted(reply),
+        }
+    }
+
+    /// The one entry to the controller, for requests of this broker and of others. Makes the checks that need more than
+    /// the image. Breaks with a reply if a registration is not admitted.
+    async fn execute(
+        &self,
+        id: RequestId,
+        request: ControllerRequest,
+        timeout: Duration,
+    ) -> ControlFlow<ClusterReply, RequestResult> {
         let image = self.image();
         if let Some(admission) = Admission::of(&request, &image, self.metadata().incarnation()) {
             return self.register(admission, id, request.clone(), timeout).await;
         }
-        let result = match &request {
-            ControllerRequest::ChangeFence { broker, fenced: false, .. } => {
-                let broker = *broker;
-                let result = self.options.metadata.submit_as(id, request, timeout).await;
+        Continue(match request {
+            ControllerRequest::ChangeFence { broker, fenced: false, .. }
+                if broker != self.broker() =>
+            {
+                let result = self.metadata().submit_as(id, request, timeout).await;
                 result.inspect(
                     |_| tracing::info!(%broker, "broker is up: it may lead and be in sync"),
                 )
             }
             ControllerRequest::RemoveBroker { broker, .. } => {
-                match self.check_removal(*broker).await {
-                    Ok(()) => self.options.metadata.submit_as(id, request, timeout).await,
-                    Err(refusal) => Err(refusal.into()),
-                }
+                self.remove(broker, id, request, timeout).await
             }
-            _ => self.options.metadata.submit_as(id, request, timeout).await,
-        };
-        self.replies().submitted(result)
+            _ => self.metadata().submit_as(id, request, timeout).await,
+        })
     }
 
     /// Registers a new start of a broker once the former one has ended.
@@ -316,14 +330,14 @@ impl ControllerService {
         id: RequestId,
         request: ControllerRequest,
         timeout: Duration,
-    ) -> ClusterReply {
+    ) -> ControlFlow<ClusterReply, RequestResult> {
         let examined = OptionFuture::from(admission.to_examine().map(|it| self.examine(it)));
         if let Some(refusal) = admission.refusal(examined.await) {
-            return not_admitted(refusal);
+            return Break(refusal);
         }
         let _registering = self.registering.lock().await;
         if let Some(objection) = admission.objection(&self.image()) {
-            return not_admitted(objection);
+            return Break(objection);
         }
         self.fence_crashed().await;
         let result = self.options.metadata.submit_as(id, request, timeout).await;
@@ -332,7 +346,7 @@ impl ControllerService {
         if let Err(error) = &result {
             tracing::warn!(%error, "refused the registration of a broker");
         }
-        self.replies().submitted(result)
+        Continue(result)
     }
 
     /// Fences the brokers that ended together with the controller.
@@ -345,6 +359,22 @@ impl ControllerService {
             // They are then fenced one by one, and elections may have to wait for more replicas.
             tracing::warn!(%error, "cannot fence the brokers that have crashed");
         }
+    }
+
+    /// Removes a broker. The check counts towards the timeout.
+    async fn remove(
+        &self,
+        broker: BrokerId,
+        id: RequestId,
+        request: ControllerRequest,
+        timeout: Duration,
+    ) -> RequestResult {
+        let deadline = Instant::now() + timeout;
+        let (what, timeout_ms) = (request.name(), timeout.as_millis());
+        let checked = tokio::time::timeout_at(deadline, self.check_removal(broker)).await;
+        checked.map_err(|_| MetadataError::TimedOut { what, timeout_ms })??;
+        let left = deadline.saturating_duration_since(Instant::now());
+        self.metadata().submit_as(id, request, left).await
     }
 
     /// Refuses to remove a broker that answers. It may be fenced only because it is starting. One that has just died is fenced
@@ -421,11 +451,27 @@ pub struct ControllerRoute {
     pub others: Arc<dyn ControllerLink>,
 }
 
-impl ControllerLink for ControllerRoute {
+impl ControllerRoute {
     /// The metadata of a former controller may still name it. Others then know the next one.
     fn is_here(&self) -> bool {
         let quorum = self.here.quorum();
         self.here.is_controller() && (!quorum.is_in_charge() || quorum.leads_majority())
+    }
+}
+
+impl ControllerLink for ControllerRoute {
+    fn execute_here<'a>(
+        &'a self,
+        id: RequestId,
+        request: &'a ControllerRequest,
+        timeout: Duration,
+    ) -> BoxFuture<'a, Option<RequestResult>> {
+        Box::pin(async move {
+            if !self.is_here() {
+                return None;
+            }
+            self.here.execute(id, request.clone(), timeout).await.continue_value()
+        })
     }
 
     fn call(

@@ -16,13 +16,11 @@ use crate::metadata::image::Image;
 use crate::metadata::record::{Record, RequestsAnswered, SEVERAL_BROKERS_SINCE};
 use crate::metadata::replay_error::ReplayError;
 use crate::metadata::request_id::{AnsweredRequest, RequestId};
-use crate::metadata_error::MetadataError;
+use crate::metadata_error::{MetadataError, RequestResult};
 use crate::request::{ControllerRequest, ControllerResponse};
 
 /// The number of results that are remembered. A broker repeats a request within seconds.
 const RESULTS_MAX: usize = 1_024;
-
-pub type RequestResult = Result<ControllerResponse, MetadataError>;
 
 /// The controller of the cluster, based on its metadata log. Synchronous: blocks during syncs of the log. Does not read
 /// a clock.
