@@ -7,18 +7,24 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use thalweg_protocol::access::Acl;
 use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode, ProducerId};
 use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
-use crate::controller::{CreatedTopic, Each, NewTopic, ProducerIdBlock, Refusal, Registration};
+use crate::controller::{
+    AccessEdit, CreatedTopic, Each, NewTopic, ProducerIdBlock, Refusal, Registration,
+    check_edit_count,
+};
 use crate::job::{Answer, Job, JobState, Work};
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::image::Image;
+use crate::metadata::record::OPERATIONS_SINCE;
 use crate::metadata::request_id::RequestId;
 use crate::metadata_error::MetadataError;
 use crate::peers::ControllerLink;
 use crate::request::{
-    ControllerRequest, ControllerResponse, CreateTopics, Register, Request, ReserveProducerIds,
+    AlterAccess, ControllerRequest, ControllerResponse, CreateTopics, Register, Request,
+    ReserveProducerIds,
 };
 
 /// Access to the metadata for other modules. Cheap to clone.
@@ -144,6 +150,24 @@ impl MetadataHandle {
         timeout: Duration,
     ) -> Result<Each<CreatedTopic>, MetadataError> {
         self.execute(CreateTopics { topics, validate_only }, timeout).await
+    }
+
+    /// Changes users, ACLs and quotas. Each list of edits takes effect completely or not at all; its result is the ACLs
+    /// that it has removed.
+    pub async fn alter_access(
+        &self,
+        lists: Vec<Vec<AccessEdit>>,
+        validate_only: bool,
+        timeout: Duration,
+    ) -> Result<Each<Vec<Acl>>, MetadataError> {
+        // A controller of an earlier release could not decode the request.
+        let found = self.image.load().metadata_version();
+        if found < OPERATIONS_SINCE {
+            return Err(Refusal::NotUpgraded { found, needed: OPERATIONS_SINCE }.into());
+        }
+        // A request that is too large for a frame would only time out.
+        check_edit_count(&lists)?;
+        self.execute(AlterAccess { lists, validate_only }, timeout).await
     }
 
     /// Reserves a block of producer ids for the caller.

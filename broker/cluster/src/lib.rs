@@ -1,4 +1,5 @@
-//! The cluster's metadata: brokers, topics, partitions and their leaders, and the controller that changes them.
+//! The cluster's metadata: brokers, topics, partitions and their leaders, users, ACLs and quotas, and the controller that
+//! changes them.
 //!
 //! Owns the metadata log ([`MetadataLog`], stored in files by [`FileMetadataLog`]), the [`Image`] that results from its
 //! records, and the controller, which turns each [`ControllerRequest`] into records or refuses it. Other modules read
@@ -15,6 +16,7 @@
 //! and elects it (`raft`). The other brokers copy its log (`observer`). All send it heartbeats, from which `liveness`
 //! decides which brokers are dead. `membership` runs this.
 
+mod access;
 mod address_problems;
 mod admission;
 mod check;
@@ -41,17 +43,18 @@ mod tests;
 mod unfencing;
 mod worker;
 
+pub use access::{Access, Acls, Decision, QuotaInForce, Quotas, User};
 pub use address_problems::{AddressProblem, Advertised, address_problems};
 pub use admission::Admission;
 pub use check::{CheckResult, Finding, cause_of_sickness};
 pub use cold_start::ColdStart;
 pub use controller::recover as plan_recovery;
 pub use controller::{
-    BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, IsrMember, NewTopic,
-    OFFSETS_TOPIC, ProducerIdBlock, Refusal, RegisteredDirectory, Registration, RemovalReason,
-    ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, TopicSettings, UpgradeTimer,
-    VoterSelection, check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr,
-    plan_new_cluster,
+    ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, EDITS_MAX,
+    Each, IsrChange, IsrMember, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal,
+    RegisteredDirectory, Registration, RemovalReason, ReplicaReport, Rules, SettingChange,
+    TopicChange, TopicSelector, TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection,
+    check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
@@ -80,10 +83,11 @@ pub use metadata::image::{
     ReplicaEnd, Topic,
 };
 pub use metadata::record::{
-    AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved,
-    ClusterCreated, ClusterRecovered, ControllerChanged, DirectoryAssigned, DirectoryRegistered,
-    LeaderEpochsRaised, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE,
-    PartitionChanged, PartitionsAdded, ProducerIdsReserved, QUORUM_SINCE, Record, RequestsAnswered,
+    AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
+    BrokerRemoved, ClusterCreated, ClusterRecovered, ControllerChanged, CredentialsChanged,
+    DirectoryAssigned, DirectoryRegistered, LeaderEpochsRaised, METADATA_VERSION,
+    MetadataVersionRaised, OPERATIONS_SINCE, PartitionChanged, PartitionsAdded,
+    ProducerIdsReserved, QUORUM_SINCE, QuotaChanged, Record, RequestsAnswered, SaltKeyChosen,
     SicknessChanged, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged,
     VotersChosen,
 };

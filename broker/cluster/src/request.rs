@@ -4,13 +4,15 @@
 //! releases can read them.
 
 use bytes::Bytes;
+use thalweg_protocol::access::Acl;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
 
 use crate::controller::{
-    self, BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic, Placement, Plan,
-    ProducerIdBlock, Refusal, Registration, ReplicaReport, Rules, TopicChange, TopicSelector,
+    self, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic,
+    Placement, Plan, ProducerIdBlock, Refusal, Registration, ReplicaReport, Rules, TopicChange,
+    TopicSelector,
 };
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::field::{Field, variants};
@@ -212,6 +214,13 @@ requests! {
             /// The brokers, each with the epoch of its registration.
             starts: Vec<(BrokerId, BrokerEpoch)>,
         } = 26 -> Done {},
+        /// Changes users, ACLs and quotas. Since metadata version 4.
+        AlterAccess {
+            /// Each list takes effect completely or not at all.
+            lists: Vec<Vec<AccessEdit>>,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 27 -> AccessAltered { removed: Each<Vec<Acl>> },
     }
 }
 
@@ -258,6 +267,11 @@ variants! {
         BrokerRemoved {
             removal: BrokerRemoval,
         } = 10,
+        /// Users, ACLs or quotas were changed.
+        AccessAltered {
+            /// The ACLs that each list has removed.
+            removed: Each<Vec<Acl>>,
+        } = 11,
     }
 }
 
@@ -340,6 +354,11 @@ impl ControllerRequest {
             Self::Upgrade { version } => controller::upgrade(image, *version, rules).map(done),
             Self::RemoveBroker { broker, accept_loss } => {
                 remove_broker(image, *broker, *accept_loss, rules)
+            }
+            Self::AlterAccess { lists, validate_only } => {
+                let (records, removed) = controller::alter_access(image, lists, random)?;
+                let records = if *validate_only { Vec::new() } else { records };
+                Ok((records, ControllerResponse::AccessAltered { removed }))
             }
         }
     }

@@ -3,6 +3,7 @@
 //! Pure functions without clock, files or random numbers; the caller passes new ids. They have no side effects: the
 //! records take effect when the log contains them and `replay` applies them.
 
+mod access;
 mod brokers;
 mod configs;
 mod coordinators;
@@ -29,6 +30,7 @@ mod trouble;
 mod versions;
 mod voters;
 
+pub use access::{ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, EDITS_MAX, QUOTAS_MAX, USERS_MAX};
 pub use brokers::{CreatedReplica, ReplicaReport};
 pub use election::is_healthy;
 pub use isr::{IsrChange, IsrMember, RemovalReason};
@@ -48,6 +50,7 @@ pub use trouble::may_join_isr;
 pub use versions::{UpgradeTimer, check_upgrade};
 pub use voters::VoterSelection;
 
+pub(crate) use access::{alter_access, check_edit_count};
 pub(crate) use brokers::{
     assign_directories, change_fence, fence_together, register_directory, report_directories, stop,
 };

@@ -1,6 +1,7 @@
 //! Reasons for which the controller refuses a request, as messages and error codes.
 
 use thalweg_base::config::TopicConfigError;
+use thalweg_protocol::access::{AccessError, ScramHash};
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, LeaderEpoch, PartitionIndex, TopicId,
@@ -240,6 +241,32 @@ pub enum Refusal {
         /// The reason, including the broker. The caller adds the partition.
         reason: String,
     },
+    /// A name, credential, ACL or quota is invalid.
+    #[error(transparent)]
+    Access(#[from] AccessError),
+    #[error("user {user:?} exists already; `thalweg user password` sets a new password")]
+    UserExists { user: String },
+    #[error("there is no user {user:?} with a password; `thalweg user list` shows the users")]
+    UnknownUser { user: String },
+    #[error("user {user:?} has no credential for {hash}")]
+    UnknownCredential { user: String, hash: ScramHash },
+    #[error("user {user:?} needs a credential, and at most one for each hash")]
+    Credentials { user: String },
+    /// The cluster would have too many users, ACLs or quotas.
+    #[error(
+        "the cluster has {has} {what}, and this would exceed its limit of {max}: remove some first"
+    )]
+    AccessLimit { what: &'static str, has: usize, max: usize },
+    #[error(
+        "the request has {count} changes of users, ACLs and quotas: send at most {max} at once"
+    )]
+    TooManyEdits { count: usize, max: usize },
+    #[error("the request has {count} ACL filters without a user: send at most {max} at once")]
+    TooManySearches { count: usize, max: usize },
+    #[error(
+        "the request would remove more than {max} ACLs: remove them in steps, with `thalweg acl remove` and narrower filters"
+    )]
+    TooManyAclsRemoved { max: usize },
     /// The controller's records contradict the image. This is a bug.
     #[error("internal error: the controller planned an invalid change: {0}")]
     Planned(#[from] ReplayError),
@@ -289,11 +316,19 @@ impl Refusal {
             | Self::OthersDirectory { .. }
             | Self::LastReplica { .. }
             | Self::Leaderless { .. }
+            | Self::TooManyEdits { .. }
+            | Self::TooManySearches { .. }
+            | Self::TooManyAclsRemoved { .. }
             | Self::Election { .. } => ErrorCode::InvalidRequest,
             Self::OldRelease { .. } | Self::OldBroker { .. } | Self::NotUpgraded { .. } => {
                 ErrorCode::UnsupportedVersion
             }
             Self::NoBroker { .. } | Self::BrokersAwaited { .. } => ErrorCode::LeaderNotAvailable,
+            Self::Access(error) => error.code(),
+            Self::UserExists { .. } => ErrorCode::UserExists,
+            Self::UnknownUser { .. } | Self::UnknownCredential { .. } => ErrorCode::UnknownUser,
+            Self::Credentials { .. } => ErrorCode::InvalidCredential,
+            Self::AccessLimit { .. } => ErrorCode::AccessLimit,
             Self::Forwarded { code, .. } => *code,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
             Self::StaleLeader { .. } | Self::StaleReplica { .. } => ErrorCode::FencedLeaderEpoch,

@@ -1,5 +1,6 @@
 //! Tests of the controller: the effect of each request on a small cluster.
 
+mod access;
 mod brokers;
 mod comparisons;
 mod elections;

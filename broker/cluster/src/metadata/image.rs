@@ -1,4 +1,4 @@
-//! The state of the cluster (brokers, topics, partitions) as of one index of the metadata log.
+//! The state of the cluster (brokers, topics, partitions, access) as of one index of the metadata log.
 //!
 //! A published [`Image`] is immutable. A change creates the next image, which shares all unchanged parts. Only `replay`
 //! creates changes, and only from records.
@@ -17,6 +17,7 @@ use super::field::fields;
 use super::request_id::{AnsweredRequest, RequestId};
 use super::sickness::Sickness;
 use super::voters::Voters;
+use crate::access::Access;
 
 number! {
     /// Increases with every change of a partition's entry. A leader's ISR proposal contains the epoch that it knows.
@@ -268,6 +269,7 @@ pub struct Image {
     /// The largest broker epoch that was ever assigned.
     pub(crate) broker_epoch_last: BrokerEpoch,
     pub(crate) partition_count: usize,
+    pub(crate) access: Access,
 }
 
 impl Default for Image {
@@ -291,6 +293,7 @@ impl Default for Image {
             producer_next: ProducerId::new(0),
             broker_epoch_last: BrokerEpoch::new(0),
             partition_count: 0,
+            access: Access::default(),
         }
     }
 }
@@ -430,5 +433,10 @@ impl Image {
     /// The first producer id that is not reserved yet.
     pub const fn producer_next(&self) -> ProducerId {
         self.producer_next
+    }
+
+    /// The users, ACLs and quotas.
+    pub const fn access(&self) -> &Access {
+        &self.access
     }
 }

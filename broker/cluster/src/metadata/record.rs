@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_protocol::access::{Acl, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, Secret};
 use thalweg_protocol::codec::{Reader, Writer};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId,
@@ -24,7 +25,7 @@ use super::sickness::Sickness;
 use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for single brokers; 2
-/// supports several, 3 a quorum of voters, 4 the handling of sick brokers and damaged replicas.
+/// supports several, 3 a quorum of voters, 4 the handling of sick brokers and damaged replicas, and users, ACLs and quotas.
 pub const METADATA_VERSION: u16 = 4;
 
 /// The first version for several brokers.
@@ -33,8 +34,9 @@ pub(crate) const SEVERAL_BROKERS_SINCE: u16 = 2;
 /// The first version in which a quorum can keep the metadata.
 pub const QUORUM_SINCE: u16 = 3;
 
-/// The first version for the handling of sick brokers and damaged replicas. While the cluster's version is lower, a broker
-/// of an earlier release may join or return, and must be able to read all that is stored or sent.
+/// The first version for the handling of sick brokers and damaged replicas, and for users, ACLs and quotas. While the
+/// cluster's version is lower, a broker of an earlier release may join or return, and must be able to read all that is
+/// stored or sent.
 pub const OPERATIONS_SINCE: u16 = 4;
 
 /// The minimum size of an encoded record: kind, version and length.
@@ -160,6 +162,12 @@ kinds! {
     BrokerRemoved = 21, versions [3];
     /// A broker is in quarantine, or has left it.
     SicknessChanged = 24, versions [4];
+    /// A user was added or removed, or has another password.
+    CredentialsChanged = 25, versions [4];
+    AclsChanged = 26, versions [4];
+    QuotaChanged = 27, versions [4];
+    /// The cluster has got its first user.
+    SaltKeyChosen = 28, versions [4];
 }
 
 fields! {
@@ -365,6 +373,31 @@ fields! {
         pub recovery: u32,
         /// Larger than every broker epoch that may have been assigned.
         pub broker_epoch: BrokerEpoch,
+    }
+
+    /// Replaces the credentials of a user.
+    pub struct CredentialsChanged {
+        pub user: String,
+        /// At most one for each hash, by hash. An empty list removes the user.
+        pub credentials: Vec<ScramCredential>,
+    }
+
+    /// Removes ACLs, and then adds others.
+    pub struct AclsChanged {
+        pub removed: Vec<Acl>,
+        pub added: Vec<Acl>,
+    }
+
+    pub struct QuotaChanged {
+        pub entity: QuotaEntity,
+        pub key: QuotaKey,
+        /// `None` removes the quota.
+        pub value: Option<QuotaValue>,
+    }
+
+    /// The random key from which brokers derive the salts of unknown users.
+    pub struct SaltKeyChosen {
+        pub key: Secret,
     }
 }
 

@@ -7,10 +7,10 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, TopicId, TopicPartiti
 use super::entry_id::{MetadataIndex, Term};
 use super::image::{Broker, Image, Partition, RemovedBroker, Topic};
 use super::record::{
-    AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered, ClusterCreated,
-    ClusterRecovered, DirectoryAssigned, DirectoryRegistered, METADATA_VERSION, PartitionChanged,
-    PartitionsAdded, ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE, TopicConfigChanged,
-    TopicCreated,
+    AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
+    ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, METADATA_VERSION,
+    PartitionChanged, PartitionsAdded, ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE,
+    TopicConfigChanged, TopicCreated,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -20,6 +20,9 @@ const DELETED_MAX: usize = 10_000;
 
 /// The number of responses that are remembered. A broker repeats a request within seconds.
 const ANSWERED_MAX: usize = 1_024;
+
+/// The size of the responses that are remembered. A response that lists removed ACLs can have megabytes.
+const ANSWERED_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 impl Image {
     /// Applies all records of an entry and returns the next image, or an error if one does not fit. Live records are
@@ -110,6 +113,31 @@ impl Image {
                 Ok(())
             }
             Record::ClusterRecovered(record) => self.recover(record),
+            Record::CredentialsChanged(record) => {
+                self.access.set_credentials(record.user.clone(), record.credentials.clone());
+                Ok(())
+            }
+            Record::AclsChanged(record) => {
+                self.change_acls(record);
+                Ok(())
+            }
+            Record::QuotaChanged(record) => {
+                self.access.quotas.set(record.entity.clone(), record.key, record.value);
+                Ok(())
+            }
+            Record::SaltKeyChosen(record) => {
+                self.access.salt_key = Some(record.key.clone());
+                Ok(())
+            }
+        }
+    }
+
+    fn change_acls(&mut self, record: &AclsChanged) {
+        for acl in &record.removed {
+            self.access.acls.set(acl, false);
+        }
+        for acl in &record.added {
+            self.access.acls.set(acl, true);
         }
     }
 
@@ -276,7 +304,13 @@ impl Image {
     fn remember_answers(&mut self, answers: &[AnsweredRequest]) {
         let answered = Arc::make_mut(&mut self.answered);
         answered.extend(answers.iter().cloned());
-        answered.drain(..answered.len().saturating_sub(ANSWERED_MAX));
+        let mut bytes = 0;
+        let kept = answered.iter().rev().take(ANSWERED_MAX).take_while(|answer| {
+            bytes += answer.response.len();
+            bytes <= ANSWERED_BYTES_MAX
+        });
+        let dropped = answered.len() - kept.count();
+        answered.drain(..dropped);
     }
 
     fn remember_deleted(&mut self, topics: &[TopicId]) {

@@ -2,14 +2,18 @@
 
 use std::sync::Arc;
 
+use thalweg_protocol::access::Quota;
+use thalweg_protocol::{BrokerId, ProducerId};
+
 use super::image::{Image, Topic};
 use super::record::{
-    BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered,
-    ProducerIdsReserved, Record, RequestsAnswered, SicknessChanged, TopicCreated, TopicsGone,
-    VotersChanged, VotersChosen,
+    AclsChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated,
+    ClusterRecovered, CredentialsChanged, ProducerIdsReserved, QuotaChanged, Record,
+    RequestsAnswered, SaltKeyChosen, SicknessChanged, TopicCreated, TopicsGone, VotersChanged,
+    VotersChosen,
 };
 use super::voters::Voters;
-use thalweg_protocol::{BrokerId, ProducerId};
+use crate::access::Access;
 
 impl Image {
     /// The records that lead from the empty image to this one; none for the empty image.
@@ -51,6 +55,7 @@ impl Image {
             let (broker, next) = (BrokerId::NONE, self.producer_next);
             records.push(ProducerIdsReserved { broker, next }.into());
         }
+        records.extend(access_records(&self.access));
         records
     }
 
@@ -99,4 +104,17 @@ fn topic_record(topic: &Arc<Topic>) -> Record {
         partitions: topic.partitions.clone(),
     }
     .into()
+}
+
+fn access_records(access: &Access) -> impl Iterator<Item = Record> {
+    let salt_key = access.salt_key.clone().map(|key| Record::from(SaltKeyChosen { key }));
+    let users = access.users().map(|(name, user)| {
+        let (user, credentials) = (name.to_owned(), user.credentials().to_vec());
+        Record::from(CredentialsChanged { user, credentials })
+    });
+    let added: Vec<_> = access.acls().iter().cloned().collect();
+    let acls = (!added.is_empty()).then(|| AclsChanged { removed: Vec::new(), added }.into());
+    let quota = |Quota { entity, key, value }| QuotaChanged { entity, key, value: Some(value) };
+    let quotas = access.quotas().iter().map(quota).map(Record::from);
+    salt_key.into_iter().chain(users).chain(acls).chain(quotas)
 }

@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_protocol::access::{
+    Acl, AclFilter, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, ScramHash, Secret,
+};
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
@@ -15,7 +18,7 @@ use crate::metadata::entry_id::{MetadataIndex, Term};
 use crate::metadata::image::{Partition, PartitionEpoch};
 
 /// Values of a fixed size are encoded as in the native protocol: integers big-endian, UUIDs as their 16 bytes, a `bool` as 0
-/// or 1. The golden files of the metadata pin these bytes, too.
+/// or 1. So are credentials, ACLs and quotas. The golden files of the metadata pin these bytes, too.
 macro_rules! as_on_the_wire {
     ($($name:ident),* $(,)?) => {$(
         impl Field for $name {
@@ -34,6 +37,7 @@ macro_rules! as_on_the_wire {
 as_on_the_wire! {
     bool, i16, i32, i64, u16, u32, u64, BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex,
     ProducerId, TimestampMs, TopicId,
+    Acl, AclFilter, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, ScramHash, Secret,
 }
 
 /// Newtypes are encoded like the integer inside.

@@ -4,14 +4,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use thalweg_cluster::{
-    AnsweredRequest, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
-    BrokerRemoved, ClusterCreated, ClusterRecovered, Configs, ControllerChanged,
-    ControllerResponse, DirectoryAssigned, DirectoryRegistered, Endpoint, FileMetadataLog,
-    FileMetadataLogOptions, LeaderEpochsRaised, MetadataIndex, MetadataLog, MetadataLogError,
-    MetadataVersionRaised, Partition, PartitionChanged, PartitionEpoch, PartitionsAdded,
-    ProducerIdsReserved, Proposal, Record, RemovedBroker, Replica, ReplicaEnd, RequestId,
-    RequestsAnswered, Sickness, SicknessChanged, Term, TopicConfigChanged, TopicCreated,
-    TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged, VotersChosen,
+    AclsChanged, AnsweredRequest, AssignedReplica, BrokerChanged, BrokerFenceChanged,
+    BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered, Configs, ControllerChanged,
+    ControllerResponse, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, Endpoint,
+    FileMetadataLog, FileMetadataLogOptions, LeaderEpochsRaised, MetadataIndex, MetadataLog,
+    MetadataLogError, MetadataVersionRaised, Partition, PartitionChanged, PartitionEpoch,
+    PartitionsAdded, ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker, Replica,
+    ReplicaEnd, RequestId, RequestsAnswered, SaltKeyChosen, Sickness, SicknessChanged, Term,
+    TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged,
+    VotersChosen,
+};
+use thalweg_protocol::access::{
+    Acl, Operation, Pattern, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
+    ScramCredential, ScramHash,
 };
 use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex, ProducerId,
@@ -285,5 +290,43 @@ pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
         vec![MetadataVersionRaised { version: 4 }.into()],
         vec![created.into(), added.into(), changed.into()],
         reasons.map(sick).into(),
+        access_kinds(),
+    ]
+}
+
+/// Adds users, ACLs and quotas, and removes one of each.
+fn access_kinds() -> Vec<Record> {
+    let credential = |hash: &ScramHash| ScramCredential {
+        hash: *hash,
+        iterations: 4_096,
+        salt: vec![0x5a; 16],
+        stored_key: vec![0x51; hash.key_bytes()].into(),
+        server_key: vec![0x52; hash.key_bytes()].into(),
+    };
+    let user = |name: &str, hashes: &[ScramHash]| {
+        let credentials = hashes.iter().map(credential).collect();
+        Record::from(CredentialsChanged { user: name.to_owned(), credentials })
+    };
+    let write =
+        Acl::allow("billing", Operation::Write, Pattern::prefixed(ResourceKind::Topic, "pay."));
+    let alter =
+        Acl { host: "10.0.0.1".to_owned(), ..Acl::deny("*", Operation::Alter, Pattern::cluster()) };
+    let read = Acl::allow("former", Operation::Read, Pattern::literal(ResourceKind::Group, "g"));
+    let quota = |user, client_id, key, value: Option<f64>| {
+        let (entity, value) = (QuotaEntity { user, client_id }, value.map(QuotaValue::new));
+        Record::from(QuotaChanged { entity, key, value })
+    };
+    let (billing, default) = (QuotaName::Named("billing".to_owned()), || Some(QuotaName::Default));
+    vec![
+        user("billing", &[ScramHash::Sha256, ScramHash::Sha512]),
+        user("former", &[ScramHash::Sha512]),
+        SaltKeyChosen { key: vec![0x5c; 32].into() }.into(),
+        AclsChanged { removed: Vec::new(), added: vec![write, alter, read.clone()] }.into(),
+        quota(Some(billing), default(), QuotaKey::ProducerByteRate, Some(1e6)),
+        quota(None, default(), QuotaKey::RequestPercentage, Some(12.5)),
+        quota(default(), None, QuotaKey::ConnectionsMax, Some(100.0)),
+        user("former", &[]),
+        AclsChanged { removed: vec![read], added: Vec::new() }.into(),
+        quota(default(), None, QuotaKey::ConnectionsMax, None),
     ]
 }

@@ -1,0 +1,265 @@
+//! The ACLs of a cluster, and whether they allow an operation.
+//!
+//! The rules are Kafka's: an ACL that denies wins, and without an ACL that allows, the operation is denied. Allowing
+//! an operation allows those that it implies; denying an operation denies no other. Super users and modes of access
+//! are the caller's concern.
+
+#[cfg(test)]
+mod tests;
+
+use std::iter;
+use std::net::IpAddr;
+
+use thalweg_protocol::access::{
+    Acl, AclFilter, CLUSTER_NAME, Operation, PatternFilter, PatternKind, Permission, ResourceKind,
+    WILDCARD,
+};
+
+use super::shared_map::SharedMap;
+
+/// The ACLs of one user, by their pattern.
+type ByPattern = SharedMap<(ResourceKind, PatternKind, String), ByHost>;
+
+/// The ACLs of one user and pattern, by their host; `None` is every host. Each list is sorted and short: its ACLs
+/// differ in operation and permission.
+type ByHost = SharedMap<Option<IpAddr>, Vec<Acl>>;
+
+/// A set of ACLs, indexed for decisions. A clone takes constant time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Acls {
+    by_user: SharedMap<String, ByPattern>,
+    /// The entry of `*` in `by_user`, which every decision needs.
+    everybody: ByPattern,
+    count: usize,
+}
+
+/// Whether an operation is allowed, with the deciding ACL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision<'a> {
+    Allowed(&'a Acl),
+    Denied(&'a Acl),
+    /// Denied, because no ACL applies.
+    NoMatch,
+}
+
+impl<'a> Decision<'a> {
+    pub const fn is_allowed(self) -> bool {
+        matches!(self, Self::Allowed(_))
+    }
+
+    pub const fn rule(self) -> Option<&'a Acl> {
+        match self {
+            Self::Allowed(acl) | Self::Denied(acl) => Some(acl),
+            Self::NoMatch => None,
+        }
+    }
+}
+
+impl Acls {
+    /// Decides whether `user` may perform an operation on a resource. Without an address, only the ACLs for every host
+    /// apply. For the cluster, `name` is ignored.
+    ///
+    /// If several ACLs could decide, the user's own come first, and of those the most specific pattern.
+    pub fn decide(
+        &self,
+        user: &str,
+        address: impl Into<Option<IpAddr>>,
+        operation: Operation,
+        kind: ResourceKind,
+        name: &str,
+    ) -> Decision<'_> {
+        let address = address.into().map(|address| address.to_canonical());
+        let name = if kind == ResourceKind::Cluster { CLUSTER_NAME } else { name };
+        let mut decision = Decision::NoMatch;
+        for patterns in self.of_user(user) {
+            for hosts in
+                literal(patterns, kind, name).into_iter().chain(wider(patterns, kind, name))
+            {
+                for acl in for_host(hosts, address) {
+                    if denies(acl, operation) {
+                        return Decision::Denied(acl);
+                    }
+                    if !decision.is_allowed() && allows(acl, operation) {
+                        decision = Decision::Allowed(acl);
+                    }
+                }
+            }
+        }
+        decision
+    }
+
+    /// Whether `user` may perform an operation on at least one resource of a kind, which need not exist.
+    pub fn allows_any(
+        &self,
+        user: &str,
+        address: IpAddr,
+        operation: Operation,
+        kind: ResourceKind,
+    ) -> bool {
+        if kind == ResourceKind::Cluster {
+            return self.decide(user, address, operation, kind, CLUSTER_NAME).is_allowed();
+        }
+        let address = Some(address.to_canonical());
+        let denies_all_from = |prefix: &str| {
+            let covering = self.of_user(user).flat_map(|it| wider(it, kind, prefix));
+            covering.flat_map(|hosts| for_host(hosts, address)).any(|acl| denies(acl, operation))
+        };
+        let patterns = self.of_user(user).flat_map(SharedMap::iter);
+        patterns
+            .filter(|((resource, ..), _)| *resource == kind)
+            .filter(|(_, hosts)| for_host(hosts, address).any(|acl| allows(acl, operation)))
+            .any(|((_, pattern, name), _)| match pattern {
+                PatternKind::Prefixed => !denies_all_from(name),
+                PatternKind::Literal if name == WILDCARD => !denies_all_from(""),
+                PatternKind::Literal => {
+                    self.decide(user, address, operation, kind, name).is_allowed()
+                }
+            })
+    }
+
+    /// The ACLs that the filter matches. Visits only those of the user, pattern and host that the filter names.
+    pub fn matching<'a>(&'a self, filter: &'a AclFilter) -> impl Iterator<Item = &'a Acl> {
+        let kind = match filter.pattern {
+            PatternFilter::Literal => Some(PatternKind::Literal),
+            PatternFilter::Prefixed => Some(PatternKind::Prefixed),
+            PatternFilter::Any | PatternFilter::Match => None,
+        };
+        let pattern = filter.resource.zip(kind).zip(filter.name.clone());
+        let pattern = pattern.map(|((resource, kind), name)| (resource, kind, name));
+        let host =
+            filter.host.as_ref().map(|host| host.parse().ok().as_ref().map(IpAddr::to_canonical));
+        self.by_user
+            .select(filter.user.as_ref())
+            .flat_map(move |patterns| patterns.select(pattern.as_ref()))
+            .flat_map(move |hosts| hosts.select(host.as_ref()))
+            .flatten()
+            .filter(|acl| filter.matches(acl))
+    }
+
+    /// All ACLs, by user and pattern.
+    pub fn iter(&self) -> impl Iterator<Item = &Acl> {
+        let hosts = self.by_user.select(None).flat_map(|patterns| patterns.select(None));
+        hosts.flat_map(|hosts| hosts.select(None)).flatten()
+    }
+
+    pub const fn len(&self) -> usize {
+        self.count
+    }
+
+    pub const fn is_empty(&self) -> bool {
+        self.count == 0
+    }
+
+    /// Whether both are clones of one set, and unchanged since. Takes constant time.
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.by_user.is_same(&other.by_user)
+    }
+
+    pub(crate) fn contains(&self, acl: &Acl) -> bool {
+        self.matching(&AclFilter::exactly(acl)).any(|known| known == acl)
+    }
+
+    /// Adds or removes an ACL.
+    pub(crate) fn set(&mut self, acl: &Acl, is_present: bool) {
+        let Self { by_user, everybody, count } = self;
+        let change = |list: Option<Vec<Acl>>| {
+            let mut list = list.unwrap_or_default();
+            match list.binary_search(acl) {
+                Err(index) if is_present => {
+                    list.reserve_exact(1);
+                    list.insert(index, acl.clone());
+                    *count += 1;
+                }
+                Ok(index) if !is_present => {
+                    list.remove(index);
+                    *count -= 1;
+                }
+                _ => {}
+            }
+            (!list.is_empty()).then_some(list)
+        };
+        let pattern = (acl.pattern.resource, acl.pattern.kind, acl.pattern.name.clone());
+        update_nested(by_user, acl.user.clone(), |patterns| {
+            update_nested(patterns, pattern, |hosts| hosts.update(acl.address(), change));
+            if acl.user == WILDCARD {
+                *everybody = patterns.clone();
+            }
+        });
+    }
+
+    /// The user's own ACLs, and those for everybody.
+    fn of_user<'a>(&'a self, user: &str) -> impl Iterator<Item = &'a ByPattern> + use<'a> {
+        self.by_user.get(user).into_iter().chain([&self.everybody])
+    }
+}
+
+impl FromIterator<Acl> for Acls {
+    fn from_iter<I: IntoIterator<Item = Acl>>(acls: I) -> Self {
+        let mut all = Self::default();
+        for acl in acls {
+            all.set(&acl, true);
+        }
+        all
+    }
+}
+
+fn allows(acl: &Acl, operation: Operation) -> bool {
+    acl.permission == Permission::Allow && acl.operation.implies(operation)
+}
+
+fn denies(acl: &Acl, operation: Operation) -> bool {
+    acl.permission == Permission::Deny && [operation, Operation::All].contains(&acl.operation)
+}
+
+/// The ACLs for this address, and those for every host.
+fn for_host(hosts: &ByHost, address: Option<IpAddr>) -> impl Iterator<Item = &Acl> {
+    let own = address.and_then(|address| hosts.get(&Some(address)));
+    own.into_iter().chain(hosts.get(&None)).flatten()
+}
+
+fn literal<'a>(patterns: &'a ByPattern, kind: ResourceKind, name: &str) -> Option<&'a ByHost> {
+    let wanted = (kind, PatternKind::Literal, name);
+    patterns.find(|(resource, pattern, name)| (*resource, *pattern, name.as_str()).cmp(&wanted))
+}
+
+/// The patterns that match every name that starts with `name`: its prefixes, the longest first, and then `*`.
+fn wider<'a>(
+    patterns: &'a ByPattern,
+    kind: ResourceKind,
+    name: &str,
+) -> impl Iterator<Item = &'a ByHost> {
+    // Every prefix of `rest` sorts at or before `rest`, and before a longer prefix. The last pattern up to `rest` is
+    // therefore either its longest prefix, or shows how many of its bytes a prefix can have at most.
+    let mut unvisited = Some(name.as_bytes());
+    let prefixes = iter::from_fn(move || {
+        loop {
+            let rest = unvisited.take()?;
+            let bound = (kind, PatternKind::Prefixed, rest);
+            let ((resource, pattern, prefix), hosts) =
+                patterns.last_within(|key| (key.0, key.1, key.2.as_bytes()) <= bound)?;
+            if (*resource, *pattern) != (kind, PatternKind::Prefixed) {
+                return None;
+            }
+            let common = prefix.bytes().zip(rest).take_while(|(one, other)| one == *other).count();
+            if common == prefix.len() {
+                unvisited = common.checked_sub(1).and_then(|shorter| rest.get(..shorter));
+                return Some(hosts);
+            }
+            unvisited = rest.get(..common);
+        }
+    });
+    prefixes.chain(literal(patterns, kind, WILDCARD))
+}
+
+/// Changes the map that is the value of `key`. An empty map has no entry.
+fn update_nested<K: Ord + Clone, L: Clone, V: Clone>(
+    outer: &mut SharedMap<K, SharedMap<L, V>>,
+    key: K,
+    change: impl FnOnce(&mut SharedMap<L, V>),
+) {
+    outer.update(key, |inner| {
+        let mut inner = inner.unwrap_or_default();
+        change(&mut inner);
+        (!inner.is_empty()).then_some(inner)
+    });
+}
