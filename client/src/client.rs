@@ -10,6 +10,7 @@ use crate::config::{ClientBuilder, ClientOptions, check};
 use crate::connection::ClientStats;
 use crate::error::ConfigError;
 use crate::router::{Router, Waiting};
+use crate::tls::LoadedTls;
 
 /// A client of a cluster. Creates producers, consumers and admins, which share its metadata and
 /// connections. Cheap to clone; the connections close with the last handle.
@@ -61,11 +62,12 @@ impl Client {
 }
 
 impl ClientBuilder {
-    /// Checks the options. The client connects at its first operation.
+    /// Checks the options and reads the files for TLS. The client connects at its first operation.
     pub fn build(self) -> Result<Client, ConfigError> {
         check(&self.options)?;
         let events = self.options.events.with_new_counters();
-        Ok(Client::with_options(Arc::new(ClientOptions { events, ..self.options })))
+        let tls = self.tls.map(LoadedTls::load).transpose()?;
+        Ok(Client::with_options(Arc::new(ClientOptions { events, tls, ..self.options })))
     }
 }
 

@@ -1,9 +1,12 @@
 //! The options of a client and their validation.
 
+use std::fmt::Display;
 use std::time::Duration;
 
+use crate::auth::{Credentials, PasswordMechanism, TokenProvider};
 use crate::connection::{ConnectionEvent, ConnectionEvents};
 use crate::error::ConfigError;
+use crate::tls::{LoadedTls, Tls};
 
 /// Options shared by all producers, consumers and admins of a [`Client`](crate::Client).
 #[derive(Clone, Debug)]
@@ -20,6 +23,10 @@ pub(crate) struct ClientOptions {
     pub(crate) breaker_rest: Duration,
     pub(crate) response_bytes_max: usize,
     pub(crate) events: ConnectionEvents,
+    pub(crate) tls: Option<LoadedTls>,
+    pub(crate) credentials: Option<Credentials>,
+    pub(crate) mechanism: PasswordMechanism,
+    pub(crate) allows_cleartext: bool,
 }
 
 impl Default for ClientOptions {
@@ -37,6 +44,10 @@ impl Default for ClientOptions {
             breaker_rest: Duration::from_secs(1),
             response_bytes_max: 128 * 1024 * 1024,
             events: ConnectionEvents::default(),
+            tls: None,
+            credentials: None,
+            mechanism: PasswordMechanism::default(),
+            allows_cleartext: false,
         }
     }
 }
@@ -46,6 +57,8 @@ impl Default for ClientOptions {
 #[must_use = "`build` creates the client"]
 pub struct ClientBuilder {
     pub(crate) options: ClientOptions,
+    /// Its files are read by `build`.
+    pub(crate) tls: Option<Tls>,
 }
 
 impl ClientBuilder {
@@ -63,7 +76,71 @@ impl ClientBuilder {
         self
     }
 
-    /// The time limit for a connection and its handshake; default 5 s.
+    /// Encrypts all connections, and verifies that each broker's certificate is for the host in its
+    /// address. The client never falls back to plain TCP.
+    ///
+    /// ```no_run
+    /// use thalweg_client::{Client, Tls};
+    ///
+    /// let client = Client::builder()
+    ///     .bootstrap("broker-1:9092")
+    ///     .tls(Tls::new().ca_file("ca.pem"))
+    ///     .password("billing", std::env::var("BILLING_PASSWORD")?)
+    ///     .build()?;
+    /// # Ok::<(), Box<dyn std::error::Error>>(())
+    /// ```
+    pub fn tls(mut self, tls: Tls) -> Self {
+        self.tls = Some(tls);
+        self
+    }
+
+    /// Logs in with a password, instead of a token. A broker that offers no login is refused.
+    ///
+    /// A refused login or certificate fails the operation at once, with
+    /// [`ErrorCode::AuthenticationFailed`](crate::ErrorCode::AuthenticationFailed). If a broker has
+    /// accepted this client before, the client first retries for two seconds: a broker that has just
+    /// started may not know a new user yet.
+    pub fn password(mut self, user: impl Into<String>, password: impl Into<String>) -> Self {
+        let (user, password) = (user.into(), password.into());
+        self.options.credentials = Some(Credentials::Password { user, password });
+        self
+    }
+
+    /// The mechanism for [the password](Self::password); default SCRAM-SHA-512.
+    pub const fn mechanism(mut self, mechanism: PasswordMechanism) -> Self {
+        self.options.mechanism = mechanism;
+        self
+    }
+
+    /// Logs in with bearer tokens (OAUTHBEARER), instead of a password.
+    ///
+    /// The client calls `provider` for each new connection, and again after two thirds of a token's
+    /// lifetime to renew the session on the open connection. So the provider should cache its
+    /// token. Its errors are retried like those of the network, and must not contain a secret.
+    ///
+    /// ```
+    /// use thalweg_client::{Client, Tls};
+    ///
+    /// # async fn current_token() -> std::io::Result<String> { Ok(String::new()) }
+    /// let client = Client::builder().tls(Tls::new()).token_provider(current_token);
+    /// ```
+    pub fn token_provider<F, E>(mut self, provider: impl Fn() -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<String, E>> + Send + 'static,
+        E: Display,
+    {
+        self.options.credentials = Some(Credentials::Token(TokenProvider::new(provider)));
+        self
+    }
+
+    /// Whether tokens, passwords of PLAIN and new passwords of users may be sent to other machines
+    /// without TLS; default false. The brokers need `access.allow_cleartext`, too.
+    pub const fn allow_cleartext(mut self, allow: bool) -> Self {
+        self.options.allows_cleartext = allow;
+        self
+    }
+
+    /// The time limit for a connection with its handshake and login; default 5 s.
     pub const fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.options.connect_timeout = timeout;
         self
@@ -190,6 +267,11 @@ pub(crate) fn check(options: &ClientOptions) -> Result<(), ConfigError> {
     for address in &options.bootstrap {
         check_address(address)?;
     }
+    if let Some(Credentials::Password { user, password }) = &options.credentials
+        && (user.is_empty() || password.is_empty())
+    {
+        return Err(ConfigError::EmptyCredentials);
+    }
     let response_bytes_max = u64::try_from(options.response_bytes_max).unwrap_or(u64::MAX);
     in_range("response_bytes_max", response_bytes_max, 64 * 1024, u64::from(u32::MAX))?;
     duration("connect_timeout", options.connect_timeout, 1)?;
@@ -264,5 +346,13 @@ mod tests {
         }
         let error = Client::builder().build().unwrap_err();
         assert_eq!(error, ConfigError::NoBootstrap);
+    }
+
+    #[test]
+    fn debug_output_has_no_password() {
+        let builder = Client::builder().bootstrap("a:1").password("billing", "canary");
+        let admin = builder.clone().build().unwrap().admin();
+        let shown = format!("{builder:?} {admin:?}");
+        assert!(shown.contains("billing") && !shown.contains("canary"), "{shown}");
     }
 }

@@ -1,7 +1,7 @@
 //! A connection to one broker. Requests are sent in order; responses arrive in any order and are
 //! matched by correlation id.
 //!
-//! Owns the handshake, the map of correlation ids, the limit of requests in flight, and their
+//! Owns TLS, the handshake and the login, the map of correlation ids, the limit of requests in flight, and their
 //! deadlines. One task reads and writes; it ends with the last handle. Never retries: that is up to
 //! callers.
 //!
@@ -12,6 +12,9 @@
 mod events;
 mod handshake;
 mod io;
+mod login;
+mod opening;
+mod renewal;
 mod socket;
 
 use std::marker::PhantomData;
@@ -96,7 +99,8 @@ impl Connection {
             address: self.address.to_string(),
             in_flight: self.in_flight_max,
         })?;
-        let correlation = self.correlation.fetch_add(1, Ordering::Relaxed);
+        // The ids stay odd when they wrap around, so that none is that of a login.
+        let correlation = self.correlation.fetch_add(2, Ordering::Relaxed);
         let header = RequestHeader {
             api: R::API.number(),
             version,

@@ -39,11 +39,13 @@
 //! # }
 //! ```
 //!
+//! [`ClientBuilder::tls`] shows how to connect to a secured cluster.
+//!
 //! More in the crate's `examples`: `worker_pool` (several processes, each record at least once),
 //! `exactly_once` (stores the offset with the result in an `SQLite` table), `replay_yesterday`
 //! (reads by time, independent of groups).
 //!
-//! Owns routing, batching, pipelining, retries and deadlines. Never blocks a thread, reads clocks
+//! Owns routing, batching, pipelining, retries and deadlines. Never blocks a thread after `build`, reads clocks
 //! only in `clock.rs`, and never waits without a deadline.
 //!
 //! Invariants: with the default options, a record whose [`Receipt`] resolved to `Ok` is stored
@@ -68,6 +70,7 @@ mod producer;
 mod record;
 mod retry;
 mod router;
+mod tls;
 
 pub use thalweg_protocol::batch::{
     Compression, HeaderRef, Headers, HeadersIter, HeadersRef, RecordRef,
@@ -93,6 +96,7 @@ pub use admin::{
     VoterChoice,
 };
 pub use attendance::VoterAttendance;
+pub use auth::PasswordMechanism;
 pub use client::Client;
 pub use config::{Addresses, ClientBuilder};
 pub use connection::{ClientStats, ConnectionEvent};
@@ -101,7 +105,10 @@ pub use consumer::{
     Committer, ConsumedBatch, ConsumedRecord, Consumer, ConsumerBuilder, Event, FailedCommit,
     GroupEvent, GroupPartition, Lag, OnCorrupt, OnOutOfRange, StartAt, Work,
 };
-pub use error::{AdminError, CallError, ConfigError, ConsumeError, FlushError, SendError};
+pub use error::{
+    AdminError, CallError, ConfigError, ConsumeError, FlushError, SecurityProblem, SendError,
+};
 pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
 pub use record::{Partition, Record};
 pub use router::Waiting;
+pub use tls::Tls;

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use thalweg_protocol::native::{
-    BrokerEndpoint, KeyPartitioning, LeaderHint, MetadataResponse, TopicMetadata,
+    ApiError, BrokerEndpoint, KeyPartitioning, LeaderHint, MetadataResponse, TopicMetadata,
 };
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex, TopicId, TopicName};
 use tokio::sync::watch;
@@ -64,6 +64,8 @@ pub(crate) struct Image {
     pub(crate) topics: HashMap<TopicName, Arc<Topic>>,
     /// Topics that the last response reported as unknown.
     pub(crate) missing: BTreeSet<TopicName>,
+    /// Topics that this client may not describe, according to the last response.
+    pub(crate) denied: HashMap<TopicName, ApiError>,
 }
 
 impl Image {
@@ -194,10 +196,15 @@ impl Image {
         let Ok(name) = TopicName::new(&answer.name) else {
             return;
         };
+        self.denied.remove(&name);
         if let Some(error) = &answer.error {
             if error.code == ErrorCode::UnknownTopic {
                 self.topics.remove(&name);
                 self.missing.insert(name);
+            } else if error.code == ErrorCode::NotAuthorized {
+                // Known leaders are kept: they refuse each request with the right that it lacks.
+                self.missing.remove(&name);
+                self.denied.insert(name, error.clone());
             }
             return;
         }
@@ -228,9 +235,14 @@ pub(crate) fn address(host: &str, port: u16) -> Arc<str> {
     }
 }
 
+/// The host of an address, without the brackets of IPv6.
+pub(crate) fn host(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
+}
+
 #[cfg(test)]
 mod tests {
-    use thalweg_protocol::native::{ApiError, PartitionMetadata};
+    use thalweg_protocol::native::PartitionMetadata;
     use thalweg_protocol::{BrokerEpoch, ClusterId};
 
     use super::*;

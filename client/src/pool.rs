@@ -22,6 +22,10 @@ use crate::retry::Breaker;
 
 use binding::Binding;
 
+/// How long a client that brokers have accepted before retries after a failure of TLS or the login.
+/// A broker that has just started may not know a new user yet, or a certificate is being renewed.
+const REFUSAL_GRACE: Duration = Duration::from_secs(2);
+
 /// The purpose of a connection. Appends and long polls are separate, because a response of several
 /// megabytes must not delay an acknowledgement, nor a queue of appends a heartbeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -71,6 +75,8 @@ pub(crate) struct Pool {
     breakers: Mutex<HashMap<Arc<str>, Breaker>>,
     /// Whether any broker has failed recently. Saves successful calls the lock.
     has_failures: AtomicBool,
+    /// Whether any broker has ever accepted a connection.
+    was_accepted: AtomicBool,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -86,6 +92,7 @@ impl Pool {
             slots: Mutex::default(),
             breakers: Mutex::default(),
             has_failures: AtomicBool::new(false),
+            was_accepted: AtomicBool::new(false),
         }
     }
 
@@ -113,12 +120,17 @@ impl Pool {
         let opened = open(address, lane.purpose(), &self.options).await;
         match opened.and_then(|connection| self.keep(address, &slot, connection)) {
             Ok(connection) => {
+                self.accepted(address);
                 self.options.events.tell(ConnectionEvent::Opened { address: address.to_string() });
                 Ok(connection)
             }
             Err(error) => {
-                if self.is_suspect(address) {
+                let was_suspect = self.is_suspect(address);
+                let error = self.after_grace(address, error);
+                if was_suspect {
                     tracing::debug!(%error, "still no connection");
+                } else if error.security_problem().is_some() {
+                    tracing::warn!(%error, "no connection");
                 } else {
                     tracing::warn!(%error, "no connection; retrying as long as it is needed");
                 }
@@ -130,6 +142,30 @@ impl Pool {
                 Err(error)
             }
         }
+    }
+
+    /// Notes that the broker has accepted TLS and the login.
+    fn accepted(&self, address: &Arc<str>) {
+        self.was_accepted.store(true, Ordering::Relaxed);
+        if let Some(breaker) = lock(&self.breakers).get_mut(address) {
+            breaker.refused_for(false, now());
+        }
+    }
+
+    /// Turns a final failure of TLS or the login into one that is retried, for [`REFUSAL_GRACE`].
+    fn after_grace(&self, address: &Arc<str>, error: CallError) -> CallError {
+        let mut breakers = lock(&self.breakers);
+        let breaker = breakers.entry(address.clone()).or_insert_with(|| self.breaker());
+        let refused_for = breaker.refused_for(error.security_problem().is_some(), now());
+        if self.was_accepted.load(Ordering::Relaxed)
+            && refused_for.is_some_and(|it| it < REFUSAL_GRACE)
+        {
+            return CallError::Handshake {
+                address: address.to_string(),
+                reason: error.to_string(),
+            };
+        }
+        error
     }
 
     /// Stores a new connection, unless its broker belongs to another cluster.
@@ -272,7 +308,7 @@ impl Pool {
     fn failed(&self, address: &Arc<str>, error: &CallError) {
         let mut breakers = lock(&self.breakers);
         let breaker = breakers.entry(address.clone()).or_insert_with(|| self.breaker());
-        breaker.failed(error.to_string(), now(), fastrand::f64());
+        breaker.failed(error.clone(), now(), fastrand::f64());
         self.has_failures.store(true, Ordering::Relaxed);
     }
 
@@ -287,11 +323,12 @@ impl Pool {
         };
         match breaker.resting(now()) {
             None => Ok(()),
+            Some(_) if breaker.last().security_problem().is_some() => Err(breaker.last().clone()),
             Some(rest) => Err(CallError::Resting {
                 address: address.to_string(),
                 failures: breaker.failures(),
                 rest_ms: u64::try_from(rest.as_millis()).unwrap_or(u64::MAX),
-                last: breaker.last().to_owned(),
+                last: breaker.last().to_string(),
             }),
         }
     }

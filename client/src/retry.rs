@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use crate::clock::Instant;
+use crate::error::CallError;
 
 /// Delays between attempts. They double from `first` to `max`, and the upper half of each is
 /// random, so that clients that failed together do not retry together.
@@ -80,12 +81,21 @@ pub(crate) struct Breaker {
     rest: Duration,
     failures: u32,
     open_until: Option<Instant>,
-    last: String,
+    last: CallError,
+    /// The first of the consecutive failures of TLS or the login.
+    refused_since: Option<Instant>,
 }
 
 impl Breaker {
     pub(crate) const fn new(failures_max: u32, rest: Duration) -> Self {
-        Self { failures_max, rest, failures: 0, open_until: None, last: String::new() }
+        Self {
+            failures_max,
+            rest,
+            failures: 0,
+            open_until: None,
+            last: CallError::NoLeader,
+            refused_since: None,
+        }
     }
 
     /// The remaining pause; `None` allows an attempt and restarts the pause, so that others wait
@@ -100,7 +110,7 @@ impl Breaker {
     }
 
     /// Notes a failure; `chance` is a random number from 0 to 1 that lengthens the pause.
-    pub(crate) fn failed(&mut self, why: String, now: Instant, chance: f64) {
+    pub(crate) fn failed(&mut self, why: CallError, now: Instant, chance: f64) {
         self.failures = self.failures.saturating_add(1);
         self.last = why;
         if self.failures >= self.failures_max {
@@ -112,8 +122,15 @@ impl Breaker {
         self.failures
     }
 
-    pub(crate) fn last(&self) -> &str {
+    pub(crate) const fn last(&self) -> &CallError {
         &self.last
+    }
+
+    /// Notes whether TLS or the login was the reason of a failure. Returns for how long it has been
+    /// the reason of all failures.
+    pub(crate) fn refused_for(&mut self, is_refused: bool, now: Instant) -> Option<Duration> {
+        self.refused_since = is_refused.then(|| self.refused_since.unwrap_or(now));
+        self.refused_since.map(|since| now - since)
     }
 }
 
@@ -161,14 +178,23 @@ mod tests {
     fn open_breaker_allows_single_attempt_after_pause() {
         let mut breaker = Breaker::new(2, 100 * MS);
         let start = now();
-        breaker.failed("refused".to_owned(), start, 1.0);
+        breaker.failed(CallError::NoLeader, start, 1.0);
         assert_eq!(breaker.resting(start), None);
-        breaker.failed("refused again".to_owned(), start, 1.0);
+        breaker.failed(CallError::Closed, start, 1.0);
         assert_eq!(breaker.resting(start), Some(100 * MS));
         assert_eq!(breaker.resting(start + 60 * MS), Some(40 * MS));
         let over = start + 100 * MS;
         assert_eq!(breaker.resting(over), None, "one attempt is allowed");
         assert_eq!(breaker.resting(over), Some(100 * MS), "others wait");
-        assert_eq!(breaker.last(), "refused again");
+        assert_eq!(breaker.last(), &CallError::Closed);
+    }
+
+    #[test]
+    fn other_failure_restarts_the_time_of_refusals() {
+        let (mut breaker, start) = (Breaker::new(2, MS), now());
+        assert_eq!(breaker.refused_for(true, start), Some(Duration::ZERO));
+        assert_eq!(breaker.refused_for(true, start + 5 * MS), Some(5 * MS));
+        assert_eq!(breaker.refused_for(false, start + 6 * MS), None, "the broker restarts");
+        assert_eq!(breaker.refused_for(true, start + 9 * MS), Some(Duration::ZERO));
     }
 }

@@ -188,6 +188,8 @@ impl Router {
         }
         loop {
             let mut failure = CallError::NoLeader;
+            // One broker with a bad certificate must not fail what another broker can do.
+            let mut refusal = None;
             for address in self.candidates(target) {
                 let timeout = attempts.timeout();
                 let call = self.call_as(Role::Member, &address, request, timeout);
@@ -199,8 +201,13 @@ impl Router {
                             break;
                         }
                     },
+                    Err(error @ CallError::Security { .. }) => refusal = Some(error),
                     Err(error) => failure = attempts.failed(error)?,
                 }
+            }
+            // A broker that has responded has accepted the client.
+            if let Some(refusal) = refusal.filter(|_| failure.code().is_none()) {
+                failure = attempts.failed(refusal)?;
             }
             let needs_refresh = failure.retry() == Retry::AfterRefresh;
             attempts.pause(failure).await?;

@@ -3,6 +3,9 @@
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use crate::clock::millis;
 
 /// A connection to a broker was opened or lost. See [`ClientBuilder::on_connection`](crate::ClientBuilder::on_connection).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,7 +16,8 @@ pub enum ConnectionEvent {
         /// The broker's address.
         address: String,
     },
-    /// A connection attempt failed. The client retries as long as the connection is needed.
+    /// A connection attempt failed. The client retries as long as the connection is needed,
+    /// unless TLS or the login has failed for good.
     Failed {
         /// The broker's address.
         address: String,
@@ -41,6 +45,8 @@ pub struct ClientStats {
     pub connections_failed: u64,
     /// Connections that were lost.
     pub connections_lost: u64,
+    /// The time for which brokers have paused connections because of quotas, in milliseconds.
+    pub throttled_ms: u64,
 }
 
 type Listener = dyn Fn(ConnectionEvent) + Send + Sync;
@@ -50,6 +56,7 @@ struct Counters {
     opened: AtomicU64,
     failed: AtomicU64,
     lost: AtomicU64,
+    throttled_ms: AtomicU64,
 }
 
 /// Counts the events and calls the application's listener, if any.
@@ -81,11 +88,16 @@ impl ConnectionEvents {
         }
     }
 
+    pub(crate) fn throttled(&self, pause: Duration) {
+        self.counters.throttled_ms.fetch_add(millis(pause).into(), Ordering::Relaxed);
+    }
+
     pub(crate) fn stats(&self) -> ClientStats {
         ClientStats {
             connections_opened: self.counters.opened.load(Ordering::Relaxed),
             connections_failed: self.counters.failed.load(Ordering::Relaxed),
             connections_lost: self.counters.lost.load(Ordering::Relaxed),
+            throttled_ms: self.counters.throttled_ms.load(Ordering::Relaxed),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Opens a connection: socket, preface, handshake and authentication; then starts its task.
+//! Opens a connection: socket, TLS, preface, handshake and login; then starts its task.
 
 use std::io;
 use std::net::SocketAddr;
@@ -6,16 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use thalweg_protocol::frame::{
-    FrameError, FrameReader, HANDSHAKE_BYTES_MAX, decode_body, decode_response_header,
-    request_frame,
-};
-use thalweg_protocol::native::{
-    Api, HandshakeRequest, HandshakeResponse, PREFACE, Purpose, RequestHeader, Tags,
-};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use thalweg_protocol::ErrorCode;
+use thalweg_protocol::native::{HandshakeRequest, HandshakeResponse, PREFACE, Purpose};
+use thalweg_tls::Stream;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{sleep, timeout_at};
@@ -23,16 +17,18 @@ use tokio::time::{sleep, timeout_at};
 use super::Connection;
 use super::events::ConnectionEvents;
 use super::io::Task;
+use super::login::log_in;
+use super::opening::{Opening, opening_frame};
+use super::renewal::Renewal;
 use super::socket::set_options;
-use crate::auth::authenticate;
 use crate::clock::{millis, now};
 use crate::config::ClientOptions;
-use crate::error::CallError;
+use crate::error::{CallError, SecurityProblem};
 
 /// How long to wait for one address before the next one is tried in parallel.
 const HEAD_START: Duration = Duration::from_millis(250);
 
-/// Connects, performs the handshake and starts the task, all within `connect_timeout`.
+/// Connects, performs the handshake, logs in and starts the task, all within `connect_timeout`.
 pub(crate) async fn open(
     address: &Arc<str>,
     purpose: Purpose,
@@ -43,7 +39,14 @@ pub(crate) async fn open(
     let opening = Box::pin(async {
         let candidates =
             lookup_host(address.as_ref()).await.map_err(|error| refused(address, &error))?;
-        open_first(candidates.collect(), address, purpose, options).await
+        let opened = open_first(candidates.collect(), address, purpose, options).await;
+        if let (Err(error), Some(tls)) = (&opened, &options.tls)
+            && let Some(SecurityProblem::UnknownCa | SecurityProblem::ClientCertificate) =
+                error.security_problem()
+        {
+            tls.reload().await;
+        }
+        opened
     });
     match timeout_at(deadline, opening).await {
         Ok(opened) => opened,
@@ -75,6 +78,7 @@ async fn open_first(
         tokio::select! {
             opened = attempts.next() => match opened {
                 Some(Ok(connection)) => return Ok(connection),
+                Some(Err(error @ CallError::Security { .. })) => return Err(error),
                 Some(Err(error)) => last = error,
                 None => return Err(last),
             },
@@ -89,9 +93,18 @@ async fn open_at(
     purpose: Purpose,
     options: &ClientOptions,
 ) -> Result<Connection, CallError> {
-    let stream = TcpStream::connect(candidate).await.map_err(|error| refused(address, &error))?;
-    set_options(&stream, options.request_timeout).map_err(|error| refused(address, &error))?;
-    shake_hands(stream, address, purpose, options).await
+    let socket = TcpStream::connect(candidate).await.map_err(|error| refused(address, &error))?;
+    set_options(&socket, options.request_timeout).map_err(|error| refused(address, &error))?;
+    let stream = match &options.tls {
+        Some(tls) => tls.connect(address, socket).await?,
+        None => Stream::plain(socket),
+    };
+    let mut opening = Opening::new(address, stream);
+    let hello = shake_hands(&mut opening, purpose, options).await?;
+    let is_private = options.tls.is_some() || candidate.ip().to_canonical().is_loopback();
+    let renewal = log_in(&mut opening, &hello, is_private, options).await?;
+    opening.frames.set_bytes_max(options.response_bytes_max);
+    Ok(start(opening, renewal, address, hello, &options.events))
 }
 
 fn refused(address: &Arc<str>, error: &io::Error) -> CallError {
@@ -99,77 +112,28 @@ fn refused(address: &Arc<str>, error: &io::Error) -> CallError {
 }
 
 async fn shake_hands(
-    mut stream: TcpStream,
-    address: &Arc<str>,
+    opening: &mut Opening<'_>,
     purpose: Purpose,
     options: &ClientOptions,
-) -> Result<Connection, CallError> {
-    let failed = |reason: String| CallError::Handshake { address: address.to_string(), reason };
-    stream
-        .write_all(&greeting(purpose, options))
-        .await
-        .map_err(|error| failed(error.to_string()))?;
-    let mut frames = FrameReader::new(HANDSHAKE_BYTES_MAX).trusting();
-    let hello = loop {
-        if let Some(frame) = frames.next_frame().map_err(|e| failed(no_frame(&e)))? {
-            break decode_hello(frame).map_err(&failed)?;
-        }
-        match stream.read_buf(frames.buffer()).await {
-            Ok(0) => return Err(failed("the broker closed the connection".to_owned())),
-            Ok(_) => {}
-            Err(error) => return Err(failed(error.to_string())),
-        }
-    };
-    authenticate(address, &hello)?;
-    frames.set_bytes_max(options.response_bytes_max);
-    Ok(start(stream, frames, address, hello, &options.events))
-}
-
-/// The length of a frame that starts with `HTTP`: the port belongs to an HTTP server.
-const HTTP: usize = 0x4854_5450;
-
-fn no_frame(error: &FrameError) -> String {
-    match error {
-        FrameError::TooLarge { length: HTTP, .. } => {
-            "it speaks HTTP: name the port that clients use, not the one for metrics".to_owned()
-        }
-        FrameError::TooLarge { .. } => error.to_string(),
-    }
-}
-
-/// The preface and the handshake request.
-fn greeting(purpose: Purpose, options: &ClientOptions) -> Vec<u8> {
-    let header = RequestHeader {
-        api: Api::Handshake.number(),
-        version: Api::Handshake.range().version_max,
-        correlation: 0,
-        timeout_ms: millis(options.connect_timeout),
-        tags: Tags::default(),
-    };
+) -> Result<HandshakeResponse, CallError> {
     let request = HandshakeRequest {
         client_name: options.client_name.clone(),
         client_version: concat!("thalweg-client/", env!("CARGO_PKG_VERSION")).to_owned(),
         purpose,
         features: Vec::new(),
     };
-    let mut greeting = PREFACE.to_vec();
-    for chunk in request_frame(&header, &request) {
-        greeting.extend_from_slice(&chunk);
-    }
-    greeting
-}
-
-fn decode_hello(frame: Bytes) -> Result<HandshakeResponse, String> {
-    let (header, reader) = decode_response_header(frame).map_err(|error| error.to_string())?;
+    let frame = opening_frame(&request, millis(options.connect_timeout)).concat();
+    let (header, body) = opening.exchange(&[&PREFACE[..], &frame[..]].concat()).await?;
     match header.error {
-        Some(error) => Err(format!("{error} ({})", error.code)),
-        None => decode_body(reader).map_err(|error| error.to_string()),
+        Some(error) if error.code == ErrorCode::TlsRequired => Err(opening.tls_required()),
+        Some(error) => Err(opening.failed(format!("{error} ({})", error.code))),
+        None => opening.decode(body),
     }
 }
 
 fn start(
-    stream: TcpStream,
-    frames: FrameReader,
+    opening: Opening<'_>,
+    renewal: Option<Renewal>,
     address: &Arc<str>,
     hello: HandshakeResponse,
     events: &ConnectionEvents,
@@ -180,8 +144,15 @@ fn start(
         .clamp(1, REQUESTS_IN_FLIGHT_MAX);
     let (sender, receiver) = mpsc::channel(in_flight_max);
     let ended = Arc::new(AtomicBool::new(false));
-    let task = Task::new(stream, frames, address.clone(), receiver, ended.clone());
-    tokio::spawn(task.run(events.clone()));
+    let task = Task::new(
+        opening.frames,
+        renewal,
+        address.clone(),
+        receiver,
+        ended.clone(),
+        events.clone(),
+    );
+    tokio::spawn(task.run(opening.stream));
     Connection {
         address: address.clone(),
         hello,
@@ -200,6 +171,7 @@ const REQUESTS_IN_FLIGHT_MAX: usize = 1024;
 mod tests {
     use thalweg_protocol::frame::response_frame;
     use thalweg_protocol::native::ResponseHeader;
+    use tokio::io::AsyncWriteExt;
     use tokio::net::TcpListener;
 
     use super::super::hello;
@@ -208,7 +180,7 @@ mod tests {
     /// Accepts one client, like a broker.
     async fn answer(listener: TcpListener) {
         let (mut stream, _) = listener.accept().await.unwrap();
-        let header = ResponseHeader { correlation: 0, throttle_ms: 0, error: None };
+        let header = ResponseHeader::ok(0);
         for chunk in response_frame(&header, Some(&hello())) {
             stream.write_all(&chunk).await.unwrap();
         }

@@ -7,14 +7,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use thalweg_protocol::codec::Reader;
+use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::frame::{FrameReader, LENGTH_BYTES, decode_response_header};
+use thalweg_protocol::native::{LoggedIn, ResponseHeader};
+use thalweg_tls::{ReadHalf, Stream, WriteHalf};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::sleep_until;
 
+use super::opening::OPENING_CORRELATION;
+use super::renewal::Renewal;
 use super::{Answer, ConnectionEvent, ConnectionEvents, Outgoing, Watcher};
 use crate::clock::{Instant, now};
 use crate::error::CallError;
@@ -51,9 +53,8 @@ enum End {
     Broken(String),
 }
 
-/// The connection's task: the socket, its state and the queue of requests.
+/// The connection's task: its state and the queue of requests.
 pub(super) struct Task {
-    stream: Option<TcpStream>,
     state: State,
     outgoing: mpsc::Receiver<Outgoing>,
     ended: Arc<AtomicBool>,
@@ -64,46 +65,51 @@ struct State {
     frames: FrameReader,
     inflight: HashMap<u32, InflightRequest>,
     send_queue: SendQueue,
-    /// The broker throttles this client until then.
-    throttled_until: Option<Instant>,
+    /// Whether the broker throttles this client now.
+    is_throttled: bool,
+    /// The end of the current or last throttling.
+    throttled_until: Instant,
+    renewal: Option<Renewal>,
+    events: ConnectionEvents,
 }
 
 impl Task {
     pub(super) fn new(
-        stream: TcpStream,
         frames: FrameReader,
+        renewal: Option<Renewal>,
         address: Arc<str>,
         outgoing: mpsc::Receiver<Outgoing>,
         ended: Arc<AtomicBool>,
+        events: ConnectionEvents,
     ) -> Self {
         let state = State {
             address,
             frames,
             inflight: HashMap::new(),
             send_queue: SendQueue::default(),
-            throttled_until: None,
+            is_throttled: false,
+            throttled_until: now(),
+            renewal,
+            events,
         };
-        Self { stream: Some(stream), state, outgoing, ended }
+        Self { state, outgoing, ended }
     }
 
-    pub(super) async fn run(mut self, events: ConnectionEvents) {
-        let Some(mut stream) = self.stream.take() else {
-            return;
-        };
+    pub(super) async fn run(mut self, mut stream: Stream) {
         let (mut reader, mut writer) = stream.split();
         let end = self.serve(&mut reader, &mut writer).await;
         // Set the flag first: a caller that retries at once must not get this connection again.
         self.ended.store(true, Ordering::Release);
         drop(stream);
-        self.fail(&end, &events);
+        self.fail(&end);
     }
 
     async fn serve(&mut self, reader: &mut ReadHalf<'_>, writer: &mut WriteHalf<'_>) -> End {
         let state = &mut self.state;
         let mut timer = Box::pin(sleep_until(now() + IDLE));
         loop {
-            let takes_more =
-                state.send_queue.bytes < SEND_QUEUE_BYTES_MAX && state.throttled_until.is_none();
+            let takes_more = state.send_queue.bytes < SEND_QUEUE_BYTES_MAX && !state.is_throttled;
+            let has_output = !state.send_queue.is_empty() || writer.needs_flush();
             tokio::select! {
                 read = reader.read_buf(state.frames.buffer()) => match read {
                     Ok(0) => return End::Broken("the broker closed it".to_owned()),
@@ -112,11 +118,16 @@ impl Task {
                     },
                     Err(error) => return End::Broken(error.to_string()),
                 },
-                written = state.send_queue.write(writer), if !state.send_queue.is_empty() => {
+                written = state.send_queue.write(writer), if has_output => {
                     if let Err(error) = written {
                         return End::Broken(error.to_string());
                     }
-                    state.finish_written();
+                    if !writer.needs_flush() {
+                        state.finish_written();
+                    }
+                },
+                request = renewal_request(state.renewal.as_mut()) => {
+                    state.send_queue.push(request, OPENING_CORRELATION, true);
                 },
                 next = self.outgoing.recv(), if takes_more => match next {
                     Some(next) => state.enqueue(next),
@@ -126,7 +137,7 @@ impl Task {
                     if let Some(overdue) = state.overdue(now()) {
                         return End::Overdue(overdue);
                     }
-                    state.end_throttling(now());
+                    state.is_throttled &= now() < state.throttled_until;
                 },
             }
             let next = state.next_deadline();
@@ -137,7 +148,7 @@ impl Task {
     }
 
     /// Fails all pending requests.
-    fn fail(mut self, end: &End, events: &ConnectionEvents) {
+    fn fail(mut self, end: &End) {
         self.outgoing.close();
         let address = self.state.address.to_string();
         let reason = match end {
@@ -151,7 +162,7 @@ impl Task {
         }
         if !matches!(end, End::Unused) {
             let (address, reason) = (address.clone(), reason.clone());
-            events.tell(ConnectionEvent::Lost { address, reason, in_flight });
+            self.state.events.tell(ConnectionEvent::Lost { address, reason, in_flight });
         }
         for (correlation, request) in self.state.inflight.drain() {
             let error = match end {
@@ -173,6 +184,21 @@ impl Task {
     }
 }
 
+/// Never ready for a session without a lifetime.
+async fn renewal_request(renewal: Option<&mut Renewal>) -> Chunks {
+    match renewal {
+        Some(renewal) => renewal.request().await,
+        None => std::future::pending().await,
+    }
+}
+
+fn renewed_session(header: ResponseHeader) -> Result<LoggedIn, String> {
+    match header.error {
+        Some(error) => Err(format!("the broker refused a new token: {error}")),
+        None => header.login.ok_or_else(|| "the broker did not renew the session".to_owned()),
+    }
+}
+
 fn lost(address: &str, api: &'static str, reason: &str, sent: bool) -> CallError {
     CallError::Lost { address: address.to_owned(), api, reason: reason.to_owned(), sent }
 }
@@ -180,10 +206,11 @@ fn lost(address: &str, api: &'static str, reason: &str, sent: bool) -> CallError
 impl State {
     fn enqueue(&mut self, outgoing: Outgoing) {
         self.send_queue.push(outgoing.chunks, outgoing.correlation, outgoing.answered);
+        let throttled = self.throttled_until.saturating_duration_since(outgoing.started_at);
         let request = InflightRequest {
             api: outgoing.api,
             started_at: outgoing.started_at,
-            deadline: outgoing.deadline,
+            deadline: outgoing.deadline + throttled,
             answer: outgoing.answer,
             watcher: outgoing.watcher,
             _permit: outgoing.permit,
@@ -195,6 +222,12 @@ impl State {
     fn deliver_responses(&mut self) -> Result<(), String> {
         while let Some(frame) = self.frames.next_frame().map_err(|e| e.to_string())? {
             let (header, reader) = decode_response_header(frame).map_err(|e| e.to_string())?;
+            if header.correlation == OPENING_CORRELATION
+                && let Some(renewal) = &mut self.renewal
+            {
+                renewal.renewed(&renewed_session(header)?);
+                continue;
+            }
             let Some(request) = self.inflight.remove(&header.correlation) else {
                 return Err(format!(
                     "the broker sent a response to request {}, which is not in flight",
@@ -202,8 +235,7 @@ impl State {
                 ));
             };
             if header.throttle_ms > 0 {
-                let pause = Duration::from_millis(u64::from(header.throttle_ms));
-                self.throttled_until = Some(now() + pause.min(THROTTLE_MAX));
+                self.throttle(Duration::from_millis(u64::from(header.throttle_ms)));
             }
             let answer = match header.error {
                 Some(error) => Err(CallError::Refused {
@@ -250,16 +282,23 @@ impl State {
         request.find(|(_, request)| request.deadline <= now).map(|(correlation, _)| *correlation)
     }
 
-    fn end_throttling(&mut self, now: Instant) {
-        if self.throttled_until.is_some_and(|until| until <= now) {
-            self.throttled_until = None;
+    /// Pauses new requests. The broker begins none meanwhile, so the pause does not count against
+    /// deadlines: a quota must slow a client down, not close its connection.
+    fn throttle(&mut self, pause: Duration) {
+        let now = now();
+        let until = now + pause.min(THROTTLE_MAX);
+        let added = until.saturating_duration_since(self.throttled_until.max(now));
+        for request in self.inflight.values_mut() {
+            request.deadline += added;
         }
+        self.events.throttled(added);
+        (self.is_throttled, self.throttled_until) = (true, until.max(self.throttled_until));
     }
 
     /// When to check deadlines again.
     fn next_deadline(&self) -> Instant {
         let deadlines = self.inflight.values().map(|request| request.deadline);
-        let first = deadlines.chain(self.throttled_until).min();
+        let first = deadlines.chain(self.is_throttled.then_some(self.throttled_until)).min();
         first.unwrap_or_else(|| now() + IDLE)
     }
 }
@@ -290,8 +329,12 @@ impl SendQueue {
         self.chunks.is_empty()
     }
 
-    /// Writes as much as the socket accepts in one vectored write. Cancel safe.
+    /// Writes as much as the socket accepts in one vectored write, or else what TLS has held back.
+    /// Cancel safe.
     async fn write(&mut self, writer: &mut WriteHalf<'_>) -> io::Result<()> {
+        if writer.needs_flush() {
+            return writer.flush().await;
+        }
         let mut slices = [IoSlice::new(&[]); SLICES_MAX];
         let mut count = 0;
         for (slice, chunk) in slices.iter_mut().zip(&self.chunks) {
@@ -325,5 +368,47 @@ impl SendQueue {
             self.unanswered.pop_front();
             self.written.push_back(correlation);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::Semaphore;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// A request that is made now, with five seconds to its deadline.
+    fn request(correlation: u32) -> Outgoing {
+        Outgoing {
+            chunks: Chunks::new(),
+            correlation,
+            api: "Produce",
+            started_at: now(),
+            deadline: now() + 5 * SECOND,
+            answered: true,
+            answer: oneshot::channel().0,
+            watcher: None,
+            permit: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn throttling_does_not_count_against_deadlines() {
+        let (frames, requests, events) =
+            (FrameReader::new(64), mpsc::channel(1).1, ConnectionEvents::default());
+        let mut state =
+            Task::new(frames, None, "a:1".into(), requests, Arc::default(), events).state;
+        let started_at = now();
+        state.enqueue(request(1));
+        state.throttle(8 * SECOND);
+        state.throttle(10 * SECOND);
+        let queued = request(3);
+        tokio::time::advance(10 * SECOND).await;
+        state.enqueue(queued);
+        let deadlines = [1, 3].map(|correlation| state.inflight[&correlation].deadline);
+        assert_eq!(deadlines, [started_at + 15 * SECOND; 2]);
+        assert_eq!(state.events.stats().throttled_ms, 10_000);
     }
 }

@@ -12,7 +12,7 @@ use thalweg_protocol::{
 use super::fetch_buffer::{Activity, PartitionState};
 use super::options::{Assigned, ConsumerOptions};
 use super::start_at::StartAt;
-use crate::clock::{millis, now, wall_clock};
+use crate::clock::{now, wall_clock};
 use crate::error::{AdminError, CallError, ConsumeError};
 use crate::router::{Router, UNKNOWN_TOPIC_GRACE};
 
@@ -103,10 +103,9 @@ async fn partitions(
 ) -> Result<Vec<PartitionState>, ConsumeError> {
     let started_at = now();
     let deadline = started_at + router.options().api_timeout;
-    let unreachable = |last: CallError| ConsumeError::Unreachable {
-        operation: format!("find the leaders of topic {}", assigned.topic),
-        waited_ms: u64::from(millis(now() - started_at)),
-        last,
+    let unreachable = |last: CallError| {
+        let operation = format!("find the leaders of topic {}", assigned.topic);
+        consume_error(AdminError::after(&operation, 1, now() - started_at, last))
     };
     let found = router.topic(&assigned.topic, deadline, UNKNOWN_TOPIC_GRACE);
     let Some(mut topic) = found.await.map_err(unreachable)? else {

@@ -1,6 +1,9 @@
 //! Errors of administrative operations.
 
+use std::time::Duration;
+
 use thalweg_protocol::ErrorCode;
+use thalweg_protocol::native::ApiError;
 
 use super::{CallError, ConfigError};
 
@@ -36,6 +39,16 @@ pub enum AdminError {
 }
 
 impl AdminError {
+    /// The error of an operation that ends with the failed call `last`.
+    pub(crate) fn after(operation: &str, attempts: u32, waited: Duration, last: CallError) -> Self {
+        let operation = operation.to_owned();
+        if let Some(ApiError { code, message }) = last.final_refusal() {
+            return Self::Refused { operation, code, message };
+        }
+        let waited_ms = u64::try_from(waited.as_millis()).unwrap_or(u64::MAX);
+        Self::Unreachable { operation, attempts, waited_ms, last }
+    }
+
     /// The broker's error code, if a broker refused the operation.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {

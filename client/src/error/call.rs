@@ -3,6 +3,7 @@
 use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{BrokerId, ErrorCode, Retry};
 
+use super::SecurityProblem;
 use crate::attendance::VoterAttendance;
 
 /// The reason why a single request to a broker failed.
@@ -35,6 +36,17 @@ pub enum CallError {
         /// The broker's address.
         address: String,
         /// The cause.
+        reason: String,
+    },
+    /// Client and broker do not agree on TLS or the login. Operations report it as a refusal with
+    /// [`ErrorCode::AuthenticationFailed`].
+    #[error("{reason}; {}", problem.remedy())]
+    Security {
+        /// The broker's address.
+        address: String,
+        /// The kind of problem.
+        problem: SecurityProblem,
+        /// The cause, as a sentence that names the broker.
         reason: String,
     },
     /// Client and broker support no common version of the request.
@@ -160,6 +172,10 @@ fn no_connection(address: &str, reason: &str) -> String {
 }
 
 impl CallError {
+    pub(crate) fn security(address: &str, problem: SecurityProblem, reason: String) -> Self {
+        Self::Security { address: address.to_owned(), problem, reason }
+    }
+
     /// Whether and how to retry.
     pub fn retry(&self) -> Retry {
         match self {
@@ -176,14 +192,38 @@ impl CallError {
                 Retry::SameSequence
             }
             Self::Refused { error, .. } => error.code.retry(),
-            Self::Unsupported { .. } | Self::TooLarge { .. } | Self::Closed => Retry::Never,
+            Self::Security { .. }
+            | Self::Unsupported { .. }
+            | Self::TooLarge { .. }
+            | Self::Closed => Retry::Never,
         }
     }
 
-    /// The broker's error code, if a broker refused the request.
+    /// The broker's error code, if a broker refused the request;
+    /// [`ErrorCode::AuthenticationFailed`] if TLS or the login failed for good.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             Self::Refused { error, .. } => Some(error.code),
+            Self::Security { .. } => Some(ErrorCode::AuthenticationFailed),
+            _ => None,
+        }
+    }
+
+    /// The kind of problem, if TLS or the login failed for good.
+    pub const fn security_problem(&self) -> Option<SecurityProblem> {
+        match self {
+            Self::Security { problem, .. } => Some(*problem),
+            _ => None,
+        }
+    }
+
+    /// The error as a refusal, if a broker has refused the request or this client for good.
+    pub(crate) fn final_refusal(&self) -> Option<ApiError> {
+        match self {
+            Self::Refused { error, .. } if !error.code.is_retriable() => Some(error.clone()),
+            Self::Security { .. } => {
+                Some(ApiError::new(ErrorCode::AuthenticationFailed, self.to_string()))
+            }
             _ => None,
         }
     }

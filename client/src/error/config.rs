@@ -29,6 +29,24 @@ pub enum ConfigError {
         /// The largest allowed value.
         max: u64,
     },
+    /// A file with certificates or a key cannot be used.
+    #[error("{reason}")]
+    TlsFile {
+        /// The file, the cause and what to do.
+        reason: String,
+    },
+    /// A key or key store is encrypted, and its password is missing or wrong.
+    #[error("{reason}; `Tls::key_password_file` names a file with the password")]
+    KeyPassword {
+        /// The file and the cause.
+        reason: String,
+    },
+    /// A private key was given without its certificate.
+    #[error("a key needs its certificate: set `Tls::cert_file`, too")]
+    KeyWithoutCertificate,
+    /// The user name or the password is empty.
+    #[error("a login needs a user name and a password, and one of them is empty")]
+    EmptyCredentials,
     /// Idempotence was requested together with weaker acknowledgements.
     #[error(
         "an idempotent producer needs acks=all, but acks={acks} was set: drop one of the two options"

@@ -7,10 +7,12 @@ mod admin;
 mod call;
 mod config;
 mod consume;
+mod security;
 mod send;
 
 pub use admin::AdminError;
 pub use call::CallError;
 pub use config::ConfigError;
 pub use consume::ConsumeError;
+pub use security::SecurityProblem;
 pub use send::{FlushError, SendError};

@@ -73,8 +73,8 @@ pub enum SendError {
         /// The memory limit in bytes.
         memory_bytes_max: usize,
     },
-    /// The topic's metadata was not available in time.
-    #[error("cannot find the leaders of topic {topic} within {waited_ms} ms: {last}")]
+    /// The topic's metadata was not available in time, or was refused.
+    #[error("cannot find the leaders of topic {topic}{}", why_not(*waited_ms, last))]
     NoMetadata {
         /// The topic's name.
         topic: String,
@@ -83,8 +83,8 @@ pub enum SendError {
         /// The last error.
         last: CallError,
     },
-    /// No producer id was available in time.
-    #[error("cannot get a producer id within {waited_ms} ms: {last}")]
+    /// No producer id was available in time, or it was refused.
+    #[error("cannot get a producer id{}", why_not(*waited_ms, last))]
     NoProducerId {
         /// How long the producer waited, in milliseconds.
         waited_ms: u64,
@@ -140,6 +140,14 @@ pub enum SendError {
         /// The cause.
         reason: String,
     },
+}
+
+/// The end of a message: a refusal, or the time that was waited and the last error.
+fn why_not(waited_ms: u64, last: &CallError) -> String {
+    match last.final_refusal() {
+        Some(error) => format!(": {error} ({})", error.code),
+        None => format!(" within {waited_ms} ms: {last}"),
+    }
 }
 
 impl SendError {

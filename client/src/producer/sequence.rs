@@ -217,7 +217,7 @@ impl<T> InflightBatches<T> {
         self.entries.iter().filter_map(|entry| entry.batch.as_ref())
     }
 
-    fn in_flight(&self) -> usize {
+    pub(crate) fn in_flight(&self) -> usize {
         let in_flight = |entry: &&Entry<T>| entry.state == State::InFlight;
         self.entries.iter().filter(in_flight).count()
     }

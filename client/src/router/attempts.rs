@@ -84,10 +84,7 @@ impl<'a> Attempts<'a> {
         self.wait.failed(&error);
         self.last = Some(error.clone());
         match error.retry() {
-            Retry::Never => match error {
-                CallError::Refused { error, .. } => Err(self.refusal(error)),
-                last => Err(self.unreachable(last)),
-            },
+            Retry::Never => Err(self.give_up(error)),
             Retry::SameSequence => {
                 self.maybe_done = true;
                 Ok(error)
@@ -121,6 +118,10 @@ impl<'a> Attempts<'a> {
         topic: &TopicName,
         partition: PartitionIndex,
     ) -> Result<CallError, AdminError> {
+        let is_fresh = image.refreshed.is_some_and(|at| at >= self.started_at);
+        if is_fresh && let Some(denial) = image.denied.get(topic) {
+            return Err(self.refusal(denial.clone()));
+        }
         if now() < self.grace_ends {
             return Ok(CallError::NoLeader);
         }
@@ -148,7 +149,7 @@ impl<'a> Attempts<'a> {
                 Retry::Later | Retry::Never => self.backoff.next(chance),
             };
         if wake >= self.deadline {
-            return Err(self.unreachable(failure));
+            return Err(self.give_up(failure));
         }
         sleep_until(wake).await;
         Ok(())
@@ -166,12 +167,7 @@ impl<'a> Attempts<'a> {
         }
     }
 
-    fn unreachable(&self, last: CallError) -> AdminError {
-        AdminError::Unreachable {
-            operation: self.operation.to_owned(),
-            attempts: self.count,
-            waited_ms: self.waited_ms(),
-            last,
-        }
+    fn give_up(&self, last: CallError) -> AdminError {
+        AdminError::after(self.operation, self.count, now() - self.started_at, last)
     }
 }

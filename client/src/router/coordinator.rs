@@ -7,7 +7,7 @@ use thalweg_protocol::{ErrorCode, Retry, TopicId, TopicName};
 
 use super::attempts::{Attempts, UNKNOWN_TOPIC_GRACE};
 use super::{Role, Router, Target, only};
-use crate::clock::{millis, now};
+use crate::clock::now;
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 
@@ -130,12 +130,7 @@ impl Router {
                 code: ErrorCode::UnknownTopic,
                 message: format!("topic {name} does not exist"),
             }),
-            Err(last) => Err(AdminError::Unreachable {
-                operation: operation.to_owned(),
-                attempts: 1,
-                waited_ms: u64::from(millis(now() - started_at)),
-                last,
-            }),
+            Err(last) => Err(AdminError::after(operation, 1, now() - started_at, last)),
         }
     }
 

@@ -102,7 +102,12 @@ impl Router {
                     if image.topics.contains_key(name) {
                         continue;
                     }
+                    if let Some(error) = image.denied.get(name).cloned() {
+                        let address = "the brokers".to_owned();
+                        return Err(CallError::Refused { address, api: "Metadata", error });
+                    }
                 }
+                Ok(Err(error)) if error.final_refusal().is_some() => return Err(error),
                 Ok(Err(error)) => last = error,
                 Err(_) => return Err(last),
             }

@@ -60,7 +60,7 @@ impl Router {
                         self.note_response(&address);
                         return Ok((address, answer));
                     }
-                    Err(error) => last = error,
+                    Err(error) => last = more_telling(last, error),
                 },
                 () = sleep_until(next_at), if candidates.peek().is_some() => {
                     self.pool.suspect(&address);
@@ -74,9 +74,15 @@ impl Router {
                     self.note_response(&address);
                     return Ok((address, answer));
                 }
-                Err(error) => last = error,
+                Err(error) => last = more_telling(last, error),
             }
         }
         Err(last)
     }
+}
+
+/// The later error, unless the earlier one is about TLS or the login: a broker that is down must not
+/// hide a wrong password.
+fn more_telling(earlier: CallError, later: CallError) -> CallError {
+    if earlier.security_problem().is_some() { earlier } else { later }
 }

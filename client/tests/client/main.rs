@@ -22,5 +22,6 @@ mod faults;
 mod groups;
 mod producer;
 mod recreated;
+mod security;
 #[path = "../support/mod.rs"]
 mod support;

@@ -11,6 +11,7 @@
     reason = "tests fail by panicking, and each test binary uses its own part"
 )]
 
+pub mod access;
 pub mod chaos;
 pub mod faults;
 pub mod groups;
@@ -48,6 +49,7 @@ pub struct State {
     pub fetches: Vec<Vec<(i32, i64)>>,
     pub requests_in_flight_max: u32,
     pub frame_bytes_max: u32,
+    pub access: access::Access,
     pub groups: groups::Groups,
     pub membership: leaders::Membership,
     /// Delays responses to produce requests.
@@ -100,6 +102,7 @@ impl Cluster {
             fetches: Vec::new(),
             requests_in_flight_max: 64,
             frame_bytes_max: 64 * 1024 * 1024,
+            access: access::Access::default(),
             groups: groups::Groups::default(),
             membership: leaders::Membership::default(),
             produce_gate: None,

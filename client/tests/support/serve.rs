@@ -155,6 +155,11 @@ impl Server {
         let api = Api::from_number(header.api).expect("a known request");
         match api {
             Api::Handshake => Self::reply(&header, answers, &self.handshake(body)),
+            Api::Authenticate => {
+                let access = &mut self.state.lock().unwrap().access;
+                let _ =
+                    answers.send(access.log_in(header.correlation, &decode_body(body).unwrap()));
+            }
             Api::Metadata => {
                 let (ok, body) = (ResponseHeader::ok(header.correlation), self.metadata(body));
                 let _ = answers.send(response_frame_in(header.version, &ok, Some(&body)));
@@ -204,7 +209,10 @@ impl Server {
             broker_version: "fake".to_owned(),
             apis: Api::ALL.iter().map(|api| -> ApiRange { api.range() }).collect(),
             features: Vec::new(),
-            mechanisms: Vec::new(),
+            mechanisms: match state.access.secret {
+                Some(_) => ["SCRAM-SHA-512", "PLAIN", "OAUTHBEARER"].map(str::to_owned).into(),
+                None => Vec::new(),
+            },
             frame_bytes_max: state.frame_bytes_max,
             requests_in_flight_max: state.requests_in_flight_max,
             bytes_in_flight_max: 32 * 1024 * 1024,
@@ -223,6 +231,10 @@ impl Server {
             brokers: state.listed_by(self.id),
             topics: names.into_iter().map(|name| topic_metadata(&state.topics, name)).collect(),
         };
+        for topic in answer.topics.iter_mut().filter(|it| state.access.denied.contains(&*it.name)) {
+            topic.error = Some(ApiError::new(ErrorCode::NotAuthorized, "no right"));
+            (topic.id, topic.partitions) = (TopicId::NONE, Vec::new());
+        }
         state.outdate(self.id, &mut answer);
         answer
     }

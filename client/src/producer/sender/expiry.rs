@@ -1,13 +1,15 @@
-//! Delivery deadlines and deleted topics.
+//! Delivery deadlines, deleted topics, and leaders that refuse this client.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use thalweg_protocol::native::ApiError;
 use thalweg_protocol::{PartitionIndex, TopicId, TopicName};
 
 use super::super::batch::Batch;
 use super::super::buffer::{OpenBatch, PartitionBuffer};
+use super::responses::BatchResult;
 use super::{IDLE, Sender};
 use crate::clock::{Instant, millis, now};
 use crate::error::SendError;
@@ -62,6 +64,35 @@ impl Sender {
         while let Some(batch) = self.pop_gathered(index, |started_at| started_at + timeout <= now) {
             let error = self.late(index, 0, millis(timeout).into(), false);
             self.fail_gathered(index, &batch, error);
+        }
+    }
+
+    /// Fails the batches that wait for a leader at which TLS or the login has failed for good.
+    pub(super) fn fail_ready(&mut self, address: &Arc<str>, refusal: &ApiError) {
+        // The last turn may have been before a change of leaders.
+        self.assign_to_leaders(now());
+        let ready = self.brokers.get_mut(address).map(|broker| std::mem::take(&mut broker.ready));
+        for index in ready.unwrap_or_default() {
+            let mut effects = Vec::new();
+            if let Some(queue) = self.queues.get_mut(&index) {
+                // Requests in flight to a former leader get their own outcome.
+                if queue.inflight.in_flight() > 0 {
+                    self.mark(index);
+                    continue;
+                }
+                queue.inflight.expire(|_| true, |_| {}, &mut effects);
+            }
+            self.execute(index, effects, &BatchResult::Error(refusal.clone()));
+            while let Some(batch) = self.pop_requeued(index, |_| true) {
+                let error = self.refused(index, batch.records, refusal);
+                self.fail(index, &batch, error);
+            }
+            while let Some(batch) = self.pop_gathered(index, |_| true) {
+                let records = batch.builder.record_count().unsigned_abs();
+                let error = self.refused(index, records, refusal);
+                self.fail_gathered(index, &batch, error);
+            }
+            self.mark(index);
         }
     }
 

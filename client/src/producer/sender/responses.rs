@@ -166,7 +166,12 @@ impl Sender {
         self.execute(index, effects, result);
     }
 
-    fn execute(&mut self, index: usize, effects: Vec<Effect<Batch>>, result: &BatchResult) {
+    pub(super) fn execute(
+        &mut self,
+        index: usize,
+        effects: Vec<Effect<Batch>>,
+        result: &BatchResult,
+    ) {
         let mut requeued = Vec::new();
         for effect in effects {
             match effect {
@@ -266,14 +271,14 @@ impl Sender {
             );
             return self.outcome_unknown(index, reason);
         }
+        self.refused(index, batch.records, error)
+    }
+
+    /// The error of records that are certainly not stored.
+    pub(super) fn refused(&self, index: usize, records: u32, error: &ApiError) -> SendError {
         let (topic, partition) = self.topic_partition(index);
-        SendError::Refused {
-            topic,
-            partition,
-            records: batch.records,
-            code: error.code,
-            message: error.message.clone(),
-        }
+        let (code, message) = (error.code, error.message.clone());
+        SendError::Refused { topic, partition, records, code, message }
     }
 
     fn broken(

@@ -226,6 +226,9 @@ pub(super) fn failure(error: CallError) -> Failure {
             code if code.is_retriable() || code == ErrorCode::StaleMemberEpoch => Failure::NoAnswer,
             _ => Failure::Final(error),
         },
+        CallError::Security { .. } => {
+            Failure::Final(ApiError::new(ErrorCode::AuthenticationFailed, error.to_string()))
+        }
         CallError::Unsupported { .. } => {
             Failure::Final(ApiError::new(ErrorCode::UnsupportedVersion, error.to_string()))
         }

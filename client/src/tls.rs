@@ -1,0 +1,136 @@
+//! The options for TLS, and the configuration that their files result in.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use thalweg_tls::rustls::ClientConfig;
+use thalweg_tls::{
+    Cause, FileError, HandshakeError, Identity, Stream, Trust, client_config, server_name,
+};
+use tokio::net::TcpStream;
+use tokio::task::spawn_blocking;
+
+use crate::error::{CallError, ConfigError, SecurityProblem};
+use crate::metadata::host;
+
+/// The options for TLS; see [`ClientBuilder::tls`](crate::ClientBuilder::tls).
+///
+/// Files may be PEM, DER or PKCS#12. The client reads them when it is built, and again after TLS
+/// has failed, so that renewed certificates need no restart.
+#[derive(Clone, Debug, Default)]
+#[must_use = "`ClientBuilder::tls` applies the options"]
+#[expect(clippy::struct_field_names, reason = "the names of the broker's settings")]
+pub struct Tls {
+    ca_file: Option<PathBuf>,
+    cert_file: Option<PathBuf>,
+    key_file: Option<PathBuf>,
+    key_password_file: Option<PathBuf>,
+}
+
+impl Tls {
+    /// TLS that trusts the system's CAs, without a client certificate.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Trusts the CAs in this file instead of the system's.
+    pub fn ca_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.ca_file = Some(path.into());
+        self
+    }
+
+    /// The client's certificate with its chain (mTLS). The file may hold the key, too.
+    pub fn cert_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.cert_file = Some(path.into());
+        self
+    }
+
+    /// The private key of [the client's certificate](Self::cert_file).
+    pub fn key_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.key_file = Some(path.into());
+        self
+    }
+
+    /// A file with the password of an encrypted key or of PKCS#12 files.
+    pub fn key_password_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.key_password_file = Some(path.into());
+        self
+    }
+
+    fn read(&self) -> Result<Arc<ClientConfig>, FileError> {
+        let password_file = self.key_password_file.as_deref();
+        let trust = match &self.ca_file {
+            Some(ca_file) => Trust::read(ca_file, password_file)?,
+            None => Trust::system()?,
+        };
+        let identity = self.cert_file.as_deref();
+        let identity = identity
+            .map(|cert_file| Identity::read(cert_file, self.key_file.as_deref(), password_file));
+        Ok(client_config(&trust, identity.transpose()?.as_ref()))
+    }
+}
+
+/// The configuration of one client, as of the last time that its files could be read.
+#[derive(Clone, Debug)]
+pub(crate) struct LoadedTls {
+    files: Tls,
+    config: Arc<Mutex<Arc<ClientConfig>>>,
+}
+
+impl LoadedTls {
+    pub(crate) fn load(files: Tls) -> Result<Self, ConfigError> {
+        if files.key_file.is_some() && files.cert_file.is_none() {
+            return Err(ConfigError::KeyWithoutCertificate);
+        }
+        let config = files.read().map_err(|error| match error.to_string() {
+            reason if error.is_about_password() => ConfigError::KeyPassword { reason },
+            reason => ConfigError::TlsFile { reason },
+        })?;
+        Ok(Self { files, config: Arc::new(Mutex::new(config)) })
+    }
+
+    /// Starts TLS, and verifies that the broker's certificate is for the host of `address`.
+    pub(crate) async fn connect(
+        &self,
+        address: &str,
+        socket: TcpStream,
+    ) -> Result<Stream, CallError> {
+        let config = self.config.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let name = server_name(host(address)).map_err(|error| failure(address, &error))?;
+        let connected = Stream::connect(socket, config, name).await;
+        connected.map_err(|error| failure(address, &error.into()))
+    }
+
+    /// Reads the files again. Keeps the configuration if they are unusable, as in the middle of a renewal.
+    pub(crate) async fn reload(&self) {
+        let files = self.files.clone();
+        match spawn_blocking(move || files.read()).await {
+            Ok(Ok(read)) => *self.config.lock().unwrap_or_else(PoisonError::into_inner) = read,
+            Ok(Err(error)) => tracing::warn!(%error, "keeping the former certificates"),
+            // The runtime is shutting down.
+            Err(_) => {}
+        }
+    }
+}
+
+/// Classifies a failure of TLS.
+pub(crate) fn failure(address: &str, error: &HandshakeError) -> CallError {
+    let problem = match error.cause() {
+        // A broker that restarts closes connections, too.
+        Cause::Closed => {
+            let reason = "the broker closed the connection instead of answering TLS: it is \
+                restarting, or its release has no TLS";
+            return CallError::Handshake { address: address.to_owned(), reason: reason.to_owned() };
+        }
+        Cause::NotTls => {
+            let reason = format!("{address} does not offer TLS");
+            return CallError::security(address, SecurityProblem::TlsNotOffered, reason);
+        }
+        Cause::UnknownIssuer => SecurityProblem::UnknownCa,
+        Cause::WrongName => SecurityProblem::WrongName,
+        Cause::Expired => SecurityProblem::CertificateExpired,
+        Cause::CertificateRequired | Cause::Rejected => SecurityProblem::ClientCertificate,
+        _ => SecurityProblem::Tls,
+    };
+    CallError::security(address, problem, format!("TLS with {address} failed: {error}"))
+}
