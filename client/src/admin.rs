@@ -1,5 +1,6 @@
-//! Administration of topics, offsets, groups and the cluster.
+//! Administration of topics, offsets, groups, access and the cluster.
 
+mod access;
 mod cluster;
 mod group_lag;
 mod groups;
@@ -18,6 +19,7 @@ use thalweg_protocol::native::{
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
+pub use access::{AlteredAccess, BrokerSecurity};
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;
@@ -29,7 +31,7 @@ use crate::metadata::Topic;
 use crate::record::Partition;
 use crate::router::{Router, Target, only};
 
-/// Administers topics, groups and the cluster. Cheap to clone.
+/// Administers topics, groups, access and the cluster. Cheap to clone.
 ///
 /// Each operation is retried until it succeeds, is refused for good, or the client's
 /// [`api_timeout`](crate::ClientBuilder::api_timeout) has passed.

@@ -72,18 +72,21 @@ mod retry;
 mod router;
 mod tls;
 
+pub use thalweg_protocol::access;
 pub use thalweg_protocol::batch::{
     Compression, HeaderRef, Headers, HeadersIter, HeadersRef, RecordRef,
 };
 pub use thalweg_protocol::native::{
-    Acks, ApiError, AssignedTopic, CheckClusterResponse as ClusterCheck, ConfigSource,
-    DescribeClusterResponse as ClusterDescription, DescribedBroker, DescribedConfig,
-    DescribedDirectory, DescribedGroup, DescribedMember, DescribedOffset, DescribedPartition,
-    DescribedTopic, DescribedTopicOffsets, DescribedVoter, Elected, EpochEnd, Finding,
-    FollowerProgress, GroupCoordinator, GroupKind, GroupState, GroupSubscription, LastCopy,
-    ListedGroup, MissingShard, OffsetQuery, RebuildReplicasResponse as Rebuild,
-    RemoveBrokerResponse as BrokerRemoval, ReplicatedPartition, ReplicatedTopic, StrayId,
-    StrayReplica, UpgradeClusterResponse as ClusterUpgrade, VotersResponse as Voters,
+    AccessChange, Acks, ApiError, AssignedTopic, CheckClusterResponse as ClusterCheck,
+    ConfigSource, DescribeClusterResponse as ClusterDescription, DescribedBroker, DescribedConfig,
+    DescribedCredential, DescribedDirectory, DescribedGroup, DescribedMember, DescribedOffset,
+    DescribedPartition, DescribedTopic, DescribedTopicOffsets, DescribedUser, DescribedVoter,
+    Elected, EpochEnd, ExplainAccessResponse as AccessDecision, Finding, FollowerProgress,
+    GroupCoordinator, GroupKind, GroupState, GroupSubscription, LastCopy, ListedGroup,
+    ListenerSecurity, MissingShard, OffsetQuery, RebuildReplicasResponse as Rebuild,
+    RemoveBrokerResponse as BrokerRemoval, ReplicatedPartition, ReplicatedTopic,
+    SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId, StrayReplica,
+    UpgradeClusterResponse as ClusterUpgrade, VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
@@ -91,9 +94,9 @@ pub use thalweg_protocol::{
 };
 
 pub use admin::{
-    Admin, AlterTopic, BrokerClock, ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing,
-    LeaderChoice, ListedOffset, NewTopic, OfflineReplica, PlannedReset, ResetTo, TopicListing,
-    VoterChoice,
+    Admin, AlterTopic, AlteredAccess, BrokerClock, BrokerSecurity, ClusterSurvey, CompactionStatus,
+    CreatedTopic, GroupListing, LeaderChoice, ListedOffset, NewTopic, OfflineReplica, PlannedReset,
+    ResetTo, TopicListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;
