@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use super::read_pool::ReadPool;
+use crate::auth::Auth;
 use crate::base::Clock;
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, MetadataHandle};
 use crate::config::BrokerConfig;
@@ -33,6 +34,7 @@ pub(crate) struct Services {
     pub(crate) reads: ReadPool,
     /// Counts the connections of clients.
     pub(crate) clients: Arc<ClientMetrics>,
+    pub(crate) auth: Arc<Auth>,
     pub(crate) config: Arc<BrokerConfig>,
     pub(crate) clock: Arc<dyn Clock>,
     /// Cancelled when the broker stops. Long polls then end with the data that they have.

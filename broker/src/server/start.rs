@@ -15,6 +15,7 @@ mod marks;
 mod parts;
 mod recovery;
 mod removal;
+mod security;
 mod sockets;
 mod standing;
 mod succession;
@@ -31,6 +32,7 @@ use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 
+use crate::auth::Audit;
 use crate::base::{Readiness, Tasks};
 use crate::cluster::{ClusterChecker, Image};
 use crate::config::BrokerConfig;
@@ -57,6 +59,7 @@ pub struct Broker {
     pub(super) checker: Arc<ClusterChecker>,
     pub(super) http_address: Option<SocketAddr>,
     pub(super) readiness: Readiness,
+    pub(super) audit: Audit,
     pub(super) stop: CancellationToken,
     /// Cancelled last: until then `/readyz` reports that the broker is stopping.
     pub(super) stop_http: CancellationToken,
@@ -84,14 +87,17 @@ impl Broker {
         if config.voters.len() > 1 {
             return Err(StartError::Voters(config.voters.len()));
         }
+        security::check_settings(&config)?;
         let mut listening = Listening::start(config)?;
         for warning in &listening.config.warnings {
             tracing::warn!("{warning}");
         }
         let links = listening.links();
         let dirs = open_directories(fs, &listening.config)?;
+        security::restrict_folders(&listening.config);
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
         let (membership, stored) = joining.join()?;
+        security::check_mode(&listening.config, &membership.metadata.image())?;
         // The cluster may have assigned the id just now.
         let node_id = Some(membership.broker);
         listening.config =
@@ -149,6 +155,7 @@ impl Broker {
             membership: Some(membership),
             checker,
             readiness: listening.readiness,
+            audit: listening.auth.audit.clone(),
             stop: listening.stop,
             stop_http: listening.stop_http,
             retired: listening.retired,

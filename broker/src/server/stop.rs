@@ -44,6 +44,7 @@ impl Broker {
         self.drain();
         self.join_threads();
         let closed = self.close_logs();
+        self.audit.flush();
         self.stop_http.cancel();
         for runtime in [self.data.take(), self.control.take()].into_iter().flatten() {
             runtime.shutdown_timeout(ABANDON);

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use thalweg_storage::OpenDirError;
 
+use crate::auth::AuthError;
 use crate::cluster::{
     FormingError, IdentityError, JoinError, MetadataError, MetadataLogError, QuorumError,
 };
@@ -27,6 +28,15 @@ pub enum StartError {
     Unreachable { own: String, other: SocketAddr },
     #[error(transparent)]
     Secret(#[from] SecretError),
+    /// The settings for security contradict each other.
+    #[error("{0}")]
+    Security(String),
+    #[error(transparent)]
+    Auth(#[from] AuthError),
+    #[error(
+        "this cluster has users or ACLs, but access.mode is not set, so this broker would let everybody do everything: start it with its settings for security, or set access.mode to \"open\" if that is intended"
+    )]
+    AccessModeMissing,
     #[error(transparent)]
     Directory(#[from] OpenDirError),
     #[error(

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::LeaderEpoch;
 use thalweg_storage::invariants::violations;
 
-use crate::cluster::{Heartbeats, MetadataHandle};
+use crate::cluster::{Heartbeats, Image, MetadataHandle};
 use crate::metrics::{DirectoryState, Metrics, amount};
 use crate::partition::{Directory, Table};
 use crate::server::limits::Limits;
@@ -19,6 +19,7 @@ pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metric
         let (Some(table), Some(metrics)) = (table.upgrade(), counts.upgrade()) else { return };
         let figures = &metrics.broker;
         figures.topics.set(amount(image.borrow().topic_count() as u64));
+        show_access(&image.borrow(), &metrics);
         figures.metadata_queue.set(amount(queue() as u64));
         figures.invariant_violations.absolute(violations());
         // All directories share one table of open files.
@@ -28,6 +29,13 @@ pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metric
         }
         show_partitions(&table, &metrics);
     });
+}
+
+fn show_access(image: &Image, metrics: &Metrics) {
+    let (access, figures) = (image.access(), &metrics.security);
+    figures.users.set(amount(access.user_count() as u64));
+    figures.acls.set(amount(access.acls().len() as u64));
+    figures.quotas.set(amount(access.quotas().len() as u64));
 }
 
 /// Shows whether the controller responds to this broker.

@@ -15,6 +15,7 @@ use super::error::StartError;
 use super::figures::show_limits;
 use super::sockets::{Sockets, bind_all, bind_one, listener_name};
 use super::supervision::supervised;
+use crate::auth::{Auth, AuthOptions};
 use crate::base::{Clock, Readiness, SystemClock, Tasks};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
@@ -40,6 +41,7 @@ pub(super) struct Listening {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) metrics: Arc<Metrics>,
     pub(super) readiness: Readiness,
+    pub(super) auth: Arc<Auth>,
     /// Cancelled when the broker stops.
     pub(super) stop: CancellationToken,
     /// Cancelled when it has stopped.
@@ -71,15 +73,26 @@ impl Listening {
         let config = Arc::new(config);
         let metrics = Metrics::new(&config);
         let (data, control) = runtimes()?;
+        let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
+        let (stop, tasks) = (CancellationToken::new(), supervised(&metrics));
+        let auth = Arc::new(Auth::start(&AuthOptions {
+            config: Arc::clone(&config),
+            clock: Arc::clone(&clock),
+            metrics: Arc::clone(&metrics.security),
+            tasks: tasks.clone(),
+            runtime: control.handle().clone(),
+            stop: stop.clone(),
+        })?);
         let (sockets, listeners) = bind_all(&config, &control)?;
         let incarnation = uuid::Uuid::new_v4().as_u64_pair().0;
         let brokers = BrokerAccess::new(secret, incarnation, &metrics.connections);
         let readiness = Readiness::new();
         readiness.not_ready("start", RECOVERING);
         let mut listening = Self {
-            clock: Arc::new(SystemClock::new()),
+            clock,
             readiness,
-            stop: CancellationToken::new(),
+            auth,
+            stop,
             stop_http: CancellationToken::new(),
             data,
             control,
@@ -93,7 +106,6 @@ impl Listening {
             metrics,
             config,
         };
-        let tasks = supervised(&listening.metrics);
         listening.serve_http(&tasks)?;
         listening.accept(listeners, &tasks);
         Ok(listening)

@@ -166,6 +166,7 @@ impl Parts {
             recompression: Recompression::default(),
             reads: ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone()),
             clients: Arc::clone(&self.listening.metrics.connections.clients),
+            auth: Arc::clone(&self.listening.auth),
             config: Arc::clone(&self.listening.config),
             clock: Arc::clone(&self.listening.clock),
             stop: self.listening.stop.clone(),

@@ -1,0 +1,78 @@
+//! The checks of a start that concern security: the settings, the permissions of files, and the mode of access.
+
+use std::collections::BTreeSet;
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+
+use super::error::StartError;
+use crate::cluster::Image;
+use crate::config::{AccessMode, BrokerConfig, Password};
+
+/// Refuses contradictions and warns of gaps. Programs that embed a broker may have made its settings without loading them.
+pub(super) fn check_settings(config: &BrokerConfig) -> Result<(), StartError> {
+    let errors = config.security_errors();
+    if !errors.is_empty() {
+        return Err(StartError::Security(errors.join("\n")));
+    }
+    for warning in config.security_warnings() {
+        tracing::warn!("{warning}");
+    }
+    for file in secret_files(config).iter().filter(|file| others_can_read(file)) {
+        let file = file.display();
+        tracing::warn!(
+            "every user of this machine may read the secret in {file}: run `chmod o-rwx` on the file"
+        );
+    }
+    Ok(())
+}
+
+fn secret_files(config: &BrokerConfig) -> BTreeSet<PathBuf> {
+    let named = [
+        &config.cluster_secret_file,
+        &config.cluster_secret_previous_file,
+        &config.access.admin_password_file,
+    ];
+    let mut files: BTreeSet<PathBuf> = named.into_iter().flatten().cloned().collect();
+    let of_listeners = config.listeners.iter().filter_map(|it| config.listener_tls(it));
+    for tls in config.tls.server().into_iter().chain(of_listeners) {
+        files.extend(tls.keys.password.as_ref().and_then(Password::file).cloned());
+        files.insert(tls.keys.key_file);
+    }
+    files
+}
+
+/// A group may read: Kubernetes and service managers hand over secrets that way.
+fn others_can_read(file: &Path) -> bool {
+    fs::metadata(file).is_ok_and(|it| it.len() > 0 && it.permissions().mode() & 0o004 != 0)
+}
+
+/// Keeps other users of this machine from reading records and credentials past the ACLs.
+pub(super) fn restrict_folders(config: &BrokerConfig) {
+    if config.access.mode() == AccessMode::Open {
+        return;
+    }
+    for folder in &config.data_dirs {
+        if let Err(error) = restrict(folder) {
+            let folder = folder.display();
+            tracing::warn!(%folder, %error, "other users may read this data folder, and its mode cannot be set to 0700");
+        }
+    }
+}
+
+fn restrict(folder: &Path) -> io::Result<()> {
+    if fs::metadata(folder)?.permissions().mode() & 0o077 != 0 {
+        fs::set_permissions(folder, Permissions::from_mode(0o700))?;
+        tracing::info!(folder = %folder.display(), "only this user may enter the data folder now");
+    }
+    Ok(())
+}
+
+/// Refuses to serve a secured cluster's data to everybody only because a setting or its file was forgotten.
+pub(super) fn check_mode(config: &BrokerConfig, image: &Image) -> Result<(), StartError> {
+    if config.access.mode.is_none() && !image.access().is_empty() {
+        return Err(StartError::AccessModeMissing);
+    }
+    Ok(())
+}

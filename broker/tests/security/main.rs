@@ -1,0 +1,15 @@
+//! Secured brokers in this process, with real sockets, certificates and files. Proves that a client gets exactly what its
+//! login and its rights allow.
+//!
+//! Each test has its own brokers and its own CA, on free ports, in a temporary folder.
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    clippy::indexing_slicing,
+    unreachable_pub,
+    reason = "tests fail by panicking"
+)]
+
+mod start;
+mod support;
