@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audit;
 use crate::reload::Reloader;
+use crate::rights::Authorizer;
 use crate::status::Status;
 
 #[derive(Debug)]
@@ -41,6 +42,7 @@ impl AuthOptions {
 #[derive(Debug)]
 pub struct Auth {
     pub audit: Audit,
+    pub authorizer: Arc<Authorizer>,
     pub status: Arc<Status>,
     pub reloader: Reloader,
 }
@@ -64,9 +66,10 @@ impl Auth {
                     path: file.clone().unwrap_or_default(),
                     source,
                 })?;
+        let authorizer = Arc::new(Authorizer::new(config, audit.clone()));
         let reloader = Reloader::new(audit.clone(), Arc::clone(metrics));
         options.spawn("audit", audit.clone().run());
         options.spawn("reload", reloader.clone().run(config.reload_interval_ms.duration()));
-        Ok(Self { audit, status, reloader })
+        Ok(Self { audit, authorizer, status, reloader })
     }
 }

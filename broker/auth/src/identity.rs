@@ -4,6 +4,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use thalweg_protocol::access::{ADMIN, ANONYMOUS};
+
 /// The user for whom a connection acts.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Principal {
@@ -19,8 +21,8 @@ impl Principal {
     /// The name by which ACLs and quotas refer to the principal.
     pub fn name(&self) -> &str {
         match self {
-            Self::Anonymous => "ANONYMOUS",
-            Self::Admin => "admin",
+            Self::Anonymous => ANONYMOUS,
+            Self::Admin => ADMIN,
             Self::User(name) => name,
         }
     }

@@ -7,6 +7,7 @@ mod audit;
 mod auth;
 mod identity;
 mod reload;
+mod rights;
 mod status;
 mod text;
 
@@ -14,4 +15,5 @@ pub use audit::{Audit, AuditCapture, AuditEvent, AuditOutcome};
 pub use auth::{Auth, AuthError, AuthOptions};
 pub use identity::{Identity, Principal};
 pub use reload::Reloader;
+pub use rights::{Authorizer, Denied, Resource, Rights};
 pub use status::{ClientKey, ConnectedClient, DenialKey, Sightings, Status, StatusReport};

@@ -1,0 +1,248 @@
+//! The rights of a caller: the ACLs of the metadata, applied according to `access.mode`.
+//!
+//! | mode | a request without its right | a list |
+//! |---|---|---|
+//! | `open` | is carried out | is complete |
+//! | `report` | is audited and carried out | is complete |
+//! | `enforce` | is audited and refused | omits forbidden entries |
+//!
+//! Holds no ACL. Each check reads the image that it is given, so a revocation applies to open connections, too.
+
+mod denied;
+mod resource;
+
+use std::collections::HashSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use thalweg_base::config::{AccessMode, BrokerConfig};
+use thalweg_cluster::{Decision, Image, OFFSETS_TOPIC};
+use thalweg_protocol::access::{ADMIN, Operation, ResourceKind};
+
+pub use self::denied::Denied;
+use self::denied::Remedy;
+pub use self::resource::Resource;
+use crate::audit::{Audit, AuditEvent, AuditOutcome};
+use crate::identity::{Identity, Principal};
+
+/// The settings of a broker that decide about rights.
+#[derive(Debug)]
+pub struct Authorizer {
+    mode: AccessMode,
+    super_users: HashSet<String>,
+    /// False for a broker without any security, whose log would otherwise get the lines.
+    audits_changes: bool,
+    audit: Audit,
+}
+
+/// The rights of one caller.
+#[derive(Debug)]
+pub struct Rights {
+    authorizer: Arc<Authorizer>,
+    identity: Identity,
+    is_super_user: bool,
+}
+
+impl Authorizer {
+    pub fn new(config: &BrokerConfig, audit: Audit) -> Self {
+        let mode = config.access.mode();
+        Self {
+            mode,
+            super_users: config.access.super_users.iter().map(|user| user.0.clone()).collect(),
+            audits_changes: mode != AccessMode::Open || config.audit.file.is_some(),
+            audit,
+        }
+    }
+
+    pub fn rights(self: &Arc<Self>, identity: Identity) -> Rights {
+        let is_super_user = identity.principal == Principal::Admin
+            || self.super_users.contains(identity.principal.name());
+        Rights { authorizer: Arc::clone(self), identity, is_super_user }
+    }
+
+    /// The decision of `enforce` for a user, with the deciding ACL; `None` for a super user. Without an address, only the ACLs
+    /// for every host count.
+    pub fn explain<'a>(
+        &self,
+        image: &'a Image,
+        user: &str,
+        address: Option<IpAddr>,
+        operation: Operation,
+        kind: ResourceKind,
+        name: &str,
+    ) -> Option<Decision<'a>> {
+        let is_super_user = user == ADMIN || self.super_users.contains(user);
+        (!is_super_user).then(|| decide(image, user, address, operation, kind, name))
+    }
+}
+
+impl Rights {
+    pub const fn identity(&self) -> &Identity {
+        &self.identity
+    }
+
+    /// Whether ACLs limit the caller.
+    pub fn is_restricted(&self) -> bool {
+        self.authorizer.mode == AccessMode::Enforce && !self.is_super_user
+    }
+
+    /// Whether [`require`](Self::require) may refuse or audit the operation. If not, its resource need not be looked up.
+    pub fn checks(&self, operation: Operation) -> bool {
+        !self.bypasses_acls() || self.audits(operation)
+    }
+
+    /// Whether the caller may carry out the operation. Audits nothing, so it suits the entries of lists.
+    pub fn allows(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
+        !self.is_restricted() || self.is_granted(image, operation, resource)
+    }
+
+    /// Checks an operation of the named request. Audits a denial, and an allowed administrative change.
+    pub fn require(
+        &self,
+        image: &Image,
+        request: &str,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<(), Denied> {
+        self.conclude(self.is_granted(image, operation, resource), request, operation, resource)
+    }
+
+    /// Like [`require`](Self::require), but the same right on the cluster is enough, too.
+    pub fn require_there_or_on_cluster(
+        &self,
+        image: &Image,
+        request: &str,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<(), Denied> {
+        let is_granted = |resource| self.is_granted(image, operation, resource);
+        let is_granted = is_granted(Resource::Cluster) || is_granted(resource);
+        self.conclude(is_granted, request, operation, resource)
+    }
+
+    /// Checks the right to get a producer id: to write any topic, or `IdempotentWrite` on the cluster.
+    pub fn require_any_write(&self, image: &Image, request: &str) -> Result<(), Denied> {
+        let Identity { principal, address, .. } = &self.identity;
+        let acls = image.access().acls();
+        let is_granted = self.is_granted(image, Operation::IdempotentWrite, Resource::Cluster)
+            || acls.allows_any(principal.name(), *address, Operation::Write, ResourceKind::Topic);
+        self.conclude(is_granted, request, Operation::IdempotentWrite, Resource::Cluster)
+    }
+
+    /// Checks an operation on users, ACLs or quotas. The check holds in every mode, and no anonymous caller passes it.
+    /// Otherwise anyone could add an admin before access is enforced.
+    pub fn require_for_access(
+        &self,
+        image: &Image,
+        request: &str,
+        operation: Operation,
+    ) -> Result<(), Denied> {
+        let resource = Resource::Cluster;
+        let has_login = self.identity.principal != Principal::Anonymous;
+        if has_login && (self.is_super_user || self.acls_allow(image, operation, resource)) {
+            return Ok(());
+        }
+        Err(self.deny(request, operation, resource))
+    }
+
+    /// Audits a change of users, ACLs or quotas that is stored. The text must not contain a secret.
+    pub fn audit_change(&self, request: &str, change: &str) {
+        self.record(AuditEvent {
+            request,
+            detail: change,
+            ..AuditEvent::new(AuditOutcome::Changed)
+        });
+    }
+
+    fn bypasses_acls(&self) -> bool {
+        self.authorizer.mode == AccessMode::Open || self.is_super_user
+    }
+
+    /// Whether the audit log records the operation when it is allowed. It never records reads and writes.
+    fn audits(&self, operation: Operation) -> bool {
+        use Operation::{Alter, AlterConfigs, Create, Delete};
+        self.authorizer.audits_changes
+            && matches!(operation, Create | Delete | Alter | AlterConfigs)
+    }
+
+    /// The decision, also in `report`.
+    fn is_granted(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
+        self.bypasses_acls() || self.acls_allow(image, operation, resource)
+    }
+
+    fn acls_allow(&self, image: &Image, operation: Operation, resource: Resource<'_>) -> bool {
+        let (user, address) = (self.identity.principal.name(), Some(self.identity.address));
+        decide(image, user, address, operation, resource.kind(), resource.name()).is_allowed()
+    }
+
+    fn conclude(
+        &self,
+        is_granted: bool,
+        request: &str,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<(), Denied> {
+        if !is_granted {
+            if self.is_restricted() {
+                return Err(self.deny(request, operation, resource));
+            }
+            self.audit(AuditOutcome::WouldDeny, request, operation, resource);
+        }
+        if self.audits(operation) {
+            self.audit(AuditOutcome::Allowed, request, operation, resource);
+        }
+        Ok(())
+    }
+
+    fn deny(&self, request: &str, operation: Operation, resource: Resource<'_>) -> Denied {
+        self.audit(AuditOutcome::Denied, request, operation, resource);
+        let remedy = match self.identity.principal {
+            _ if reads_internal(operation, resource.kind(), resource.name()) => Remedy::SuperUser,
+            Principal::Anonymous => Remedy::LogIn,
+            _ => Remedy::Grant,
+        };
+        Denied::new(&self.identity.principal, operation, resource, remedy)
+    }
+
+    fn audit(
+        &self,
+        outcome: AuditOutcome,
+        request: &str,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) {
+        let resource = &format!("{}:{}", resource.kind(), resource.short_name());
+        let operation = operation.name();
+        self.record(AuditEvent { request, operation, resource, ..AuditEvent::new(outcome) });
+    }
+
+    /// Adds the caller to the event.
+    fn record(&self, event: AuditEvent<'_>) {
+        let Identity { principal, address, client_id } = &self.identity;
+        let (principal, address) = (&format!("User:{}", principal.name()), Some(*address));
+        self.authorizer.audit.record(&AuditEvent { principal, address, client_id, ..event });
+    }
+}
+
+/// The decision for a user that is no super user.
+fn decide<'a>(
+    image: &'a Image,
+    user: &str,
+    address: Option<IpAddr>,
+    operation: Operation,
+    kind: ResourceKind,
+    name: &str,
+) -> Decision<'a> {
+    if reads_internal(operation, kind, name) {
+        return Decision::NoMatch;
+    }
+    image.access().acls().decide(user, address, operation, kind, name)
+}
+
+/// The records of the internal topic describe all groups, so no right on topics covers them.
+fn reads_internal(operation: Operation, kind: ResourceKind, name: &str) -> bool {
+    (operation, kind, name) == (Operation::Read, ResourceKind::Topic, OFFSETS_TOPIC)
+}
+
+#[cfg(test)]
+mod tests;
