@@ -3,6 +3,7 @@
 //! Names from a broker are left out if it does not answer at once.
 
 use std::ffi::OsStr;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
@@ -11,7 +12,7 @@ use clap_complete::env::{Bash, Elvish, EnvCompleter, Fish, Powershell, Zsh};
 use thalweg_client::{Admin, Client};
 
 use crate::console::Console;
-use crate::context;
+use crate::context::{self, Credentials, Prompt};
 use crate::failure::Failure;
 use crate::runtime::runtime;
 
@@ -73,16 +74,31 @@ fn candidates(names: Vec<String>) -> Vec<CompletionCandidate> {
 
 /// Sends requests to the broker that the command line names, or else to the default one.
 fn ask(question: impl AsyncFnOnce(Admin) -> Vec<String>) -> Vec<String> {
-    let (broker, context) = (typed("--broker"), typed("--context"));
-    let Ok(broker) = context::broker_in_use(broker.as_deref(), context.as_deref()) else {
-        return Vec::new();
-    };
-    let builder = Client::builder().bootstrap(&broker).client_name("thalweg-cli");
-    let client = builder.connect_timeout(PATIENCE).api_timeout(PATIENCE).build();
-    match (client, runtime()) {
+    match (client(), runtime()) {
         (Ok(client), Ok(runtime)) => runtime.block_on(question(client.admin())),
         _ => Vec::new(),
     }
+}
+
+fn client() -> Result<Client, Failure> {
+    let file = |option| typed(option).map(PathBuf::from);
+    let credentials = Credentials {
+        tls: std::env::args_os().any(|arg| arg == "--tls"),
+        ca_file: file("--ca-file"),
+        cert_file: file("--cert-file"),
+        key_file: file("--key-file"),
+        key_password_file: file("--key-password-file"),
+        user: typed("--user"),
+        password_file: file("--password-file"),
+        mechanism: typed("--mechanism").and_then(|name| ValueEnum::from_str(&name, true).ok()),
+        token_file: file("--token-file"),
+        allow_cleartext: false,
+    };
+    let (broker, context) = (typed("--broker"), typed("--context"));
+    let used = context::in_use(broker.as_deref(), context.as_deref(), credentials)?;
+    let builder = Client::builder().bootstrap(&used.broker).client_name("thalweg-cli");
+    let builder = used.credentials.apply(builder, Prompt::Never)?;
+    Ok(builder.connect_timeout(PATIENCE).api_timeout(PATIENCE).build()?)
 }
 
 /// The value of an option on the command line to complete.

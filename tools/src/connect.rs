@@ -8,6 +8,7 @@ use thalweg_client::{Client, ClientBuilder};
 use tokio::runtime::Handle;
 use tokio::time::interval;
 
+use crate::context::{Context, Credentials, Prompt};
 use crate::failure::{self, Failure};
 use crate::stderr::note;
 use crate::{advertised, complete, context, values};
@@ -21,7 +22,7 @@ const PATIENCE_FACTOR: u32 = 4;
 /// The interval between checks for overdue answers.
 const LOOK: Duration = Duration::from_millis(100);
 
-/// The options for the broker's address and the timeout.
+/// The options for the broker's address, the timeout, TLS and the login.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Connect {
     /// Broker addresses, separated by commas; one that answers is enough (default: `THALWEG_BROKER`, or else the context in
@@ -36,6 +37,9 @@ pub(crate) struct Connect {
     /// How long to try before giving up, such as 500ms or 1min
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = values::wait)]
     pub(crate) timeout: Duration,
+
+    #[command(flatten)]
+    pub(crate) credentials: Box<Credentials>,
 }
 
 impl Connect {
@@ -49,9 +53,16 @@ impl Connect {
         Ok(client)
     }
 
+    /// The address and credentials that result from options, variables and contexts.
+    pub(crate) fn in_use(&self) -> Result<Context, Failure> {
+        let credentials = Credentials::clone(&self.credentials);
+        context::in_use(self.broker.as_deref(), self.context.as_deref(), credentials)
+    }
+
     fn builder(&self) -> Result<ClientBuilder, Failure> {
-        let broker = context::broker_in_use(self.broker.as_deref(), self.context.as_deref())?;
+        let Context { broker, credentials } = self.in_use()?;
         let builder = advertised::watch(Client::builder(), &broker).client_name("thalweg-cli");
+        let builder = credentials.apply(builder, Prompt::IfTerminal)?;
         let connect_timeout = self.timeout.min(Duration::from_secs(5));
         Ok(builder.connect_timeout(connect_timeout).api_timeout(self.timeout))
     }
@@ -70,7 +81,7 @@ async fn tell_waits(client: Client) {
                     .as_ref()
                     .map_or_else(|| format!("no answer yet ({})", it.operation), failure::reason);
                 let text = format!("still trying after {}: {reason}", values::span(it.waited));
-                note(&failure::with_address_hint(&text));
+                note(&failure::with_connection_hint(&text));
                 tell_after = it.waited * PATIENCE_FACTOR;
             }
             Some(_) => {}

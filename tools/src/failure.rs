@@ -9,7 +9,7 @@ use thalweg_client::{
 };
 
 use crate::stderr::note;
-use crate::{advertised, values};
+use crate::{advertised, remedy, values};
 
 /// Why a command has failed.
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl Failure {
             Self::Failed(text) => (text, 1),
             Self::Usage(text) => (text, 2),
         };
-        note(&format!("error: {}", with_address_hint(text)));
+        note(&format!("error: {}", with_connection_hint(text)));
         ExitCode::from(code)
     }
 
@@ -123,7 +123,7 @@ fn refusal(operation: &str, message: &str, code: ErrorCode) -> Failure {
     let names_subject = message.split(|char| !is_part(char)).any(|word| word == subject);
     let text = match message {
         "" => format!("{operation}: {code}"),
-        _ if names_subject => message.to_owned(),
+        _ if names_subject || code == ErrorCode::AuthenticationFailed => message.to_owned(),
         _ => format!("{operation}: {message}"),
     };
     Failure::with_hint(&text, hint(code))
@@ -152,17 +152,21 @@ pub(crate) fn undelivered(error: &SendError) -> String {
     )
 }
 
-/// Adds advice if the message names an advertised address that cannot be reached. A broker runs at the user's address
-/// then, so the advice to start one is removed.
-pub(crate) fn with_address_hint(text: &str) -> String {
-    let Some(hint) = advertised::hint(text) else { return text.to_owned() };
+/// Adds advice if TLS or the login has failed, or if the message names an advertised address that cannot be reached. A broker
+/// runs at the user's address then, so the advice to start one is removed.
+pub(crate) fn with_connection_hint(text: &str) -> String {
+    let (text, hint) = match (remedy::split(text), advertised::hint(text)) {
+        (Some((cause, hint)), _) => (cause, hint.to_owned()),
+        (None, Some(hint)) => (text.to_owned(), hint),
+        (None, None) => return text.to_owned(),
+    };
     format!("{}\n  hint: {hint}", text.replace(&format!("\n  hint: {UNREACHABLE}"), ""))
 }
 
 /// The warning about an outage during which the consumer keeps retrying.
 pub(crate) fn trying_on(error: ConsumeError) -> String {
     let text = Failure::from(error).into_text();
-    with_address_hint(&format!("{}; trying on", text.lines().next().unwrap_or_default()))
+    with_connection_hint(&format!("{}; trying on", text.lines().next().unwrap_or_default()))
 }
 
 /// The error for a request without an answer.
@@ -178,6 +182,10 @@ fn hint(code: ErrorCode) -> Option<&'static str> {
             "`thalweg topic list` shows what there is, `thalweg topic create NAME` creates one",
         ),
         ErrorCode::TopicExists => Some("`thalweg topic describe NAME` shows it"),
+        ErrorCode::UnknownUser => Some("`thalweg user list` shows what there is"),
+        ErrorCode::UserExists => {
+            Some("`thalweg user grant` adds rights, `thalweg user password` sets a new password")
+        }
         ErrorCode::UnknownGroup => Some("`thalweg group list` shows what there is"),
         ErrorCode::GroupNotEmpty => Some("`thalweg group describe GROUP` shows its members"),
         ErrorCode::InstanceInUse => {
@@ -211,7 +219,12 @@ impl From<CommitError> for Failure {
 
 impl From<ConfigError> for Failure {
     fn from(error: ConfigError) -> Self {
-        Self::Usage(error.to_string())
+        Self::Usage(match error {
+            ConfigError::KeyPassword { reason } => {
+                format!("{reason}\n  hint: --key-password-file FILE names a file with the password")
+            }
+            error => error.to_string(),
+        })
     }
 }
 

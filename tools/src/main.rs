@@ -25,6 +25,7 @@ mod log;
 mod logging;
 mod produce;
 mod reader;
+mod remedy;
 mod runtime;
 mod serve;
 mod signals;

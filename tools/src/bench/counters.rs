@@ -27,6 +27,9 @@ impl Counters {
     pub(super) async fn read(address: &str) -> io::Result<Self> {
         match timeout(RESPONSE_TIME_MAX, http::get(address, "/metrics")).await?? {
             (200, text) => Ok(Self::parse(&text)),
+            (400..=403 | 426, _) => Err(io::Error::other(
+                "the broker requires TLS or a login there, which --http does not support: leave that option out",
+            )),
             _ => Err(io::Error::other("expected the HTTP port of a broker")),
         }
     }

@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 use super::payload::Kind;
 use super::plan::{Durability, Limit, Plan, Workload};
 use super::stamp::STAMP_BYTES;
+use crate::context::Credentials;
 use crate::failure::Failure;
 use crate::produce::{AcksName, CompressionName};
 use crate::values;
@@ -24,7 +25,7 @@ const BATCH_BYTES_DEFAULT: usize = 1024 * 1024;
 #[derive(Clone, Debug, Args)]
 pub(crate) struct WorkloadArgs {
     /// Start a broker for this run, in a process and a temporary folder of its own
-    #[arg(long, conflicts_with_all = ["broker", "http"])]
+    #[arg(long, conflicts_with_all = ["broker", "context", "http", "Credentials"])]
     pub(super) embedded: bool,
 
     /// Number of brokers that --embedded starts as one cluster; each partition then has up to three replicas
@@ -34,6 +35,13 @@ pub(crate) struct WorkloadArgs {
     /// Addresses to connect to, separated by commas (default: as for the other commands)
     #[arg(long, value_name = "HOST:PORT[,…]")]
     pub(super) broker: Option<String>,
+
+    /// The name of a connection that was stored with `thalweg context add`
+    #[arg(long, value_name = "NAME")]
+    pub(super) context: Option<String>,
+
+    #[command(flatten)]
+    pub(super) credentials: Box<Credentials>,
 
     /// The HTTP address of that broker, to read its metrics; without it the report lacks the broker's CPU time and flushes
     #[arg(long, value_name = "HOST:PORT")]

@@ -12,7 +12,7 @@ use super::options::WorkloadArgs;
 use super::plan::Plan;
 use crate::advertised;
 use crate::broker::Broker;
-use crate::context::broker_in_use;
+use crate::context::{self, Credentials, Prompt};
 use crate::failure::Failure;
 
 /// The setting with which embedded brokers leave some space on the disk.
@@ -24,6 +24,8 @@ pub(super) const BROKERS: &str = "brokers";
 #[derive(Debug)]
 pub(super) struct Target {
     address: String,
+    /// Has the options for TLS and the login, so that a password is asked for only once.
+    secured: ClientBuilder,
     /// The HTTP addresses of the brokers; empty if their metrics are unknown.
     http: Vec<String>,
     embedded: Vec<Broker>,
@@ -43,13 +45,17 @@ pub(super) struct Usage {
 impl Target {
     /// Connects to the brokers, or starts them with their data in `folder`.
     pub(super) async fn open(args: &WorkloadArgs, folder: &Path) -> Result<Self, Failure> {
-        let address = if args.embedded {
-            String::new()
+        let (address, secured) = if args.embedded {
+            (String::new(), Client::builder())
         } else {
-            broker_in_use(args.broker.as_deref(), None)?
+            let credentials = Credentials::clone(&args.credentials);
+            let used =
+                context::in_use(args.broker.as_deref(), args.context.as_deref(), credentials)?;
+            (used.broker, used.credentials.apply(Client::builder(), Prompt::IfTerminal)?)
         };
         let mut target = Self {
             address,
+            secured,
             http: args.http.iter().cloned().collect(),
             embedded: Vec::new(),
             timeout: args.timeout,
@@ -84,7 +90,7 @@ impl Target {
     }
 
     fn builder(&self) -> ClientBuilder {
-        advertised::watch(Client::builder(), &self.address)
+        advertised::watch(self.secured.clone(), &self.address)
             .client_name("thalweg-bench")
             .connect_timeout(self.timeout.min(Duration::from_secs(5)))
             .api_timeout(self.timeout)

@@ -5,6 +5,7 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::Client;
 
+use super::credentials::Credentials;
 use super::file::{Context, Contexts};
 use crate::complete;
 use crate::console::Console;
@@ -15,15 +16,17 @@ use crate::table::Table;
 #[derive(Debug, Subcommand)]
 #[command(
     after_help = "--broker, --context and the variables THALWEG_BROKER and THALWEG_CONTEXT win over the \
-    context in use, in this order.\n\n\
+    context in use, in this order. A context's credentials are never sent to an address from --broker or \
+    THALWEG_BROKER.\n\n\
     Examples:\n  \
     thalweg context add staging --broker 10.0.0.1:9092,10.0.0.2:9092\n  \
+    thalweg context add production --broker broker-1:9092 --ca-file ca.pem --user ada\n  \
     thalweg context use staging\n  \
     thalweg topic list --context production"
 )]
 pub(crate) enum ContextCommand {
-    /// Store a connection under a name, or change the address of an existing one
-    Add(AddArgs),
+    /// Store a connection under a name, or replace an existing one
+    Add(Box<AddArgs>),
     /// Make a connection the default
     Use(NameArgs),
     /// List all connections
@@ -40,6 +43,8 @@ pub(crate) struct AddArgs {
     /// Broker addresses, separated by commas; one that answers is enough
     #[arg(long, value_name = "HOST:PORT[,…]")]
     broker: String,
+    #[command(flatten)]
+    credentials: Credentials,
 }
 
 /// The name of a connection.
@@ -56,13 +61,15 @@ struct Shown<'a> {
     context: &'a str,
     address: &'a str,
     in_use: bool,
+    tls: bool,
+    user: Option<&'a str>,
 }
 
 impl ContextCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let mut contexts = Contexts::load()?;
         let done = match self {
-            Self::Add(args) => add(&mut contexts, args)?,
+            Self::Add(args) => add(&mut contexts, *args)?,
             Self::Use(NameArgs { name }) => {
                 let context = contexts.get(&name)?;
                 let done =
@@ -87,13 +94,19 @@ impl ContextCommand {
 }
 
 fn add(contexts: &mut Contexts, args: AddArgs) -> Result<String, Failure> {
-    let AddArgs { name, broker } = args;
-    // Reports an invalid address, such as one without a port, before it is stored.
-    Client::builder().bootstrap(&broker).build()?;
-    let context = Context { broker: broker.clone() };
+    let AddArgs { name, broker, credentials } = args;
+    // Reports an invalid address or file before it is stored.
+    credentials.check(Client::builder().bootstrap(&broker))?;
     let is_used = contexts.current.as_ref() == Some(&name);
-    let before = contexts.contexts.insert(name.clone(), context);
+    let is_plain = credentials == Credentials::default();
+    let before = contexts.insert(&name, Context { broker: broker.clone(), credentials })?;
     Ok(match before {
+        Some(before) if is_plain && before.credentials != Credentials::default() => {
+            format!(
+                "context {name} is {broker} now, without TLS and login; it was {}",
+                before.broker
+            )
+        }
         Some(before) => format!("context {name} is {broker} now; it was {}", before.broker),
         None if is_used => format!("added context {name}"),
         None => format!("added context {name}; `thalweg context use {name}` makes it the default"),
@@ -105,6 +118,8 @@ fn list(contexts: &Contexts, console: &mut Console) -> Result<(), Failure> {
         context: name,
         address: &context.broker,
         in_use: contexts.current.as_ref() == Some(name),
+        tls: context.credentials.uses_tls(),
+        user: context.credentials.user.as_deref(),
     });
     let shown: Vec<Shown<'_>> = shown.collect();
     if console.is_json() {
@@ -116,10 +131,12 @@ fn list(contexts: &Contexts, console: &mut Console) -> Result<(), Failure> {
         );
         return Ok(());
     }
-    let mut table = Table::new(&["context", "broker", "in use"]);
+    let columns = if shown.iter().any(|it| it.tls || it.user.is_some()) { 5 } else { 3 };
+    let mut table = Table::new(&["context", "broker", "in use", "TLS", "user"][..columns]);
+    let yes = |is_so| if is_so { "yes" } else { "" };
     for it in shown {
-        let in_use = if it.in_use { "yes" } else { "" };
-        table.row([it.context.to_owned(), it.address.to_owned(), in_use.to_owned()]);
+        let cells = [it.context, it.address, yes(it.in_use), yes(it.tls), it.user.unwrap_or("")];
+        table.row(cells.into_iter().take(columns).map(str::to_owned));
     }
     Ok(console.table(&table)?)
 }

@@ -1,10 +1,13 @@
-//! The file of contexts, and the order in which options, variables and contexts determine the broker's address.
+//! The file of contexts, and the order in which options, variables and contexts determine the connection.
 //!
 //! ```toml
 //! current = "staging"
 //!
 //! [contexts.staging]
 //! broker = "10.0.0.1:9092,10.0.0.2:9092"
+//! ca_file = "/etc/thalweg/ca.pem"
+//! user = "admin"
+//! password_file = "/etc/thalweg/admin.password"
 //! ```
 
 use std::collections::BTreeMap;
@@ -15,6 +18,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
 
+use super::credentials::Credentials;
 use crate::failure::Failure;
 use crate::text;
 
@@ -35,8 +39,10 @@ pub(super) struct Contexts {
 /// A stored connection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Context {
-    pub(super) broker: String,
+pub(crate) struct Context {
+    pub(crate) broker: String,
+    #[serde(flatten)]
+    pub(crate) credentials: Credentials,
 }
 
 impl Contexts {
@@ -58,6 +64,18 @@ impl Contexts {
         let text = toml::to_string(self).map_err(|error| Failure::failed(error.to_string()))?;
         replace(&path, &text)
             .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))
+    }
+
+    /// Adds or replaces a context. Returns the former one.
+    pub(super) fn insert(
+        &mut self,
+        name: &str,
+        mut context: Context,
+    ) -> Result<Option<Context>, Failure> {
+        let absolute = context.credentials.make_absolute();
+        absolute
+            .map_err(|error| Failure::failed(format!("cannot store context {name}: {error}")))?;
+        Ok(self.contexts.insert(name.to_owned(), context))
     }
 
     pub(super) fn get(&self, name: &str) -> Result<&Context, Failure> {
@@ -92,24 +110,27 @@ pub(crate) fn names() -> Vec<String> {
     Contexts::load().map(|it| it.contexts.into_keys().collect()).unwrap_or_default()
 }
 
-/// The address to connect to. Options come before variables, addresses before names, and the context in use before the
-/// default.
-pub(crate) fn broker_in_use(
+/// The connection to use. Options come before variables, addresses before names, and the context in use before the default.
+///
+/// A context's credentials go only to its own address: another address gets nothing but `credentials`.
+pub(crate) fn in_use(
     broker: Option<&str>,
     context: Option<&str>,
-) -> Result<String, Failure> {
+    credentials: Credentials,
+) -> Result<Context, Failure> {
     if let Some(broker) = broker {
-        return Ok(broker.to_owned());
+        return Ok(Context { broker: broker.to_owned(), credentials });
     }
     let variable = |name: &str| env::var(name).ok().filter(|value| !value.is_empty());
     let name = match (context, variable("THALWEG_BROKER")) {
         (Some(name), _) => Some(name.to_owned()),
-        (None, Some(broker)) => return Ok(broker),
+        (None, Some(broker)) => return Ok(Context { broker, credentials }),
         (None, None) => variable("THALWEG_CONTEXT"),
     };
     let contexts = Contexts::load()?;
-    match name.as_ref().or(contexts.current.as_ref()) {
-        Some(name) => Ok(contexts.get(name)?.broker.clone()),
-        None => Ok(DEFAULT_BROKER.to_owned()),
-    }
+    let Some(name) = name.as_ref().or(contexts.current.as_ref()) else {
+        return Ok(Context { broker: DEFAULT_BROKER.to_owned(), credentials });
+    };
+    let stored = contexts.get(name)?.clone();
+    Ok(Context { broker: stored.broker, credentials: credentials.over(stored.credentials) })
 }

@@ -1,9 +1,12 @@
 //! `thalweg context`: stores connections under names.
 //!
-//! Owns the file of contexts in the user's configuration folder, and the choice of the default one.
+//! Owns the file of contexts in the user's configuration folder, the choice of the default one, and the options for TLS
+//! and the login.
 
 mod command;
+mod credentials;
 mod file;
 
 pub(crate) use command::ContextCommand;
-pub(crate) use file::{broker_in_use, names};
+pub(crate) use credentials::{Credentials, Prompt};
+pub(crate) use file::{Context, in_use, names};

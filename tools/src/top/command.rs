@@ -61,7 +61,10 @@ impl TopArgs {
             let polling = tokio::spawn(poll::rounds(admin, started, times, sender));
             let shown = terminal::show(started, results).await;
             polling.abort();
-            shown
+            match polling.await {
+                Ok(Err(refusal)) => Err(refusal.into()),
+                _ => shown,
+            }
         });
         runtime.shutdown_background();
         shown

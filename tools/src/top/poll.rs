@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::TryFutureExt;
-use thalweg_client::{Admin, AdminError, ClusterSurvey, DescribedGroup};
+use thalweg_client::{Admin, AdminError, ClusterSurvey, DescribedGroup, ErrorCode};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
@@ -15,21 +15,25 @@ use crate::failure::Failure;
 /// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
 const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 
-/// Runs until the receiver is dropped. The channel is bounded, so a slow screen slows the rounds down.
+/// Runs until the receiver is dropped, or TLS or the login fails for good. The channel is bounded, so a slow screen slows the
+/// rounds down.
 pub(super) async fn rounds(
     admin: Admin,
     started: Started,
     (interval, deadline): (Duration, Duration),
     results: mpsc::Sender<RoundResult>,
-) {
+) -> Result<(), AdminError> {
     loop {
         let round = match timeout(deadline, sample(&admin, started)).await {
             Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
+            Ok(Err(error)) if error.code() == Some(ErrorCode::AuthenticationFailed) => {
+                return Err(error);
+            }
             Ok(Err(error)) => RoundResult::Silence { reason: error.to_string() },
             Err(_) => RoundResult::Silence { reason: format!("no answer within {deadline:?}") },
         };
         if results.send(round).await.is_err() {
-            return;
+            return Ok(());
         }
         sleep(interval).await;
     }

@@ -1,0 +1,258 @@
+//! The options for TLS and the login, on the command line and in a context.
+//!
+//! They name only files: no secret appears in a process list or in the file of contexts.
+
+use std::env;
+use std::io::{self, IsTerminal};
+use std::ops::Not;
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum};
+use serde::{Deserialize, Serialize};
+use thalweg_client::{ClientBuilder, PasswordMechanism, Tls};
+use thalweg_tls::KeyFile;
+use tokio::task::spawn_blocking;
+
+use crate::failure::Failure;
+
+const HEADING: &str = "TLS and login";
+
+const PASSWORD_VARIABLE: &str = "THALWEG_PASSWORD";
+
+/// The options for TLS and the login.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args, Serialize, Deserialize)]
+pub(crate) struct Credentials {
+    /// Use TLS, and trust the system's CAs
+    #[arg(long, help_heading = HEADING)]
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) tls: bool,
+
+    /// Use TLS, and trust the CAs in this file
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(crate) ca_file: Option<PathBuf>,
+
+    /// Use TLS with this client certificate; the file may hold its key, too
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(crate) cert_file: Option<PathBuf>,
+
+    /// The private key of the client certificate
+    #[arg(long, value_name = "FILE", requires = "cert_file", help_heading = HEADING)]
+    pub(crate) key_file: Option<PathBuf>,
+
+    /// A file with the password of an encrypted key or key store
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(crate) key_password_file: Option<PathBuf>,
+
+    /// Log in as this user
+    #[arg(long, value_name = "NAME", help_heading = HEADING)]
+    pub(crate) user: Option<String>,
+
+    /// A file with the user's password (default: `THALWEG_PASSWORD`, or else a prompt)
+    #[arg(long, value_name = "FILE", help_heading = HEADING)]
+    pub(crate) password_file: Option<PathBuf>,
+
+    /// The mechanism for the password (default: scram-sha-512)
+    #[arg(long, value_name = "NAME", ignore_case = true, help_heading = HEADING)]
+    pub(crate) mechanism: Option<Mechanism>,
+
+    /// Log in with the bearer token in this file, which is read again before the token expires
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["user", "password_file", "mechanism"], help_heading = HEADING)]
+    pub(crate) token_file: Option<PathBuf>,
+
+    /// Send tokens and passwords to other machines even without TLS
+    #[arg(long, help_heading = HEADING)]
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub(crate) allow_cleartext: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
+pub(crate) enum Mechanism {
+    #[value(name = "scram-sha-512")]
+    #[serde(rename = "scram-sha-512")]
+    ScramSha512,
+    #[value(name = "scram-sha-256")]
+    #[serde(rename = "scram-sha-256")]
+    ScramSha256,
+    #[serde(rename = "plain")]
+    Plain,
+}
+
+/// Whether a missing password may be asked for on the terminal.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Prompt {
+    IfTerminal,
+    Never,
+}
+
+impl Credentials {
+    pub(crate) const fn uses_tls(&self) -> bool {
+        self.tls || self.ca_file.is_some() || self.cert_file.is_some()
+    }
+
+    /// These options, completed by those of a context. Another user, token or certificate replaces the stored one with all
+    /// that belongs to it.
+    pub(super) fn over(self, stored: Self) -> Self {
+        let has_login = self.user.is_some() || self.token_file.is_some();
+        let login = if has_login { Self::default() } else { stored.clone() };
+        let certificate = if self.cert_file.is_some() { &self } else { &stored };
+        Self {
+            cert_file: certificate.cert_file.clone(),
+            key_file: certificate.key_file.clone(),
+            tls: self.tls || stored.tls,
+            ca_file: self.ca_file.or(stored.ca_file),
+            key_password_file: self.key_password_file.or(stored.key_password_file),
+            user: self.user.or(login.user),
+            password_file: self.password_file.or(login.password_file),
+            mechanism: self.mechanism.or(login.mechanism),
+            token_file: self.token_file.or(login.token_file),
+            allow_cleartext: self.allow_cleartext || stored.allow_cleartext,
+        }
+    }
+
+    /// Makes all paths absolute, so that a context works in every folder.
+    pub(super) fn make_absolute(&mut self) -> io::Result<()> {
+        let files = [
+            &mut self.ca_file,
+            &mut self.cert_file,
+            &mut self.key_file,
+            &mut self.key_password_file,
+            &mut self.password_file,
+            &mut self.token_file,
+        ];
+        for path in files.into_iter().flatten() {
+            *path = std::path::absolute(&*path)?;
+        }
+        Ok(())
+    }
+
+    /// Adds TLS and the login to a client. Reads the password or token.
+    pub(crate) fn apply(
+        &self,
+        builder: ClientBuilder,
+        prompt: Prompt,
+    ) -> Result<ClientBuilder, Failure> {
+        let builder = self.with_tls(builder).allow_cleartext(self.allow_cleartext);
+        match (&self.user, &self.token_file) {
+            (Some(_), Some(_)) => {
+                Err(Failure::usage("a context has a user or a token file, not both"))
+            }
+            (Some(user), None) => {
+                let mechanism = match self.mechanism {
+                    None | Some(Mechanism::ScramSha512) => PasswordMechanism::ScramSha512,
+                    Some(Mechanism::ScramSha256) => PasswordMechanism::ScramSha256,
+                    Some(Mechanism::Plain) => PasswordMechanism::Plain,
+                };
+                Ok(builder.password(user, self.password(user, prompt)?).mechanism(mechanism))
+            }
+            (None, _) if self.password_file.is_some() || self.mechanism.is_some() => {
+                Err(Failure::usage("--password-file and --mechanism need --user NAME"))
+            }
+            (None, Some(path)) => with_token_file(builder, path.clone()),
+            (None, None) => Ok(builder),
+        }
+    }
+
+    /// Checks the options and their files. A password that has no file is not needed yet.
+    pub(super) fn check(&self, builder: ClientBuilder) -> Result<(), Failure> {
+        let builder = if self.user.is_some() && self.password_file.is_none() {
+            self.with_tls(builder)
+        } else {
+            self.apply(builder, Prompt::Never)?
+        };
+        Ok(builder.build().map(drop)?)
+    }
+
+    fn with_tls(&self, builder: ClientBuilder) -> ClientBuilder {
+        if !self.uses_tls() {
+            return builder;
+        }
+        let mut tls = Tls::new();
+        if let Some(path) = &self.ca_file {
+            tls = tls.ca_file(path);
+        }
+        if let Some(path) = &self.cert_file {
+            tls = tls.cert_file(path);
+        }
+        if let Some(path) = &self.key_file {
+            tls = tls.key_file(path);
+        }
+        if let Some(path) = &self.key_password_file {
+            tls = tls.key_password_file(path);
+        }
+        builder.tls(tls)
+    }
+
+    fn password(&self, user: &str, prompt: Prompt) -> Result<String, Failure> {
+        if let Some(path) = &self.password_file {
+            return read_secret(path);
+        }
+        if let Some(password) = env::var_os(PASSWORD_VARIABLE).filter(|it| !it.is_empty()) {
+            let not_text = |_| Failure::usage(format!("{PASSWORD_VARIABLE} is not UTF-8"));
+            return password.into_string().map_err(not_text);
+        }
+        let missing = format!(
+            "user {user:?} needs a password: name its file with --password-file, or set {PASSWORD_VARIABLE}"
+        );
+        // The prompt uses the terminal itself, so standard input may be a pipe with records.
+        if prompt == Prompt::Never || !io::stderr().is_terminal() {
+            return Err(Failure::usage(missing));
+        }
+        rpassword::prompt_password(format!("Password of {}: ", user.escape_debug()))
+            .map_err(|error| Failure::usage(format!("{missing} (cannot ask for it: {error})")))
+    }
+}
+
+/// Reads the one line of a file with a password or token.
+pub(crate) fn read_secret(path: &Path) -> Result<String, Failure> {
+    match KeyFile::read(path).and_then(|file| file.password()) {
+        Ok(secret) if secret.is_empty() => {
+            Err(Failure::usage(format!("cannot use {}: it is empty", path.display())))
+        }
+        read => read.map_err(|error| Failure::usage(error.to_string())),
+    }
+}
+
+fn with_token_file(builder: ClientBuilder, path: PathBuf) -> Result<ClientBuilder, Failure> {
+    let first = read_secret(&path)?;
+    // A pipe, as from `<(command)`, can be read only once.
+    if !path.is_file() {
+        return Ok(
+            builder.token_provider(move || std::future::ready(Ok::<_, String>(first.clone())))
+        );
+    }
+    Ok(builder.token_provider(move || {
+        let path = path.clone();
+        async move {
+            let read = spawn_blocking(move || read_secret(&path).map_err(Failure::into_text));
+            read.await.map_err(|error| error.to_string())?
+        }
+    }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn stored() -> Credentials {
+        Credentials {
+            ca_file: Some("ca.pem".into()),
+            user: Some("admin".to_owned()),
+            password_file: Some("admin.password".into()),
+            ..Credentials::default()
+        }
+    }
+
+    #[test]
+    fn another_login_does_not_get_the_stored_password() {
+        let ca_file = stored().ca_file;
+        let user = Credentials { user: Some("billing".to_owned()), ..Credentials::default() };
+        let token = Credentials { token_file: Some("token".into()), ..Credentials::default() };
+        for given in [user, token] {
+            assert_eq!(
+                given.clone().over(stored()),
+                Credentials { ca_file: ca_file.clone(), ..given }
+            );
+        }
+        assert_eq!(Credentials::default().over(stored()), stored());
+    }
+}
