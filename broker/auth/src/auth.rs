@@ -11,6 +11,7 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
 use crate::audit::Audit;
+use crate::quota::QuotaBuckets;
 use crate::reload::Reloader;
 use crate::rights::Authorizer;
 use crate::status::Status;
@@ -43,6 +44,7 @@ impl AuthOptions {
 pub struct Auth {
     pub audit: Audit,
     pub authorizer: Arc<Authorizer>,
+    pub quota_buckets: Arc<QuotaBuckets>,
     pub status: Arc<Status>,
     pub reloader: Reloader,
 }
@@ -70,6 +72,7 @@ impl Auth {
         let reloader = Reloader::new(audit.clone(), Arc::clone(metrics));
         options.spawn("audit", audit.clone().run());
         options.spawn("reload", reloader.clone().run(config.reload_interval_ms.duration()));
-        Ok(Self { audit, authorizer, status, reloader })
+        let quota_buckets = Arc::new(QuotaBuckets::new(Arc::clone(clock), Arc::clone(metrics)));
+        Ok(Self { audit, authorizer, quota_buckets, status, reloader })
     }
 }

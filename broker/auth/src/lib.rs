@@ -6,6 +6,7 @@
 mod audit;
 mod auth;
 mod identity;
+mod quota;
 mod reload;
 mod rights;
 mod status;
@@ -14,6 +15,7 @@ mod text;
 pub use audit::{Audit, AuditCapture, AuditEvent, AuditOutcome};
 pub use auth::{Auth, AuthError, AuthOptions};
 pub use identity::{Identity, Principal};
+pub use quota::{Charge, QuotaBuckets, Throttle};
 pub use reload::Reloader;
 pub use rights::{Authorizer, Denied, Resource, Rights};
 pub use status::{ClientKey, ConnectedClient, DenialKey, Sightings, Status, StatusReport};

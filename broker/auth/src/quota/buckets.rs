@@ -1,0 +1,91 @@
+//! The token buckets of one broker, which connections with the same user or client id share.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use thalweg_base::metrics::SecurityMetrics;
+use thalweg_base::{Clock, Monotonic};
+use thalweg_cluster::QuotaInForce;
+use thalweg_protocol::access::{NAME_BYTES_MAX, QuotaKey};
+use thalweg_storage::MutexExt;
+
+use super::bucket::Bucket;
+use crate::identity::Identity;
+
+/// Clients choose their ids freely. Beyond this many buckets, the new client ids of a user share one bucket.
+pub(super) const BUCKETS_MAX: usize = 10_000;
+
+/// The least time between two searches for buckets that are no longer needed.
+const SWEEP_PERIOD: Duration = Duration::from_secs(10);
+
+/// A bucket outlives its connections until it is full again, so that a debt survives a reconnect.
+#[derive(Debug)]
+pub struct QuotaBuckets {
+    table: Mutex<Table>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) metrics: Arc<SecurityMetrics>,
+}
+
+#[derive(Debug, Default)]
+struct Table {
+    buckets: HashMap<(QuotaKey, Owner), Arc<Mutex<Bucket>>>,
+    swept: Monotonic,
+}
+
+/// The clients that share a bucket.
+#[derive(Debug, PartialEq, Eq, Hash)]
+enum Owner {
+    User(String),
+    /// The start of a client id, with a user or with any user.
+    ClientId(Option<String>, Vec<u8>),
+    /// The client ids of a user that came after [`BUCKETS_MAX`] was reached.
+    LateClientIds(String),
+}
+
+impl QuotaBuckets {
+    pub fn new(clock: Arc<dyn Clock>, metrics: Arc<SecurityMetrics>) -> Self {
+        Self { table: Mutex::default(), clock, metrics }
+    }
+
+    /// The bucket to which a client's use of a quota is charged. A new bucket has this rate.
+    pub(super) fn get(
+        &self,
+        key: QuotaKey,
+        quota: QuotaInForce,
+        identity: &Identity,
+        rate: f64,
+    ) -> Arc<Mutex<Bucket>> {
+        let now = self.clock.now();
+        let user = || identity.principal.name().to_owned();
+        let owner = if quota.per_client {
+            let client_id = identity.client_id.bytes().take(NAME_BYTES_MAX).collect();
+            Owner::ClientId(quota.per_user.then(user), client_id)
+        } else {
+            Owner::User(user())
+        };
+        let mut table = self.table.locked();
+        table.sweep(now);
+        let mut name = (key, owner);
+        let is_late = table.buckets.len() >= BUCKETS_MAX && !table.buckets.contains_key(&name);
+        if quota.per_client && is_late {
+            name = (key, Owner::LateClientIds(user()));
+        }
+        let new = || Arc::new(Mutex::new(Bucket::full(rate, now)));
+        Arc::clone(table.buckets.entry(name).or_insert_with(new))
+    }
+
+    #[cfg(test)]
+    pub(super) fn count(&self) -> usize {
+        self.table.locked().buckets.len()
+    }
+}
+
+impl Table {
+    fn sweep(&mut self, now: Monotonic) {
+        if now.since(self.swept) >= SWEEP_PERIOD {
+            self.swept = now;
+            self.buckets.retain(|_, it| Arc::strong_count(it) > 1 || !it.locked().is_full(now));
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! Quotas: limits on the bytes and the handling time that a user or client id gets from this broker.
+//!
+//! Owns the token buckets, and computes how long a connection must pause. Never waits and never refuses a
+//! request: a request is carried out and charged, and the debt delays later requests. The metadata decides which quota
+//! applies to a client.
+
+mod bucket;
+mod buckets;
+#[cfg(test)]
+mod tests;
+mod throttle;
+
+pub use buckets::QuotaBuckets;
+pub use throttle::{Charge, Throttle};
