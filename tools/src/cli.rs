@@ -15,6 +15,7 @@ use crate::group::GroupCommand;
 use crate::log::LogCommand;
 use crate::logging;
 use crate::produce::ProduceArgs;
+use crate::security::SecurityCommand;
 use crate::serve::ServeArgs;
 use crate::top::TopArgs;
 use crate::topic::TopicCommand;
@@ -69,6 +70,9 @@ enum Command {
     /// Show the cluster, move leaders, rebuild replicas
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Set up TLS and logins for a cluster, and renew its certificates
+    #[command(subcommand)]
+    Security(SecurityCommand),
     /// Watch a live cluster: topics by rate, groups by lag, the slowest partitions, brokers
     Top(TopArgs),
     /// Inspect log files without a running broker
@@ -102,6 +106,7 @@ impl Cli {
             Command::Consume(args) => args.run(console),
             Command::Group(command) => command.run(console),
             Command::Cluster(command) => command.run(console),
+            Command::Security(command) => command.run(console),
             Command::Top(args) => args.run(self.verbose, console),
             Command::Log(command) => command.run(console),
             Command::Bench(command) => command.run(console),

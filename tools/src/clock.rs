@@ -22,8 +22,17 @@ impl Started {
 }
 
 /// The current wall-clock time, to compute ages.
-#[expect(clippy::disallowed_methods, reason = "the package's one clock file")]
 pub(crate) fn wall_clock() -> TimestampMs {
-    let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    timestamp(system_time())
+}
+
+/// The current wall-clock time, for the dates of certificates.
+#[expect(clippy::disallowed_methods, reason = "the package's one clock file")]
+pub(crate) fn system_time() -> SystemTime {
+    SystemTime::now()
+}
+
+pub(crate) fn timestamp(time: SystemTime) -> TimestampMs {
+    let since_1970 = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     TimestampMs::new(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
 }

@@ -2,6 +2,7 @@
 
 mod add_one;
 mod beside;
+mod secure;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -16,13 +17,16 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 use thalweg_broker::Broker;
 use thalweg_broker::cluster::Image;
-use thalweg_broker::config::{BrokerConfig, LogFormat, Machine, Sources, is_named_properties};
+use thalweg_broker::config::{
+    BrokerConfig, LogFormat, Machine, Sources, TlsMode, is_named_properties,
+};
 use thalweg_client::BrokerId;
 
 use self::beside::InstanceDefaults;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::logging;
+use crate::security::Folder;
 use crate::signals::EndSignals;
 use crate::text;
 
@@ -44,6 +48,11 @@ pub(crate) struct ServeArgs {
     /// Also take settings from the variables of Kafka's container images, such as `KAFKA_LISTENERS`
     #[arg(long)]
     kafka_env: bool,
+
+    /// Require TLS and logins. The first start creates a CA, a certificate and the admin's password in the folder (default
+    /// ./thalweg-security); commands get a context in which they log in as admin
+    #[arg(long, value_name = "FOLDER", num_args = 0..=1, default_missing_value = "thalweg-security")]
+    secure: Option<PathBuf>,
 
     /// A folder for data; repeat the option for each disk (default ./thalweg-data)
     #[arg(long = "data-dir", value_name = "FOLDER")]
@@ -120,7 +129,9 @@ impl ServeArgs {
         has_started.store(true, Ordering::Release);
         let format = config.log.format;
         let listen = broker.addresses().to_vec();
-        let join = add_one::command(&config, &listen);
+        let secure = self.secure_folder()?;
+        let join = add_one::command(&config, &listen, secure.as_ref().map(Folder::path));
+        let security = secure.map(|folder| secure::introduce(&folder, &config, &listen));
         let data_dirs = config.data_dirs;
         let (id, cluster) = broker.cluster().unzip();
         let ready = Ready {
@@ -129,8 +140,10 @@ impl ServeArgs {
             http: broker.http_address(),
             data_dirs,
             pid: std::process::id(),
+            has_tls: config.tls.mode() != TlsMode::Off,
             cluster: cluster.map(|image| membership(id, &image)).unwrap_or_default(),
             join,
+            security: security.unwrap_or_default(),
         };
         broker.when_retired(move |reason| drop(stop.send(Stop::Retired(reason.to_owned()))));
         ready.announce(console, format)?;
@@ -159,6 +172,9 @@ impl ServeArgs {
         mut candidates: impl Iterator<Item = InstanceDefaults>,
     ) -> Result<(BrokerConfig, Broker), Failure> {
         loop {
+            if let Some(folder) = self.secure_folder()? {
+                secure::prepare(&folder, &config)?;
+            }
             let error = match Broker::start(config.clone()) {
                 Ok(broker) => return Ok((config, broker)),
                 Err(error) => error,
@@ -170,11 +186,18 @@ impl ServeArgs {
         }
     }
 
+    fn secure_folder(&self) -> Result<Option<Folder>, Failure> {
+        self.secure.as_deref().map(Folder::at).transpose()
+    }
+
     /// Combines all settings; `defaults` replaces some of the built-in ones.
     fn config(&self, defaults: Option<InstanceDefaults>) -> Result<BrokerConfig, Failure> {
         let mut sources = self.sources(self.config.as_deref())?;
         for (key, value) in defaults.into_iter().flatten() {
             sources = sources.default_for("--join", key, value);
+        }
+        for (key, value) in self.secure_folder()?.iter().flat_map(secure::defaults) {
+            sources = sources.default_for("--secure", key, value);
         }
         let config =
             BrokerConfig::load(&sources).map_err(|errors| Failure::usage(errors.to_string()))?;
@@ -189,14 +212,7 @@ impl ServeArgs {
     fn sources(&self, file: Option<&Path>) -> Result<Sources, Failure> {
         let shown = |path: &PathBuf| path.display().to_string();
         let secret = self.cluster_secret_file.as_ref().map(shown);
-        let sources = Sources::new().environment(environment()).machine(machine());
-        let mut sources = sources.with_kafka_variables(self.kafka_env);
-        if let Some(file) = file {
-            let read =
-                if is_named_properties(file) { text::read_properties } else { text::read_file };
-            let text = read(file).map_err(|error| Failure::usage(error.into_text()))?;
-            sources = sources.text(file, text);
-        }
+        let mut sources = sources_of(file)?.with_kafka_variables(self.kafka_env);
         let folders: Vec<String> = self.data_dirs.iter().map(shown).collect();
         let flags = [
             ("--data-dir", "data_dirs", joined(&folders)),
@@ -215,6 +231,14 @@ impl ServeArgs {
         }
         Ok(self.settings.iter().fold(sources, Sources::set))
     }
+}
+
+/// The sources of settings without the options: the file, and the environment.
+pub(crate) fn sources_of(file: Option<&Path>) -> Result<Sources, Failure> {
+    let sources = Sources::new().environment(environment()).machine(machine());
+    let Some(file) = file else { return Ok(sources) };
+    let read = if is_named_properties(file) { text::read_properties } else { text::read_file };
+    Ok(sources.text(file, read(file).map_err(|error| Failure::usage(error.into_text()))?))
 }
 
 /// The values of a repeated option, separated by commas; `None` without the option.
@@ -265,12 +289,17 @@ struct Ready {
     http: Option<SocketAddr>,
     data_dirs: Vec<PathBuf>,
     pid: u32,
+    #[serde(skip)]
+    has_tls: bool,
     /// Describes the cluster, for people.
     #[serde(skip)]
     cluster: String,
     /// The command with which other brokers join, for people.
     #[serde(skip)]
     join: String,
+    /// The lines about `--secure`, each with a line break before it, for people.
+    #[serde(skip)]
+    security: String,
 }
 
 fn membership(id: Option<BrokerId>, image: &Image) -> String {
@@ -296,7 +325,8 @@ impl Ready {
     fn tell_people(&self, console: &Console, format: LogFormat) {
         let listed: Vec<String> = self.listen.iter().map(ToString::to_string).collect();
         let listen = listed.join(", ");
-        let http = self.http.map_or_else(|| "off".to_owned(), |at| format!("http://{at}/metrics"));
+        let scheme = if self.has_tls { "https" } else { "http" };
+        let http = self.http.map_or("off".to_owned(), |at| format!("{scheme}://{at}/metrics"));
         if format == LogFormat::Json {
             tracing::info!(broker = self.broker, listen, metrics = http, "ready");
             return;
@@ -305,12 +335,13 @@ impl Ready {
             self.data_dirs.iter().map(|dir| dir.display().to_string()).collect();
         console.note(&format!(
             "thalweg {}, broker {}, listens on {listen}\n  data     {}\n  metrics  {http}\n  \
-             cluster  {}\n  add one  {}\n  stop with Ctrl-C",
+             cluster  {}\n  add one  {}{}\n  stop with Ctrl-C",
             env!("RELEASE"),
             self.broker.unwrap_or_default(),
             folders.join(", "),
             self.cluster,
-            self.join
+            self.join,
+            self.security
         ));
     }
 }

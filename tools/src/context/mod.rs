@@ -3,10 +3,12 @@
 //! Owns the file of contexts in the user's configuration folder, the choice of the default one, and the options for TLS
 //! and the login.
 
+mod adopt;
 mod command;
 mod credentials;
 mod file;
 
+pub(crate) use adopt::{Adoption, adopt};
 pub(crate) use command::ContextCommand;
 pub(crate) use credentials::{Credentials, Prompt};
 pub(crate) use file::{Context, in_use, names};

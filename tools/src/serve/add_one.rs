@@ -1,11 +1,19 @@
 //! The command with which another broker joins the one that has just started.
 
 use std::net::SocketAddr;
+use std::path::Path;
 
-use thalweg_broker::config::{Address, BrokerConfig, Protocol};
+use thalweg_broker::config::{Address, BrokerConfig, Protocol, TlsMode};
+
+use crate::client_settings::shell_word;
 
 /// Returns the command, or says what is missing. Without a secret, brokers accept each other over loopback only.
-pub(super) fn command(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
+/// `secure` is the folder of `--secure`.
+pub(super) fn command(
+    config: &BrokerConfig,
+    listen: &[SocketAddr],
+    secure: Option<&Path>,
+) -> String {
     let mut listeners = config.listeners.iter().zip(listen);
     let Some((listener, bound)) = listeners.find(|(it, _)| it.protocol != Protocol::Kafka) else {
         return "not without a listener for brokers: add one without kafka://".to_owned();
@@ -14,6 +22,16 @@ pub(super) fn command(config: &BrokerConfig, listen: &[SocketAddr]) -> String {
     let join = listener.advertised_at(bound.port());
     let is_local =
         join.is_loopback() || join.is_unspecified() || join == bound_at && bound.ip().is_loopback();
+    if let Some(folder) = secure.filter(|_| is_local) {
+        let folder = shell_word(&folder.to_string_lossy());
+        return format!("thalweg serve --join {join} --secure {folder}");
+    }
+    if config.tls.mode() != TlsMode::Off {
+        return format!(
+            "thalweg serve --join {join} --config FILE\n           \
+             with this broker's settings for security, and a certificate for the other machine"
+        );
+    }
     let secret = config.cluster_secret_file.as_ref().map(|file| file.display());
     match (is_local, secret) {
         (true, None) => format!("thalweg serve --join {join}"),
@@ -57,7 +75,7 @@ mod tests {
             cluster_secret_file: secret.map(Into::into),
             ..BrokerConfig::default()
         };
-        let found = command(&config, &[bound.parse().unwrap()]);
+        let found = command(&config, &[bound.parse().unwrap()], None);
         assert_eq!(found.lines().next(), Some(expected));
     }
 
@@ -69,7 +87,7 @@ mod tests {
             cluster_secret_file: Some("secret".into()),
             ..BrokerConfig::default()
         };
-        let found = command(&config, &[9092, 9093].map(|port| ([10, 0, 0, 1], port).into()));
+        let found = command(&config, &[9092, 9093].map(|port| ([10, 0, 0, 1], port).into()), None);
         let expected = "--join 10.0.0.1:9093 --listen kafka://HOST:9092 --listen HOST:9093 ";
         assert!(found.contains(expected), "{found}");
     }

@@ -10,6 +10,8 @@ mod input;
 mod json_output;
 mod logs;
 mod records;
+mod secured;
+mod security_files;
 mod serve;
 mod topics;
 mod usage;

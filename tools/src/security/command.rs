@@ -1,0 +1,25 @@
+//! The subcommands of `thalweg security`.
+
+use clap::Subcommand;
+
+use super::cert::CertArgs;
+use super::init::InitArgs;
+use crate::console::Console;
+use crate::failure::Failure;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum SecurityCommand {
+    /// Create a CA, an admin, and a folder with certificate and settings for each broker
+    Init(InitArgs),
+    /// Renew the brokers' certificates, or issue a certificate for a further broker or a user
+    Cert(CertArgs),
+}
+
+impl SecurityCommand {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        match self {
+            Self::Init(args) => args.run(console),
+            Self::Cert(args) => args.run(console),
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! `thalweg security`: creates and renews the files that secure a cluster.
+//!
+//! Owns the layout of the folder with CA, certificates, cluster secret and admin password, which
+//! `thalweg serve --secure` uses, too.
+
+mod cert;
+mod command;
+mod folder;
+mod init;
+
+pub(crate) use command::SecurityCommand;
+pub(crate) use folder::{CERTIFICATE_DAYS, Folder};

@@ -1,0 +1,115 @@
+//! `thalweg serve --secure`: a broker that creates its own CA, certificate, secret and admin.
+//!
+//! Each start creates only the files that are missing. So an interrupted start does no harm, and
+//! brokers on one machine can share the folder.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use thalweg_broker::config::{AccessMode, Address, BrokerConfig, Listener, Protocol, TlsMode};
+use thalweg_sasl::generate_password;
+use thalweg_tls::{Identity, KeyFile};
+
+use crate::context::{self, Adoption};
+use crate::failure::Failure;
+use crate::security::{CERTIFICATE_DAYS, Folder};
+use crate::{clock, private_file};
+
+const CONTEXT: &str = "secure-local";
+
+/// A start renews a certificate that expires within this time.
+const RENEWAL: Duration = Duration::from_hours(90 * 24);
+
+/// The settings that `--secure` stands for.
+pub(super) fn defaults(folder: &Folder) -> impl Iterator<Item = (&'static str, String)> + use<> {
+    folder.settings().into_iter().chain([("access.mode", "enforce".to_owned())])
+}
+
+/// Refuses settings with which the broker would not be as secure as the option promises.
+fn check(folder: &Folder, config: &BrokerConfig) -> Result<(), Failure> {
+    let is_weak =
+        |it: &Listener| config.listener_tls(it).is_none_or(|it| it.mode < TlsMode::Required);
+    let contradictions = [
+        ("access.mode", config.access.mode() != AccessMode::Enforce),
+        ("tls.mode", config.tls.mode() < TlsMode::Required),
+        ("a listener that does not require TLS", config.listeners.iter().any(is_weak)),
+        ("tls.cert_file", config.tls.cert_file != Some(folder.certificate())),
+        (
+            "access.admin_password_file",
+            config.access.admin_password_file != Some(folder.admin_password()),
+        ),
+    ];
+    if let Some((setting, _)) = contradictions.iter().find(|(_, applies)| *applies) {
+        return Err(Failure::usage(format!(
+            "--secure contradicts {setting} in the other settings: it requires TLS and logins, with files of its own\n  \
+             hint: remove that setting, or set up security without --secure (`thalweg security init`)"
+        )));
+    }
+    if !folder.ca().exists() && !config.join.iter().all(Address::is_loopback) {
+        return Err(Failure::usage(
+            "--secure would create a CA that the brokers on other machines do not trust\n  \
+             hint: `thalweg security init FOLDER --hosts …` creates the files for a cluster",
+        ));
+    }
+    Ok(())
+}
+
+/// Creates the missing files. Renews a certificate that expires soon, or lacks an advertised host.
+pub(super) fn prepare(folder: &Folder, config: &BrokerConfig) -> Result<(), Failure> {
+    check(folder, config)?;
+    if is_copy(folder) {
+        return Ok(());
+    }
+    let issuer = folder.create_authority()?;
+    for file in [folder.secret(), folder.admin_password()] {
+        private_file::create_if_missing(&file, format!("{}\n", generate_password()))?;
+    }
+    let advertised = config.listeners.iter().map(|it| it.advertised_at(it.address.port).host);
+    let mut hosts: Vec<String> = advertised.collect();
+    if folder.certificate().exists() {
+        let old = Identity::read(&folder.certificate(), None, None)?;
+        let has_hosts = hosts.iter().all(|host| old.certificate().covers(host));
+        if has_hosts && old.expires() > clock::system_time() + RENEWAL {
+            return Ok(());
+        }
+        hosts.extend_from_slice(old.certificate().names());
+    }
+    private_file::replace(&folder.certificate(), issuer.broker(&hosts, CERTIFICATE_DAYS)?)
+}
+
+/// Whether the CA's key is kept elsewhere, as for a broker's folder of `thalweg security init`.
+fn is_copy(folder: &Folder) -> bool {
+    folder.ca().exists() && !folder.ca_key().exists()
+}
+
+/// Gives the admin a context and settings for the running broker. Returns lines for its
+/// announcement. A failure only appears in them: a container often has no home folder.
+pub(super) fn introduce(folder: &Folder, config: &BrokerConfig, bound: &[SocketAddr]) -> String {
+    let mut lines =
+        format!("\n  security TLS and logins, with the files in {}", folder.path().display());
+    if is_copy(folder) || config.join.len() == 1 {
+        return lines;
+    }
+    let address_without = |protocol: Protocol| -> Vec<String> {
+        let listeners =
+            config.listeners.iter().zip(bound).filter(|(it, _)| it.protocol != protocol);
+        listeners.take(1).map(|(it, bound)| it.advertised_at(bound.port()).to_string()).collect()
+    };
+    let introduce = || {
+        let password = KeyFile::read(&folder.admin_password())?.password()?;
+        folder.write_admin_settings(&address_without(Protocol::Native), &password)?;
+        let native = address_without(Protocol::Kafka);
+        if native.is_empty() {
+            return Err(Failure::failed("no listener speaks the protocol of the command line"));
+        }
+        let adoption = Adoption { replaces: true, may_be_default: true };
+        context::adopt(CONTEXT, folder.admin_context(&native), adoption)
+    };
+    lines += &match introduce() {
+        Ok(context) => format!(
+            "\n  context  {context}\n  add user thalweg user add NAME --write TOPIC --read TOPIC"
+        ),
+        Err(failure) => format!("\n  context  none: {}", failure.into_text()),
+    };
+    lines
+}
