@@ -5,6 +5,7 @@
 
 use std::fmt;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::broker::{BrokerConfig, LogConfig, TOPIC_DEFAULTS, is_setting, keys};
@@ -170,6 +171,7 @@ impl Sources {
         }
         kafka::translate(kafkas, &own, &self.machine, &mut collected);
         collected.settings.append(&mut own);
+        collected.warnings.extend(exposed_password(&collected.settings));
         collected
     }
 
@@ -311,6 +313,26 @@ impl BrokerConfig {
             _ => None,
         };
         text.unwrap_or_default()
+    }
+}
+
+/// Warns if the file has a password inline, and every user of the machine may read it.
+fn exposed_password(settings: &[SourceSetting]) -> Option<String> {
+    let path = settings.iter().find_map(|setting| match &setting.origin {
+        Origin::File { path, .. } if has_password(&setting.key, &setting.raw) => Some(path),
+        _ => None,
+    })?;
+    (fs::metadata(path).ok()?.permissions().mode() & 0o004 != 0).then(|| {
+        let path = path.display();
+        format!("every user of this machine may read the passwords in {path}: run `chmod o-rwx` on the file")
+    })
+}
+
+fn has_password(key: &str, raw: &Raw) -> bool {
+    match raw {
+        Raw::List(items) => items.iter().any(|item| has_password(key, item)),
+        Raw::Table(fields) => fields.iter().any(|(key, _, raw)| has_password(key, raw)),
+        _ => key.ends_with("_password") && raw.text() != Some(""),
     }
 }
 

@@ -175,6 +175,17 @@ impl BrokerConfig {
                 ACLs for it can manage users and ACLs";
             warnings.push(warning.to_owned());
         }
+        let takes_passwords = |listener: &Listener| {
+            self.logins(listener).iter().any(|it| it.is_mechanism() && it != Login::OauthBearer)
+        };
+        if mode != AccessMode::Open
+            && self.access.admin_password_file.is_some()
+            && !self.listeners.iter().any(takes_passwords)
+        {
+            warnings.push(
+                "no listener accepts a login with a password, so `admin` cannot log in".to_owned(),
+            );
+        }
         if self.cluster_secret_previous_file.is_some() {
             let warning = "the previous secret is still accepted: remove cluster_secret_previous_file once all \
                 brokers have the new one";

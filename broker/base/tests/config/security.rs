@@ -1,10 +1,12 @@
 //! Settings for security have their effect or are refused, and no password is shown.
 
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use thalweg_base::config::{BrokerConfig, Password, Sources, TlsMode};
 
-use super::{errors, variables};
+use super::{File, errors, variables};
 
 const ENFORCED: &str = "cluster_secret_file = 's'\naccess.mode = 'enforce'\n";
 
@@ -135,4 +137,20 @@ fn gaps_beyond_loopback_get_a_warning() {
     );
     assert_eq!(warnings(&format!("{ENFORCED}{remote}tls.cert_file = 'c'")), "");
     assert!(warnings(ENFORCED).contains("neither access.admin_password_file"));
+    let closed = remote.replace("a:1", "localhost:1?logins=none");
+    assert!(warnings(&format!("{ENFORCED}{closed}")).contains("`admin` cannot log in"));
+}
+
+#[test]
+fn password_that_others_can_read_gets_a_warning() {
+    for (text, mode, expected) in [
+        ("tls.key_password = 'a'", 0o644, 1),
+        ("listeners = [{ address = 'a:1', cert_file = 'c', key_password = 'a' }]", 0o644, 1),
+        ("tls.key_password = 'a'", 0o640, 0),
+        ("tls.key_password = ''", 0o644, 0),
+    ] {
+        let file = File::with(text);
+        fs::set_permissions(file.path(), Permissions::from_mode(mode)).unwrap();
+        assert_eq!(load(&Sources::new().file(file.path())).warnings.len(), expected, "{text}");
+    }
 }

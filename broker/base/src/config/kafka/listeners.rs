@@ -43,8 +43,12 @@ pub(super) struct KafkaListener {
 impl KafkaListener {
     /// The beginning of the settings that apply only to this listener.
     pub(super) fn prefix(&self) -> String {
-        format!("listener.name.{}.", self.name.to_ascii_lowercase())
+        prefix(&self.name)
     }
+}
+
+fn prefix(name: &str) -> String {
+    format!("listener.name.{}.", name.to_ascii_lowercase())
 }
 
 /// The listeners of a Kafka broker.
@@ -55,6 +59,8 @@ pub(super) struct KafkaListeners {
     pub(super) for_clients: Vec<KafkaListener>,
     /// The listener at which other brokers find this one through the list of voters.
     pub(super) controller: Option<KafkaListener>,
+    /// A node that is only a broker has settings for these listeners without opening them.
+    controller_names: Vec<String>,
 }
 
 impl KafkaListeners {
@@ -114,7 +120,13 @@ impl KafkaListeners {
             controller.listener.protocol = Protocol::Native;
         }
         let for_clients = for_clients.into_iter().map(complete).collect();
-        Ok(Some(Self { source, for_clients, controller }))
+        Ok(Some(Self { source, for_clients, controller, controller_names: controllers }))
+    }
+
+    /// Whether a setting begins with the prefix of one of the listeners.
+    pub(super) fn has_prefix_of(&self, setting: &str) -> bool {
+        let mut names = self.all().map(|it| &it.name).chain(&self.controller_names);
+        names.any(|name| setting.starts_with(&prefix(name)))
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &KafkaListener> {

@@ -5,6 +5,9 @@ use std::fmt;
 use super::values::words;
 use crate::config::setting::{Raw, Value};
 
+/// The empty set: the listener serves only other brokers.
+const NONE: &str = "none";
+
 words! {
     /// A way in which a client identifies itself.
     pub enum Login {
@@ -53,6 +56,9 @@ impl FromIterator<Login> for Logins {
 
 impl fmt::Display for Logins {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if *self == Self::default() {
+            return f.write_str(NONE);
+        }
         f.write_str(&self.iter().map(Login::name).collect::<Vec<_>>().join("+"))
     }
 }
@@ -66,11 +72,11 @@ impl fmt::Debug for Logins {
 /// A list, or a text with `+` between the names.
 impl Value for Logins {
     fn read(raw: &Raw) -> Option<Self> {
-        let logins: Option<Self> = match raw.text() {
+        match raw.text() {
+            Some(NONE) => Some(Self::default()),
             Some(text) => text.split('+').map(Login::from_name).collect(),
             None => raw.list()?.iter().map(Login::read).collect(),
-        };
-        logins.filter(|logins| *logins != Self::default())
+        }
     }
 
     fn format_value(&self) -> String {

@@ -68,7 +68,7 @@ fn secured_broker_keeps_each_listeners_protection() {
         "mutual /keys/broker.p12 /keys/trust.p12: certificate",
         "required /keys/public.p12: SCRAM-SHA-512+OAUTHBEARER",
         "off: anonymous",
-        "mutual /keys/broker.p12 /keys/trust.p12: anonymous",
+        "mutual /keys/broker.p12 /keys/trust.p12: none",
     ];
     assert_eq!(protection(&config), expected);
     assert_eq!((config.access.mode(), config.tls.mode()), (AccessMode::Enforce, TlsMode::Mutual));
@@ -122,6 +122,28 @@ fn protocols_become_modes_and_logins() {
         let config = load(&with_secret(&format!("{common}{text}")));
         assert_eq!(joined(&protection(&config)), expected, "{text}");
     }
+}
+
+#[test]
+fn controller_listener_is_no_way_in_for_clients() {
+    let common = "listeners=A://h:1,C://h:2\ncontroller.listener.names=C\ninter.broker.listener.name=A\n\
+        node.id=1\ncontroller.quorum.voters=1@h:2\nssl.keystore.location=k\nssl.truststore.location=t\n\
+        listener.name.a.ssl.client.auth=required\nlistener.name.a.sasl.enabled.mechanisms=PLAIN\n";
+    for (protocols, expected) in [
+        ("A:SASL_PLAINTEXT,C:PLAINTEXT", "off: none"),
+        ("A:SASL_PLAINTEXT,C:SASL_SSL", "required k: none"),
+        ("A:SSL,C:PLAINTEXT", "mutual k t: anonymous"),
+        ("A:SSL,C:SSL", "mutual k t: anonymous"),
+    ] {
+        let config =
+            load(&with_secret(&format!("{common}listener.security.protocol.map={protocols}")));
+        assert_eq!(protection(&config)[1], expected, "{protocols}");
+    }
+    // A node that is only a broker.
+    let login = "listener.name.controller.plain.sasl.jaas.config=Login required;";
+    load(&with_secret(&format!(
+        "listeners=SASL_PLAINTEXT://h:1\nsasl.enabled.mechanisms=PLAIN\n{login}"
+    )));
 }
 
 #[test]

@@ -172,6 +172,10 @@ pub(super) fn translate_ssl(
             (own.ca_password_file, own.ca_password) = (trust.password_file, trust.password);
         }
     }
+    // The controller listener admits no more than the listener between brokers: unlike Kafka's, it serves records to native clients.
+    if let Some(controller) = &mut listeners.controller {
+        controller.listener.security.tls.take_if(|mode| *mode < common_mode);
+    }
     Ok(())
 }
 

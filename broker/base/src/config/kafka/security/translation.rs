@@ -46,8 +46,8 @@ fn check_demands(
     has_authorizer: bool,
     listeners: Option<&KafkaListeners>,
 ) -> Result<(), ConfigError> {
-    let all = || listeners.into_iter().flat_map(KafkaListeners::all);
-    let secured = all().find(|it| it.has_tls || it.has_sasl);
+    let secured =
+        listeners.into_iter().flat_map(KafkaListeners::all).find(|it| it.has_tls || it.has_sasl);
     if let Some((listeners, secured)) = listeners.zip(secured)
         && lookup.has_own("listeners")
     {
@@ -58,7 +58,7 @@ fn check_demands(
     }
     for demand in demands(lookup.given) {
         if demand.name.starts_with("listener.name.")
-            && !all().any(|it| demand.name.starts_with(&it.prefix()))
+            && !listeners.is_some_and(|it| it.has_prefix_of(&demand.name))
         {
             return Err(
                 demand.error("asks for security on a listener that `listeners` does not have")
@@ -117,7 +117,11 @@ fn translate_logins(
     listeners: &mut KafkaListeners,
 ) -> Result<(), ConfigError> {
     let source = listeners.source.clone();
-    for listener in listeners.all_mut() {
+    // Kafka serves no records there, so it must not be a way around the logins of the other listeners.
+    if let Some(controller) = &mut listeners.controller {
+        controller.listener.security.logins = Some(Logins::default());
+    }
+    for listener in &mut listeners.for_clients {
         let logins = logins(lookup, &source, listener)?;
         if logins.contains(Login::Certificate) {
             translate_principal(lookup, &source, listener)?;
