@@ -9,6 +9,7 @@
     reason = "a measuring program: it prints, reads the clock, and fails by panicking"
 )]
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,7 +17,7 @@ use bytes::Bytes;
 use thalweg_broker::base::Monotonic;
 use thalweg_broker::coordinator::{
     Answer, ClientInfo, CommittedOffset, GroupContext, GroupOptions, GroupState, Groups, Heartbeat,
-    Name, Record, Request, TopicFacts, Topics,
+    Name, Record, Request, TopicFacts, Topics, Viewer,
 };
 use thalweg_protocol::{
     LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
@@ -48,6 +49,14 @@ impl Topics for OneTopic {
         visit("t", TopicFacts { id: TOPIC, partitions: self.0 });
     }
 
+    fn has_acls(&self) -> bool {
+        false
+    }
+
+    fn may_describe(&self, _user: &str, _address: IpAddr, _topic: TopicId) -> bool {
+        false
+    }
+
     fn log_end(&self, _at: TopicPartition) -> Option<Offset> {
         None
     }
@@ -67,6 +76,7 @@ fn beat(group: usize, member: usize, epoch: i32, owned: Option<Vec<TopicPartitio
         assignor: None,
         owned,
         client: ClientInfo::default(),
+        viewer: Viewer::Unrestricted,
     }
 }
 

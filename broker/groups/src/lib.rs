@@ -34,6 +34,7 @@ mod shards;
 mod state;
 mod stored;
 mod subscription;
+mod viewer;
 
 pub use classic::{
     ClassicHeartbeat, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver, MemberProtocol,
@@ -57,3 +58,4 @@ pub use sessions::{Fenced, SESSION_CHECK};
 pub use shards::shard_of;
 pub use state::Groups;
 pub use stored::{Current, StoredGroup, StoredMember};
+pub use viewer::Viewer;

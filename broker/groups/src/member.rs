@@ -6,9 +6,11 @@ use std::time::Duration;
 use thalweg_base::Monotonic;
 use thalweg_protocol::{MemberEpoch, TopicId};
 
+use crate::options::Topics;
 use crate::partitions::Partitions;
 use crate::pattern::Pattern;
 use crate::stored::{Current, StoredMember};
+use crate::viewer::Viewer;
 
 /// A member. The first three fields come from its records; the others are reset when a shard is loaded.
 #[derive(Clone, Debug)]
@@ -29,6 +31,8 @@ pub(crate) struct Member {
     pub(crate) is_repeated: bool,
     /// Its compiled pattern. Compiled when the member joins, or after a load when it is first needed.
     pub(crate) pattern: Option<Arc<Pattern>>,
+    /// The sender of its last heartbeat; `None` after a load.
+    pub(crate) viewer: Option<Viewer>,
     /// The existing topics to which it is subscribed, in ascending order.
     pub(crate) topics: Vec<TopicId>,
 }
@@ -50,6 +54,7 @@ impl Default for Member {
             reported: None,
             is_repeated: false,
             pattern: None,
+            viewer: None,
             topics: Vec::new(),
         }
     }
@@ -70,6 +75,15 @@ impl Member {
     pub(crate) fn has_missed(&self, reported: &Partitions) -> bool {
         let Current { assigned, revoking, .. } = &self.current;
         revoking.is_empty() && !self.is_repeated && !assigned.minus(reported).is_empty()
+    }
+
+    /// Whether its pattern may match the topic.
+    pub(crate) fn may_match(&self, topic: TopicId, topics: &dyn Topics) -> bool {
+        match &self.viewer {
+            Some(Viewer::Unrestricted) => true,
+            Some(Viewer::User { name, address }) => topics.may_describe(name, *address, topic),
+            None => !topics.has_acls() || self.target.has_topic(topic),
+        }
     }
 
     /// Whether it is a static member that has left temporarily.

@@ -53,17 +53,17 @@ impl Groups {
     ) -> Result<Entered, GroupError> {
         check_named_group(&beat.group)?;
         self.check(beat)?;
-        match beat.epoch {
-            MemberEpoch::LEAVE => Ok(Entered::Left(self.leave(beat))),
+        let claim = match beat.epoch {
+            MemberEpoch::LEAVE => return Ok(Entered::Left(self.leave(beat))),
             MemberEpoch::LEAVE_FOR_A_WHILE => {
-                self.leave_for_a_while(beat, context).map(Entered::Left)
+                return self.leave_for_a_while(beat, context).map(Entered::Left);
             }
-            MemberEpoch::JOIN => {
-                self.join(beat, context).map(|()| Entered::Member(EpochClaim::Join))
-            }
-            epoch if epoch > MemberEpoch::JOIN => self.renew(beat, context).map(Entered::Member),
-            epoch => Err(invalid(beat, format!("{epoch} is not a member epoch"))),
-        }
+            MemberEpoch::JOIN => self.join(beat, context).map(|()| EpochClaim::Join)?,
+            epoch if epoch > MemberEpoch::JOIN => self.renew(beat, context)?,
+            epoch => return Err(invalid(beat, format!("{epoch} is not a member epoch"))),
+        };
+        self.note_viewer(beat, context.topics);
+        Ok(Entered::Member(claim))
     }
 
     /// Checks a heartbeat as far as possible without its group.

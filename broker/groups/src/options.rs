@@ -1,5 +1,6 @@
 //! Limits for groups, and the context in which requests are processed.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use thalweg_base::config::GroupsConfig;
@@ -97,6 +98,12 @@ pub trait Topics: Sync {
 
     /// Visits all topics that are not internal, by name.
     fn each(&self, visit: &mut dyn FnMut(&str, TopicFacts));
+
+    /// Whether the cluster has any ACL.
+    fn has_acls(&self) -> bool;
+
+    /// Whether the ACLs allow the user at this address to describe the topic.
+    fn may_describe(&self, user: &str, address: IpAddr, topic: TopicId) -> bool;
 
     /// The log end offset of a partition; `None` if this broker does not lead it.
     fn log_end(&self, at: TopicPartition) -> Option<Offset>;

@@ -15,6 +15,11 @@ impl Partitions {
         self.0.binary_search(&at).is_ok()
     }
 
+    /// Whether the set has a partition of the topic.
+    pub fn has_topic(&self, topic: TopicId) -> bool {
+        self.0.binary_search_by_key(&topic, |at| at.topic).is_ok()
+    }
+
     pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

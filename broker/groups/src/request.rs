@@ -10,6 +10,7 @@ use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup,
 use crate::client_info::ClientInfo;
 use crate::error::GroupError;
 use crate::kind::GroupKind;
+use crate::viewer::Viewer;
 
 /// The state of a group, for both kinds. Kafka's names of a classic group's states are in the docs of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,6 +57,7 @@ pub struct Heartbeat {
     /// response with a target.
     pub owned: Option<Vec<TopicPartition>>,
     pub client: ClientInfo,
+    pub viewer: Viewer,
 }
 
 impl Heartbeat {

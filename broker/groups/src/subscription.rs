@@ -6,11 +6,13 @@ use std::sync::Arc;
 use thalweg_protocol::{TopicId, TopicName};
 
 use crate::error::GroupError;
+use crate::member::Member;
 use crate::options::Topics;
 use crate::pattern::{Matched, Pattern};
 use crate::record::Name;
-use crate::request::Subscription;
+use crate::request::{Heartbeat, Subscription};
 use crate::state::Groups;
+use crate::viewer::Viewer;
 
 /// The maximum number of topics that one member may name.
 const NAMES_MAX: usize = 10_000;
@@ -40,16 +42,16 @@ pub(crate) fn check_names(group: &str, names: &[String]) -> Result<(), GroupErro
     Ok(())
 }
 
-/// The existing topics that match a subscription, in ascending order.
+/// The existing topics that match the subscription of a member, in ascending order.
 fn topics_of(
+    member: &Member,
     subscription: &Subscription,
-    pattern: Option<&Arc<Pattern>>,
     topics: &dyn Topics,
     matched: &mut Matched,
 ) -> Vec<TopicId> {
     let named = subscription.names.iter().filter_map(|name| topics.named(name));
     let mut found: Vec<TopicId> = named.map(|facts| facts.id).collect();
-    if let Some(pattern) = pattern {
+    if let Some(pattern) = &member.pattern {
         let (_, ids) = matched.entry(Arc::as_ptr(pattern)).or_insert_with(|| {
             let mut ids = Vec::new();
             topics.each(&mut |name, facts| {
@@ -59,7 +61,7 @@ fn topics_of(
             });
             (Arc::clone(pattern), ids)
         });
-        found.extend_from_slice(ids);
+        found.extend(ids.iter().filter(|id| member.may_match(**id, topics)));
     }
     found.sort_unstable();
     found.dedup();
@@ -93,6 +95,27 @@ impl Groups {
         Ok(Some(pattern))
     }
 
+    /// Notes the sender of a member's heartbeat. If that may change the topics of the member's pattern, the pattern is matched
+    /// again before the heartbeat gets its response.
+    pub(crate) fn note_viewer(&mut self, beat: &Heartbeat, topics: &dyn Topics) {
+        let group = self.groups.get_mut(beat.group.as_str());
+        let Some(member) = group.and_then(|group| group.members.get_mut(beat.member.as_str()))
+        else {
+            return;
+        };
+        if member.viewer.as_ref() == Some(&beat.viewer) {
+            return;
+        }
+        let saw_all = member.viewer.is_none() && !topics.has_acls();
+        let sees_the_same = saw_all && beat.viewer == Viewer::Unrestricted;
+        member.viewer = Some(beat.viewer.clone());
+        let has_pattern =
+            member.stored.as_ref().is_some_and(|it| it.subscription.pattern.is_some());
+        if has_pattern && !sees_the_same {
+            self.dirty.insert(beat.group.as_str().into());
+        }
+    }
+
     /// The number of compiled patterns, which is the main cost of a flood of them.
     pub const fn compilations(&self) -> u64 {
         self.patterns.compilations()
@@ -115,8 +138,7 @@ impl Groups {
                 let compiled = patterns.compiled(text);
                 member.pattern = Some(compiled.unwrap_or_else(|_| Arc::new(Pattern::NOTHING)));
             }
-            let pattern = member.pattern.as_ref();
-            let wanted = topics_of(&stored.subscription, pattern, topics, matched);
+            let wanted = topics_of(member, &stored.subscription, topics, matched);
             for facts in wanted.iter().filter_map(|id| topics.with_id(*id)) {
                 all.insert(facts.id, facts.partitions);
             }

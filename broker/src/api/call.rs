@@ -1,21 +1,32 @@
-//! The declaration of each request: the type of its response, what it waits for, and its handler.
+//! The declaration of each request: the type of its response, what it waits for, the rights that it needs, and its handler.
 
+use std::marker::PhantomData;
 use std::sync::Arc;
 
 use thalweg_protocol::TopicPartition;
 
+use super::current::{possibly_outdated, wait_until_current};
 use super::peers::Session;
-use super::{Context, Services, Started};
+use super::{Context, Guard, Services, Started, Verdict};
 
-/// A request, independent of the protocol. Only `Service::begin` calls its handlers.
+/// A request, independent of the protocol.
 pub(crate) trait Call: Sized + Send + 'static {
     type Response: Send + 'static;
 
     const WAIT: Wait<Self>;
 
+    /// Checks the rights of a client, and removes the items for which it has none. Has no default, so that no request lacks a
+    /// rule.
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response>;
+
     /// Handles the request of a client. Effects whose order matters have happened when this returns, so the requests of one
     /// connection take effect in their order. Only waits overlap.
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response>;
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        checked: Checked<Self>,
+    ) -> Started<Self::Response>;
 
     /// Handles the request of another broker. Most requests are for clients only.
     fn begin_for_broker(self, _: &Session, _: &Context) -> Started<Self::Response> {
@@ -35,4 +46,31 @@ pub(crate) enum Wait<C> {
     ForLeadership(fn(&C, &Services) -> Vec<TopicPartition>),
     /// The other members of its group, beyond the time limit for requests.
     ForRebalance,
+}
+
+/// The proof that a request `C` has passed its rule. Only [`begin_checked`] makes one, so nothing else can call a handler.
+pub(crate) struct Checked<C>(PhantomData<fn(C)>);
+
+/// Checks the request of a client, and handles the permitted part. A handler that needs another request calls this, too.
+pub(super) fn begin_checked<C: Call>(
+    mut call: C,
+    services: Arc<Services>,
+    context: Context,
+) -> Started<C::Response> {
+    let permit = match call.rule(&Guard::new(&services, &context)) {
+        Ok(permit) => permit,
+        Err(failure) => return Started::Ready(Err(failure)),
+    };
+    let checked = Checked(PhantomData);
+    // The constant condition keeps this branch from being compiled for every request.
+    if const { matches!(C::WAIT, Wait::ForLeadership(_)) }
+        && let Wait::ForLeadership(partitions) = C::WAIT
+        && let Some(partitions) = possibly_outdated(&services, || partitions(&call, &services))
+    {
+        return Started::pending(async move {
+            wait_until_current(&services, &partitions, context.timeout).await?;
+            permit.finish(call.begin(services, context, checked)).response().await
+        });
+    }
+    permit.finish(call.begin(services, context, checked))
 }

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use thalweg_protocol::BrokerId;
 
-use super::{Call, Context, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
 use crate::cluster::CheckResult;
 
 #[derive(Debug)]
@@ -17,7 +19,12 @@ impl Call for Request {
     type Response = CheckResult;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<CheckResult> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<CheckResult> {
+        guard.require(Operation::Describe, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<CheckResult> {
         Started::pending(async move { Ok(services.checker.check(self.stop).await) })
     }
 }

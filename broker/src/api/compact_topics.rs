@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
 use super::in_pool::answer_all;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::Standing;
 
 #[derive(Debug)]
@@ -36,8 +36,13 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        let operation = if self.run { Operation::Alter } else { Operation::Describe };
+        Ok(guard.partitions(operation, &mut self.items, |at| *at, |it| &mut it.items))
+    }
+
     /// Requests the runs and returns without waiting for them. Clients repeat the request to see the progress.
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
             let log = |at: TopicPartition| {
                 let partition = services.table.get(at)?;

@@ -5,16 +5,20 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
+use crate::auth::Rights;
 use crate::coordinator::ClientInfo;
 
 /// The deadline and the origin of a request.
 #[derive(Clone, Debug)]
 pub(crate) struct Context {
+    /// The name of the request in its protocol, for the audit log.
+    pub(crate) request: &'static str,
     /// How long the client still waits for the response.
     pub(crate) timeout: Duration,
     /// The listener of the connection. Metadata responses contain the addresses of this listener.
     pub(crate) listener: Arc<str>,
     pub(crate) client: Arc<ClientInfo>,
+    pub(crate) rights: Arc<Rights>,
     /// Cancelled when another response of the connection waits for this one. A long poll then ends with the data that it has.
     pub(crate) early_end: Option<CancellationToken>,
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
 use super::in_pool::answer_in_turns;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Partition, delete_records};
 
 #[derive(Debug)]
@@ -31,9 +31,23 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(
+            Operation::Delete,
+            &mut self.items,
+            |item| item.partition,
+            |it| &mut it.items,
+        ))
+    }
+
     /// Runs in the read pool, because the log start is synced before the response. By then every in-sync replica has it, too:
     /// none may bring the records back when it is elected.
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         Started::pending(async move {
             let mut items = answer_in_turns(Arc::clone(&services), self.items, delete).await;
             let deadline = tokio::time::Instant::now() + context.timeout;

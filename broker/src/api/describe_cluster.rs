@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs};
 
-use super::{Call, Context, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
 use crate::cluster::{Broker, Finding, Image, Topic, cause_of_sickness};
 use crate::metrics::OpenConnections;
 use crate::partition::Directory;
@@ -62,7 +64,17 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        guard.require(Operation::Describe, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         Started::Ready(Ok(answer(&services, &context)))
     }
 }

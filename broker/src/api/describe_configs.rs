@@ -7,20 +7,23 @@ use thalweg_protocol::{BrokerId, ErrorCode};
 
 use super::in_pool::answer_all;
 use super::named_topics::check_size;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
 use crate::cluster::{Endpoint, Image, Rules, TopicSettings};
 use crate::config::{BrokerConfig, DescribedSetting};
 
 #[derive(Debug)]
 pub(crate) struct Request {
-    pub(crate) resources: Vec<Resource>,
+    pub(crate) resources: Vec<SettingsOf>,
     /// Whether the response will list, for each setting, the value of each source.
     pub(crate) lists_sources: bool,
 }
 
 /// The owner of settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Resource {
+pub(crate) enum SettingsOf {
     Topic {
         name: String,
         /// The names of the wanted settings; empty for all.
@@ -28,6 +31,8 @@ pub(crate) enum Resource {
     },
     /// This broker, or [`BrokerId::NONE`]. Others have to be asked themselves.
     Broker(BrokerId),
+    /// Every group has the settings of the broker, even before it exists.
+    Group(String),
 }
 
 #[derive(Debug)]
@@ -42,6 +47,7 @@ pub(crate) struct Response {
 pub(crate) enum Settings {
     Topic(Vec<DescribedSetting>),
     Broker(BrokerSettings),
+    Group(Arc<BrokerConfig>),
 }
 
 #[derive(Debug)]
@@ -63,7 +69,24 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        let check = |owner: &SettingsOf| {
+            let resource = match owner {
+                SettingsOf::Topic { name, .. } => Resource::Topic(name),
+                SettingsOf::Broker(_) => Resource::Cluster,
+                SettingsOf::Group(name) => Resource::Group(name),
+            };
+            guard.require(Operation::DescribeConfigs, resource)
+        };
+        Ok(Permit::each(
+            &mut self.resources,
+            check,
+            |_, failure| Err(failure),
+            |it| &mut it.settings,
+        ))
+    }
+
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
         answer_all(services, self.resources.len(), move |services| answer(services, &self))
     }
 }
@@ -82,10 +105,14 @@ fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
     Ok(Response { settings, doc_bytes_max: bytes_max.unwrap_or(usize::MAX).saturating_sub(bytes) })
 }
 
-fn describe(services: &Services, image: &Image, resource: &Resource) -> Result<Settings, Failure> {
+fn describe(
+    services: &Services,
+    image: &Image,
+    resource: &SettingsOf,
+) -> Result<Settings, Failure> {
     let me = services.table.me();
     match resource {
-        Resource::Topic { name, keys } => {
+        SettingsOf::Topic { name, keys } => {
             let topic = image.topic_named(name).ok_or_else(|| {
                 Failure::new(ErrorCode::UnknownTopic, format!("there is no topic {name:?}"))
             })?;
@@ -95,13 +122,14 @@ fn describe(services: &Services, image: &Image, resource: &Resource) -> Result<S
             described.shrink_to_fit();
             Ok(Settings::Topic(described))
         }
-        Resource::Broker(broker) if [me, BrokerId::NONE].contains(broker) => {
+        SettingsOf::Broker(broker) if [me, BrokerId::NONE].contains(broker) => {
             let config = Arc::clone(&services.config);
             let replication_factor = Rules::of(&config).replication_factor(image.brokers().len());
             let endpoints = image.broker(me).map(|it| it.endpoints.clone()).unwrap_or_default();
             Ok(Settings::Broker(BrokerSettings { config, replication_factor, endpoints }))
         }
-        Resource::Broker(broker) => {
+        SettingsOf::Group(_) => Ok(Settings::Group(Arc::clone(&services.config))),
+        SettingsOf::Broker(broker) => {
             let message = format!("this is broker {me}; ask broker {broker} for its settings");
             Err(Failure::new(ErrorCode::InvalidRequest, message))
         }
@@ -109,19 +137,23 @@ fn describe(services: &Services, image: &Image, resource: &Resource) -> Result<S
 }
 
 /// The approximate size of a resource in a response, without the texts that explain its settings.
-fn size(resource: &Resource, described: &Result<Settings, Failure>, lists_sources: bool) -> usize {
+fn size(
+    resource: &SettingsOf,
+    described: &Result<Settings, Failure>,
+    lists_sources: bool,
+) -> usize {
     let of_setting = |setting: &DescribedSetting| {
         let entry = |value: &String| SETTING_BYTES + setting.key.len() + value.len();
         let sources = once(&setting.value).chain(setting.fallbacks.iter().map(|(_, value)| value));
         entry(&setting.value) + if lists_sources { sources.map(entry).sum::<usize>() } else { 0 }
     };
     let name = match resource {
-        Resource::Topic { name, .. } => name.len(),
-        Resource::Broker(_) => 0,
+        SettingsOf::Topic { name, .. } | SettingsOf::Group(name) => name.len(),
+        SettingsOf::Broker(_) => 0,
     };
     let content = match described {
         Ok(Settings::Topic(settings)) => settings.iter().map(of_setting).sum(),
-        Ok(Settings::Broker(_)) => BROKER_BYTES,
+        Ok(Settings::Broker(_) | Settings::Group(_)) => BROKER_BYTES,
         Err(failure) => failure.message.len(),
     };
     RESOURCE_BYTES + name + content

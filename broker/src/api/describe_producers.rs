@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
 use super::in_pool::answer_all;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::ActiveProducer;
 
 /// The size of a producer in a response. A partition may have thousands.
@@ -26,8 +26,12 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(Operation::Read, &mut self.partitions, |at| *at, |it| &mut it.items))
+    }
+
     /// Runs in the read pool, because it waits for appends.
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
         answer_all(services, usize::MAX, move |services| {
             let bytes_max = services.config.limits.answer_bytes_max;
             let mut bytes = 0;

@@ -6,7 +6,9 @@ use thalweg_protocol::{Offset, TopicPartition};
 
 use super::in_pool::answer_all;
 use super::named_topics::{by_name, check_size, count, size};
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Permit, Services, Started, Verdict, View, Wait,
+};
 use crate::cluster::{Partition as PartitionEntry, Topic};
 use crate::partition::FollowerStatus;
 
@@ -35,14 +37,25 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    /// Each topic needs the right to describe it: the handler finds topics through the view.
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Response> {
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         let topics = count(&services, self.names.as_deref());
-        answer_all(services, topics, move |services| answer(services, &self))
+        let view = Guard::new(&services, &context).view();
+        answer_all(services, topics, move |services| answer(services, &view, &self))
     }
 }
 
-fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
-    let topics = by_name(&services.metadata.image(), request.names.as_deref());
+fn answer(services: &Services, view: &View, request: &Request) -> Result<Response, Failure> {
+    let topics = by_name(view, request.names.as_deref());
     check_size(services, topics.iter().map(|topic| size(topic, 0)))?;
     let now = services.clock.now();
     let led = |topic: &Topic, entry: &Arc<PartitionEntry>| {

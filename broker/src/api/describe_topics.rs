@@ -6,7 +6,10 @@ use thalweg_protocol::TopicPartition;
 
 use super::in_pool::answer_all;
 use super::named_topics::{Missing, by_name, check_size, count, size};
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, View, Wait,
+};
 use crate::cluster::{Partition, Topic, TopicSettings};
 use crate::config::DescribedSetting;
 use crate::partition::Description as LogDescription;
@@ -43,14 +46,25 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    /// The handler finds topics through the view, and shows settings only with the right to describe them.
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Response> {
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         let topics = count(&services, self.names.as_deref());
-        answer_all(services, topics, move |services| answer(services, &self))
+        let view = Guard::new(&services, &context).view();
+        answer_all(services, topics, move |services| answer(services, &view, &self))
     }
 }
 
-fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
-    let topics = by_name(&services.metadata.image(), request.names.as_deref());
+fn answer(services: &Services, view: &View, request: &Request) -> Result<Response, Failure> {
+    let topics = by_name(view, request.names.as_deref());
     let typical =
         topics.iter().flatten().next().map(|it| configs(services, it)).unwrap_or_default();
     let setting_bytes =
@@ -77,7 +91,11 @@ fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
                 partition: Arc::clone(partition),
             })
             .collect(),
-        configs: configs(services, &topic).into_iter().map(shown).collect(),
+        configs: if view.allows(Operation::DescribeConfigs, Resource::Topic(topic.name.as_str())) {
+            configs(services, &topic).into_iter().map(shown).collect()
+        } else {
+            Vec::new()
+        },
         topic,
     };
     Ok(Response { topics: topics.into_iter().map(|topic| topic.map(describe)).collect() })

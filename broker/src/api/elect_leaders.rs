@@ -5,7 +5,10 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
 
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
 use crate::cluster::request::Elect;
 use crate::cluster::{Image, Partition};
 
@@ -36,8 +39,18 @@ impl Call for Request {
     type Response = Elected;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Elected> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
     /// Has the controller hold the elections one after the other.
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Elected> {
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Elected> {
         Started::pending(async move {
             let deadline = Instant::now() + context.timeout;
             let mut items = Vec::with_capacity(self.elections.len());

@@ -1,8 +1,10 @@
 //! Errors of requests and of their partitions, for all protocols.
 
+use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use thalweg_storage::ReadError;
 
+use crate::auth::Denied;
 use crate::cluster::{MetadataError, Refusal};
 use crate::partition::PartitionError;
 
@@ -31,6 +33,8 @@ pub(crate) enum Hint {
     Range(Offset, Offset),
     /// How far the reader's history matches this log: an epoch and its end.
     Diverging(LeaderEpoch, Offset),
+    /// The kind of resource on which the caller lacks a right.
+    Denied(ResourceKind),
 }
 
 impl Failure {
@@ -63,6 +67,12 @@ impl From<PartitionError> for Failure {
             _ => Vec::new(),
         };
         Self { records, ..Self::new(error.code(), error.to_string()).with(hint) }
+    }
+}
+
+impl From<Denied> for Failure {
+    fn from(denied: Denied) -> Self {
+        Self::new(ErrorCode::NotAuthorized, denied.to_string()).with(Hint::Denied(denied.kind()))
     }
 }
 

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::in_pool::ITEMS_AT_ONCE;
 use super::superseded::refuse_doubted;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Fetched, Partition, PartitionError, ReadFrom, ReadRequest, Reader, Table};
 
 /// The number of reads without records after which a fetch returns their last batches.
@@ -54,27 +54,48 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    /// A client needs the right to read even if it claims to be a replica.
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        let permit = guard.partitions(
+            Operation::Read,
+            &mut self.items,
+            |item| item.partition,
+            |it: &mut Response| &mut it.items,
+        );
+        if permit.has_withheld() {
+            // Like any other failure of a partition, a refusal ends the wait.
+            self.wait_max = Duration::ZERO;
+        }
+        Ok(permit)
+    }
+
     /// Reads the available records, and waits if they are fewer than the client wants.
-    fn begin(mut self, services: Arc<Services>, context: Context) -> Started<Response> {
+    fn begin(
+        mut self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         let bytes_max = services.config.limits.fetch_bytes_max.bytes();
         self.bytes_max = self.bytes_max.min(usize::try_from(bytes_max).unwrap_or(usize::MAX));
         self.wait_max = self.wait_max.min(context.timeout);
         let attempt = self.is_short().then(|| now(&services.table, &self)).flatten();
-        let early_end = context.early_end;
         if let Some(attempt) = attempt {
             if attempt.is_enough(&self) || self.wait_max.is_zero() {
                 return Started::Ready(Ok(attempt.into_response()));
             }
             return Started::pending(async move {
-                Ok(wait(&services, &Arc::new(self), early_end).await.into_response())
+                let attempt = wait(&services, &Arc::new(self), context.early_end.clone()).await;
+                Ok(attempt.into_late_response(&services, &context))
             });
         }
         Started::pending(async move {
             let request = Arc::new(self);
             let attempt = read(&services, &request).await;
             let enough = attempt.is_enough(&request) || request.wait_max.is_zero();
+            let early_end = context.early_end.clone();
             let attempt = if enough { attempt } else { wait(&services, &request, early_end).await };
-            Ok(attempt.into_response())
+            Ok(attempt.into_late_response(&services, &context))
         })
     }
 }
@@ -200,5 +221,18 @@ impl Attempt {
 
     fn into_response(self) -> Response {
         Response { items: self.items }
+    }
+
+    /// Checks the rights again, because records may have arrived after a revocation.
+    fn into_late_response(mut self, services: &Services, context: &Context) -> Response {
+        if context.rights.is_restricted() {
+            let view = Guard::new(services, context).view();
+            for (at, result) in &mut self.items {
+                if let Err(failure) = view.require_by_id(Operation::Read, at.topic) {
+                    *result = Err(failure);
+                }
+            }
+        }
+        self.into_response()
     }
 }

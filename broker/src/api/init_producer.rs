@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId};
 
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
 
 /// Requests a new id, perhaps to replace an old one.
 #[derive(Debug)]
@@ -24,8 +27,21 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        match &self.transactional_id {
+            Some(id) => guard.require(Operation::Write, Resource::TransactionalId(id))?,
+            None => guard.require_any_write()?,
+        }
+        Ok(Permit::whole())
+    }
+
     /// Assigns each id once, even across restarts, because its block is on stable storage before the first of its ids is used.
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         Started::pending(async move {
             if let Some(name) = self.transactional_id {
                 return Err(Failure::new(

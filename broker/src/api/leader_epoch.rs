@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use super::in_pool::answer_all;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -33,8 +33,17 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(
+            Operation::Describe,
+            &mut self.items,
+            |item| item.partition,
+            |it| &mut it.items,
+        ))
+    }
+
     /// Reads only the epochs that each log keeps in memory.
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
             let find = |item: &Item| {
                 Ok(services.table.ask(item.partition, |partition| {

@@ -7,7 +7,7 @@ use thalweg_protocol::{LeaderEpoch, TopicPartition};
 use super::call::NO_CLIENTS;
 use super::in_pool::answer_in_turns;
 use super::peers::Session;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::base::run_blocking;
 use crate::partition::{Found, OffsetQuery, ReadFrom, Table};
 
@@ -33,9 +33,23 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::ForLeadership(Self::latest);
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(
+            Operation::Describe,
+            &mut self.items,
+            |item| item.partition,
+            |it| &mut it.items,
+        ))
+    }
+
     /// Runs in the read pool, because searches by time read the disk. A new leader first waits until it knows the high
     /// watermark.
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         Started::pending(async move {
             let known = async {
                 for item in self.items.iter().filter(|item| item.query != OffsetQuery::Earliest) {

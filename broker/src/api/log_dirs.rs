@@ -6,7 +6,10 @@ use std::sync::Arc;
 use thalweg_protocol::{ErrorCode, PartitionIndex, TopicName};
 
 use super::in_pool::answer_all;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
 use crate::cluster::Image;
 use crate::partition::{Directory, Partition};
 
@@ -43,7 +46,12 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        guard.require(Operation::Describe, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
         answer_all(services, usize::MAX, move |services| Ok(answer(services, &self)))
     }
 }

@@ -4,13 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{ErrorCode, TopicId};
+use thalweg_protocol::TopicId;
 
 use super::in_pool::answer_all;
 pub(crate) use super::named_topics::Missing;
-use super::named_topics::{by_name, check_size, size};
-use super::{Call, Context, Failure, Services, Started, Wait, topics};
-use crate::cluster::{Image, OFFSETS_TOPIC, Topic};
+use super::named_topics::{by_id, by_name, check_size, size};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Services, Started, Verdict, View,
+    Wait, topics,
+};
+use crate::cluster::{OFFSETS_TOPIC, Topic};
 use crate::partition::Doubted;
 
 /// The time for creating topics. Clients ask again soon.
@@ -32,13 +35,16 @@ impl Request {
     }
 
     /// The topics to create.
-    fn missing(&self, services: &Services) -> Vec<String> {
+    fn missing(&self, services: &Services, context: &Context) -> Vec<String> {
         if !self.creates_missing || !services.config.auto_create_topics {
             return Vec::new();
         }
-        let image = services.metadata.image();
-        let is_missing =
-            |name: &&String| *name != OFFSETS_TOPIC && image.topic_named(name).is_none();
+        let view = Guard::new(services, context).view();
+        let is_missing = |name: &&String| {
+            *name != OFFSETS_TOPIC
+                && view.shows(name)
+                && matches!(view.topic_named(Operation::Describe, name), Ok(None))
+        };
         let mut missing: Vec<String> =
             self.names.iter().flatten().filter(is_missing).cloned().collect();
         missing.sort_unstable();
@@ -47,13 +53,13 @@ impl Request {
     }
 }
 
-/// The image, and the requested topics in it.
+/// The metadata, and the requested topics in it.
 #[derive(Debug)]
 pub(crate) struct Response {
-    pub(crate) image: Arc<Image>,
+    pub(crate) view: View,
     pub(crate) listener: Arc<str>,
     pub(crate) topics: Vec<Result<Arc<Topic>, Missing>>,
-    /// The leaderships of this broker for which the image may be outdated.
+    /// The leaderships of this broker for which the metadata may be outdated.
     pub(crate) doubted: Arc<Doubted>,
 }
 
@@ -61,8 +67,18 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
-        let missing = self.missing(&services);
+    /// The handler finds topics through the view, and creates them with a request of their own, which has its rule.
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Response> {
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
+        let missing = self.missing(&services, &context);
         if missing.is_empty() {
             return answer_all(services, self.topic_count(), move |services| {
                 answer(services, &self, &context)
@@ -84,19 +100,10 @@ impl Call for Request {
 }
 
 fn answer(services: &Services, request: &Request, context: &Context) -> Result<Response, Failure> {
-    let image = services.metadata.image();
-    let mut topics = by_name(&image, request.names.as_deref());
-    topics.extend(request.ids.iter().map(|id| {
-        image.topic(*id).cloned().ok_or_else(|| Missing {
-            name: String::new(),
-            id: *id,
-            failure: Failure::new(
-                ErrorCode::UnknownTopic,
-                format!("there is no topic with id {id}"),
-            ),
-        })
-    }));
+    let view = Guard::new(services, context).view();
+    let mut topics = by_name(&view, request.names.as_deref());
+    topics.extend(request.ids.iter().map(|id| by_id(&view, *id)));
     check_size(services, topics.iter().map(|topic| size(topic, 0)))?;
     let doubted = services.table.doubts().get();
-    Ok(Response { image, listener: Arc::clone(&context.listener), topics, doubted })
+    Ok(Response { view, listener: Arc::clone(&context.listener), topics, doubted })
 }

@@ -1,5 +1,5 @@
 //! The requests that the broker handles, independent of the protocol. One file for each request has its types and limits,
-//! and implements [`Call`] with its handler.
+//! and implements [`Call`] with its rule and its handler.
 //!
 //! Never uses a socket, a frame or a wire version: the protocols in `frontend` convert from and to the types here.
 
@@ -19,11 +19,14 @@ pub(crate) mod elect_leaders;
 mod error;
 pub(crate) mod fetch;
 pub(crate) mod groups;
+mod guard;
 mod in_pool;
 pub(crate) mod init_producer;
 mod internal;
 pub(crate) mod leader_epoch;
+pub(crate) mod list_config_resources;
 pub(crate) mod list_offsets;
+pub(crate) mod list_reassignments;
 pub(crate) mod log_dirs;
 pub(crate) mod metadata;
 mod named_topics;
@@ -41,9 +44,11 @@ pub(crate) mod topics;
 pub(crate) mod upgrade_cluster;
 pub(crate) mod voters;
 
-pub(crate) use call::{Call, Wait};
+use call::begin_checked;
+pub(crate) use call::{Call, Checked, Wait};
 pub(crate) use context::Context;
 pub(crate) use error::{Failure, Hint};
+pub(crate) use guard::{Guard, Operation, Permit, Resource, Verdict, View};
 use internal::refuse_internal;
 pub(crate) use read_pool::ReadPool;
 pub(crate) use service::Service;

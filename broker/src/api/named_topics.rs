@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, TopicId};
 
-use super::{Failure, Services};
-use crate::cluster::{Image, Topic};
+use super::{Failure, Operation, Resource, Services, View};
+use crate::cluster::Topic;
 
-/// A topic that does not exist, as the client named it.
+/// A topic that does not exist or that the caller may not describe, as the client named it.
 #[derive(Debug)]
 pub(crate) struct Missing {
     pub(crate) name: String,
@@ -15,22 +15,33 @@ pub(crate) struct Missing {
     pub(crate) failure: Failure,
 }
 
-/// The topics with these names, or all topics.
-pub(super) fn by_name(image: &Image, names: Option<&[String]>) -> Vec<Result<Arc<Topic>, Missing>> {
+/// The topics with these names, or all topics that the caller may describe.
+pub(super) fn by_name(view: &View, names: Option<&[String]>) -> Vec<Result<Arc<Topic>, Missing>> {
     let Some(names) = names else {
-        return image.topics().map(|topic| Ok(Arc::clone(topic))).collect();
+        return view.topics().map(|topic| Ok(Arc::clone(topic))).collect();
     };
     let find = |name: &String| {
-        image.topic_named(name).cloned().ok_or_else(|| Missing {
-            name: name.clone(),
-            id: TopicId::NONE,
-            failure: Failure::new(ErrorCode::UnknownTopic, format!("there is no topic {name:?}")),
+        view.require(Operation::Describe, Resource::Topic(name))?;
+        let topic = view.topic_named(Operation::Describe, name)?.cloned();
+        topic.ok_or_else(|| {
+            Failure::new(ErrorCode::UnknownTopic, format!("there is no topic {name:?}"))
         })
     };
-    names.iter().map(find).collect()
+    let missing =
+        |name: &String, failure| Missing { name: name.clone(), id: TopicId::NONE, failure };
+    names.iter().map(|name| find(name).map_err(|failure| missing(name, failure))).collect()
 }
 
-/// The number of topics that [`by_name`] returns.
+/// The topic with this id.
+pub(super) fn by_id(view: &View, id: TopicId) -> Result<Arc<Topic>, Missing> {
+    let unknown =
+        || Failure::new(ErrorCode::UnknownTopic, format!("there is no topic with id {id}"));
+    let topic = view.require_by_id(Operation::Describe, id);
+    let topic = topic.and_then(|()| view.topic(id).cloned().ok_or_else(unknown));
+    topic.map_err(|failure| Missing { name: String::new(), id, failure })
+}
+
+/// The most topics that [`by_name`] returns.
 pub(super) fn count(services: &Services, names: Option<&[String]>) -> usize {
     names.map_or_else(|| services.metadata.image().topic_count(), <[String]>::len)
 }

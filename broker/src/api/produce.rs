@@ -10,7 +10,7 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, 
 use thalweg_storage::{AppendError, CheckedBatch, Repetition};
 
 use super::superseded::{may_have_other_leader, refuse_doubted};
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Accepted, Commit, Outcome, Partition, PartitionError};
 
 /// More producer ids than other brokers reserve within a second.
@@ -80,8 +80,22 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(
+            Operation::Write,
+            &mut self.items,
+            |item| item.partition,
+            |it| &mut it.items,
+        ))
+    }
+
     /// Appends all batches, then waits for their commit if the producer demands that.
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Response> {
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
         let mut appending = Appending::new(self, context.timeout);
         match appending.go_on(&services) {
             None => appending.finish(),

@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, ErrorCode, TopicPartition};
 
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
 use crate::cluster::request::Rebuild;
 use crate::cluster::{Partition, Refusal, Topic};
 use crate::replication::lost_replicas;
@@ -26,7 +29,17 @@ impl Call for Request {
     type Response = Rebuilding;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Rebuilding> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Rebuilding> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Rebuilding> {
         Started::pending(async move {
             let (broker, image) = (self.broker, services.metadata.image());
             if image.broker(broker).is_none() {

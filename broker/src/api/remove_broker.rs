@@ -5,7 +5,9 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
 use super::topics::warn_of_minimum;
-use super::{Call, Context, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
 use crate::cluster::request::RemoveBroker;
 use crate::cluster::{BrokerRemoval, Image};
 
@@ -36,7 +38,17 @@ impl Call for Request {
     type Response = Removal;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Removal> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Removal> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Removal> {
         Started::pending(async move {
             let Self { broker, accept_loss } = self;
             let before = services.metadata.image();

@@ -7,7 +7,10 @@ use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_storage::{LogDir, METADATA_FILE, PartitionMetadata};
 
 use super::in_pool::answer_all;
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
 
 /// The folders to remove. If it is empty, nothing is removed.
 #[derive(Debug)]
@@ -36,8 +39,14 @@ impl Call for Request {
     type Response = Response;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        let operation = if self.remove.is_empty() { Operation::Describe } else { Operation::Alter };
+        guard.require(operation, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
     /// Lists the folders of all directories and removes the requested ones.
-    fn begin(self, services: Arc<Services>, _: Context) -> Started<Response> {
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
         answer_all(services, usize::MAX, move |services| {
             let mut replicas = Vec::new();
             for directory in services.table.directories() {

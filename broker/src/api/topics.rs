@@ -7,7 +7,10 @@ use std::time::Duration;
 use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicPartition};
 use tokio::time::{Instant, timeout_at};
 
-use super::{Call, Context, Failure, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait, begin_checked,
+};
 use crate::cluster::request::{AlterTopics, DeleteTopics};
 use crate::cluster::{
     CreatedTopic, Each, Image, NewTopic, Refusal, TopicChange, TopicSelector, TopicSettings,
@@ -68,7 +71,21 @@ impl Call for Create {
     type Response = Created;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Created> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Created> {
+        Ok(Permit::each(
+            &mut self.topics,
+            |topic| guard.require_on_topic_or_cluster(Operation::Create, &topic.name),
+            |topic, failure| (topic.name.clone(), Err(failure)),
+            |it| &mut it.topics,
+        ))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Created> {
         Started::pending(create(services, self, context))
     }
 }
@@ -78,6 +95,9 @@ async fn create(
     request: Create,
     context: Context,
 ) -> Result<Created, Failure> {
+    if request.topics.is_empty() {
+        return Ok(Created { topics: Vec::new(), config: Arc::clone(&services.config) });
+    }
     let deadline = Instant::now() + context.timeout;
     let names: Vec<_> = request.topics.iter().map(|topic| topic.name.clone()).collect();
     let likely_seconds: Vec<_> = request
@@ -159,7 +179,7 @@ pub(super) async fn create_missing(
         tokio::time::sleep(DELAY_MAX).await;
     };
     let created = tokio::select! {
-        created = create(Arc::clone(services), request, context) => created.ok(),
+        created = begin_checked(request, Arc::clone(services), context).response() => created.ok(),
         () = early_end => None,
     };
     let Some(created) = created else {
@@ -191,7 +211,36 @@ impl Call for Delete {
     type Response = Deleted;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Deleted> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Deleted> {
+        let view = guard.view();
+        let check = |topic: &TopicSelector| match topic {
+            TopicSelector::Name { name } => {
+                guard.require_on_topic_or_cluster(Operation::Delete, name)
+            }
+            TopicSelector::Id { id } => match view.topic(*id) {
+                Some(topic) => {
+                    guard.require_on_topic_or_cluster(Operation::Delete, topic.name.as_str())
+                }
+                None if view.allows(Operation::Delete, Resource::Cluster) => {
+                    guard.require(Operation::Delete, Resource::Cluster)
+                }
+                None => view.require_by_id(Operation::Delete, *id),
+            },
+        };
+        let refused =
+            |topic: &TopicSelector, failure| (DeletedTopic::named_by(topic), Err(failure));
+        Ok(Permit::each(&mut self.topics, check, refused, |it| &mut it.topics))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Deleted> {
+        if self.topics.is_empty() {
+            return Started::Ready(Ok(Deleted { topics: Vec::new() }));
+        }
         Started::pending(async move {
             let deadline = Instant::now() + context.timeout;
             let image = services.metadata.image();
@@ -243,9 +292,41 @@ impl Call for Alter {
     type Response = Outcomes;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Outcomes> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Outcomes> {
+        Ok(Permit::each(
+            &mut self.topics,
+            |change| require_for_change(guard, change),
+            |change, failure| (change.name.clone(), Err(failure)),
+            |it| &mut it.topics,
+        ))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Outcomes> {
         Started::pending(alter(services, self, context))
     }
+}
+
+/// Checks the right for each part of a change. A change without any part counts as a change of settings.
+fn require_for_change(guard: &Guard<'_>, change: &TopicChange) -> Result<(), Failure> {
+    let topic = Resource::Topic(&change.name);
+    let adds_partitions = change.partitions.is_some() || !change.new_replicas.is_empty();
+    let moves_replicas = change.replication_factor.is_some();
+    let sets_configs = change.replaces_configs || !change.configs.is_empty();
+    if adds_partitions {
+        guard.require(Operation::Alter, topic)?;
+    }
+    if moves_replicas {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+    }
+    if sets_configs || !(adds_partitions || moves_replicas) {
+        guard.require(Operation::AlterConfigs, topic)?;
+    }
+    Ok(())
 }
 
 async fn alter(

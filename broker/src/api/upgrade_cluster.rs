@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Call, Context, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
 use crate::cluster::{METADATA_VERSION, MetadataError, check_upgrade, request};
 
 #[derive(Debug)]
@@ -21,7 +23,17 @@ impl Call for Request {
     type Response = Upgrade;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Upgrade> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Upgrade> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Upgrade> {
         Started::pending(async move {
             let image = services.metadata.image();
             let (former_version, version) = (image.metadata_version(), METADATA_VERSION);

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use thalweg_protocol::BrokerId;
 
 use super::describe_cluster::state;
-use super::{Call, Context, Services, Started, Wait};
+use super::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
 use crate::cluster::request::ChooseVoters;
 use crate::cluster::{Broker, Image};
 
@@ -40,7 +42,13 @@ impl Call for Request {
     type Response = Voters;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Voters> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Voters> {
+        let operation = if self.choose.is_some() { Operation::Alter } else { Operation::Describe };
+        guard.require(operation, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Voters> {
         Started::pending(async move {
             let Self { choose, accept_single } = self;
             if let Some(brokers) = choose {

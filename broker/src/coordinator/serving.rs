@@ -259,7 +259,7 @@ fn outlives_timeout(request: &Request) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use thalweg_groups::{ClientInfo, Heartbeat};
+    use thalweg_groups::{ClientInfo, Heartbeat, Viewer};
 
     fn heartbeat(epoch: MemberEpoch) -> Request {
         Request::Heartbeat(Heartbeat {
@@ -274,6 +274,7 @@ mod tests {
             assignor: None,
             owned: None,
             client: ClientInfo::default(),
+            viewer: Viewer::Unrestricted,
         })
     }
 

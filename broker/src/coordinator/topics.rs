@@ -1,7 +1,9 @@
 //! Provides groups with the cluster's topics, from the metadata image and the logs that this broker leads.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
+use thalweg_protocol::access::{Operation, ResourceKind};
 use thalweg_protocol::{Offset, TopicId, TopicPartition};
 
 use crate::cluster::{Image, Topic};
@@ -41,6 +43,17 @@ impl Topics for ImageTopics {
         for topic in self.image.topics().filter(|topic| !topic.internal) {
             visit(topic.name.as_str(), facts(topic));
         }
+    }
+
+    fn has_acls(&self) -> bool {
+        !self.image.access().acls().is_empty()
+    }
+
+    fn may_describe(&self, user: &str, address: IpAddr, topic: TopicId) -> bool {
+        let acls = self.image.access().acls();
+        self.name_of(topic).is_some_and(|name| {
+            acls.decide(user, address, Operation::Describe, ResourceKind::Topic, name).is_allowed()
+        })
     }
 
     fn log_end(&self, at: TopicPartition) -> Option<Offset> {

@@ -10,6 +10,7 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::incoming::{Frontend, IncomingRequest, RequestKind, Work};
 use super::{kafka, native};
+use crate::auth::Rights;
 use crate::cluster::MetadataHandle;
 
 /// Translates between the frames of one connection and `api`.
@@ -51,10 +52,11 @@ impl ConnectionCodec {
         &mut self,
         frame: Bytes,
         elements_max: usize,
+        rights: &Arc<Rights>,
     ) -> Result<IncomingRequest, String> {
         match self {
             Self::Native => decode_native(frame, elements_max),
-            Self::Kafka(codec) => codec.decode(frame, elements_max),
+            Self::Kafka(codec) => codec.decode(frame, elements_max, rights),
         }
     }
 }

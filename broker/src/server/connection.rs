@@ -30,6 +30,7 @@ use super::requests::RequestCounts;
 use super::response_order::ResponseOrder;
 use super::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
 use crate::api::Service;
+use crate::auth::{Identity, Principal, Rights};
 use crate::base::{Clock, Monotonic};
 use crate::coordinator::ClientInfo;
 use crate::frontend::ConnectionCodec;
@@ -62,6 +63,7 @@ pub(super) struct Connection {
     inactivity: Inactivity,
     peer: Peer,
     client: Arc<ClientInfo>,
+    rights: Arc<Rights>,
     listener: Arc<str>,
     service: Service,
     clock: Arc<dyn Clock>,
@@ -87,6 +89,7 @@ impl Connection {
         // A listener on `[::]` sees IPv4 clients at mapped addresses.
         let host = peer.address.ip().to_canonical().to_string();
         let client = ClientInfo { name: peer.name.clone(), host };
+        let identity = Identity::new(Principal::Anonymous, peer.address.ip(), &peer.name);
         let inactivity = Inactivity::new(Arc::clone(&limits), codec.reads_when_asked());
         let (reader, writer) = stream.into_split();
         Self {
@@ -104,6 +107,7 @@ impl Connection {
             inactivity,
             peer,
             client: Arc::new(client),
+            rights: Arc::new(listener.authorizer.rights(identity)),
             listener: Arc::clone(&listener.name),
             service,
             clock: Arc::clone(&listener.clock),

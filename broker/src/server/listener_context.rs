@@ -14,6 +14,7 @@ use super::log_rate_limiter::LogRateLimiter;
 use super::peers::BrokerAccess;
 use super::requests::RequestCounts;
 use crate::api::Services;
+use crate::auth::Authorizer;
 use crate::base::{Clock, Tasks};
 use crate::config::Protocol;
 use crate::metrics::ConnectionMetrics;
@@ -26,6 +27,7 @@ pub(super) struct ListenerContext {
     /// Set when the broker has started and serves clients.
     pub(super) clients: Arc<SetOnce<ClientService>>,
     pub(super) brokers: Arc<BrokerAccess>,
+    pub(super) authorizer: Arc<Authorizer>,
     /// The limits for clients.
     pub(super) limits: Arc<Limits>,
     /// Connections beyond the limits for clients. Their first request is still read, because it may be from a broker.

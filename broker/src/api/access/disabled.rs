@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use thalweg_protocol::ErrorCode;
 
-use crate::api::{Call, Context, Failure, Services, Started, Wait};
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Permit, Services, Started, Verdict, Wait,
+};
 
 #[derive(Debug)]
 pub(crate) struct Disabled;
@@ -19,7 +21,11 @@ impl Call for Disabled {
     type Response = Infallible;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, _: Arc<Services>, _: Context) -> Started<Infallible> {
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Infallible> {
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Infallible> {
         Started::Ready(Err(Failure::new(ErrorCode::SecurityDisabled, Self::MESSAGE)))
     }
 }

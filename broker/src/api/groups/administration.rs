@@ -5,8 +5,13 @@ use std::sync::Arc;
 use thalweg_protocol::PartitionIndex;
 
 use super::ask::{EachGroup, check_distinct, for_each, led_shards, refused};
-use crate::api::{Call, Context, Failure, Services, Started, Wait};
-use crate::coordinator::{self, Answer, DescribedGroup, GroupState, ListedGroup};
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, View, Wait,
+};
+use crate::coordinator::{
+    self, Answer, AssignedTopic, DescribedGroup, GroupKind, GroupState, ListedGroup,
+};
 
 /// Lists the groups in one of these states; an empty list means all states.
 #[derive(Debug)]
@@ -23,7 +28,23 @@ impl Call for List {
     type Response = (Vec<ListedGroup>, Vec<(PartitionIndex, Failure)>);
     const WAIT: Wait<Self> = Wait::ForLeadership(led_shards);
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        let view = guard.view();
+        if view.allows(Operation::Describe, Resource::Cluster) {
+            return Ok(Permit::whole());
+        }
+        Ok(Permit::whole().amended(move |(groups, _): &mut Self::Response| {
+            groups
+                .retain(|listed| view.allows(Operation::Describe, Resource::Group(&listed.group)));
+        }))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
         let listing = services.groups.list(&self.0, context.timeout);
         Started::pending(async move {
             let listing = listing.await;
@@ -37,7 +58,26 @@ impl Call for Describe {
     type Response = EachGroup<DescribedGroup>;
     const WAIT: Wait<Self> = Wait::ForLeadership(led_shards);
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        let permit = guard.groups(Operation::Describe, &mut self.0);
+        let Some(view) = guard.view_to_check(Operation::Describe) else { return Ok(permit) };
+        Ok(permit.amended(move |groups| {
+            for (_, described) in groups {
+                if let Ok(group) = described
+                    && let Err(failure) = withhold_topics(&view, group)
+                {
+                    *described = Err(failure);
+                }
+            }
+        }))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
         if let Err(failure) = check_distinct(self.0.iter()) {
             return Started::Ready(Err(failure));
         }
@@ -57,11 +97,40 @@ impl Call for Describe {
     }
 }
 
+/// Removes the topics that the caller may not describe. As in Kafka, fails instead if the broker has assigned such a topic to a
+/// member. The subscriptions and assignments of classic members are opaque, and stay as the members have sent them.
+fn withhold_topics(view: &View, group: &mut DescribedGroup) -> Result<(), Failure> {
+    if group.kind == GroupKind::Consumer {
+        let assigned = group.members.iter().flat_map(|it| it.owned.iter().chain(&it.target));
+        // A deleted topic has no name any more.
+        for topic in assigned.filter(|topic| !topic.name.is_empty()) {
+            view.require_concealed(Operation::Describe, &topic.name, "a topic of this group")?;
+        }
+    }
+    let is_shown = |topic: &AssignedTopic| topic.name.is_empty() || view.shows(&topic.name);
+    for member in &mut group.members {
+        member.subscription.names.retain(|name| view.shows(name));
+        member.owned.retain(is_shown);
+        member.target.retain(is_shown);
+    }
+    group.offsets.retain(|offset| view.shows(&offset.topic));
+    Ok(())
+}
+
 impl Call for Delete {
     type Response = EachGroup<()>;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<EachGroup<()>> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<EachGroup<()>> {
+        Ok(guard.groups(Operation::Delete, &mut self.0))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<EachGroup<()>> {
         let all = for_each(self.0, move |name| {
             let answer =
                 services.groups.ask(coordinator::Request::Delete(name.clone()), context.timeout);

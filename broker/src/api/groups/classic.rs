@@ -5,7 +5,10 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::ask::ask;
-use crate::api::{Call, Context, Failure, Services, Started, Wait};
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
 use crate::coordinator::{
     self, Answer, ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced,
 };
@@ -21,8 +24,18 @@ impl Call for JoinGroup {
     type Response = JoinResponse;
     const WAIT: Wait<Self> = Wait::ForRebalance;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<JoinResponse> {
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        Ok(Permit::whole())
+    }
+
     /// Waits for the other members, up to the timeouts that the members have chosen.
-    fn begin(mut self, services: Arc<Services>, context: Context) -> Started<JoinResponse> {
+    fn begin(
+        mut self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<JoinResponse> {
         self.client = (*context.client).clone();
         self.new_member = new_member(&self);
         let question = coordinator::Request::Join(Box::new(self));
@@ -38,7 +51,12 @@ impl Call for SyncGroup {
     type Response = Synced;
     const WAIT: Wait<Self> = Wait::ForRebalance;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Synced> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Synced> {
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Synced> {
         ask(&services, coordinator::Request::Sync(self), &context, |answer| {
             let Answer::Synced(synced) = answer else { return None };
             Some(synced)
@@ -50,7 +68,12 @@ impl Call for ClassicHeartbeat {
     type Response = ();
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<()> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<()> {
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<()> {
         let renewed = |answer| matches!(answer, Answer::Renewed).then_some(());
         ask(&services, coordinator::Request::ClassicHeartbeat(self), &context, renewed)
     }
@@ -61,7 +84,17 @@ impl Call for LeaveGroup {
     type Response = Vec<Result<(), Failure>>;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
         ask(&services, coordinator::Request::Leave(self), &context, |answer| {
             let Answer::Left(members) = answer else { return None };
             Some(members.into_iter().map(|left| left.map_err(Failure::from)).collect())

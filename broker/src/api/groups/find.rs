@@ -5,7 +5,9 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
 
 use super::ask::EachGroup;
-use crate::api::{Call, Context, Failure, Services, Started, Wait};
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
+};
 
 /// Finds the coordinators of these groups.
 #[derive(Debug)]
@@ -26,8 +28,17 @@ impl Call for Find {
     type Response = EachGroup<CoordinatorAt>;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        Ok(guard.groups(Operation::Describe, &mut self.0))
+    }
+
     /// Creates `__consumer_offsets` if it does not exist yet.
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
         Started::pending(async move {
             let mut found = Vec::with_capacity(self.0.len());
             for name in self.0 {

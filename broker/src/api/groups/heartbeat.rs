@@ -3,10 +3,13 @@
 use std::sync::Arc;
 
 use super::ask::ask;
-use crate::api::{Call, Context, Services, Started, Wait};
+use crate::api::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
+use crate::auth::Rights;
 use crate::base::Millis;
 use crate::config::GroupsConfig;
-use crate::coordinator::{self, Answer, Heartbeat, HeartbeatAnswer};
+use crate::coordinator::{self, Answer, Heartbeat, HeartbeatAnswer, Viewer};
 
 /// The number of heartbeats in a session while no partitions move, as in Kafka.
 const HEARTBEATS_PER_SESSION: u32 = 9;
@@ -19,7 +22,21 @@ impl Call for Heartbeat {
     type Response = HeartbeatAnswer;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<HeartbeatAnswer> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<HeartbeatAnswer> {
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        // The coordinator matches a pattern only with topics that the member may describe.
+        for name in self.names.iter().flatten() {
+            guard.require(Operation::Describe, Resource::Topic(name))?;
+        }
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<HeartbeatAnswer> {
         send(&services, self, &context, |answer| answer)
     }
 }
@@ -28,7 +45,16 @@ impl Call for PacedHeartbeat {
     type Response = HeartbeatAnswer;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<HeartbeatAnswer> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<HeartbeatAnswer> {
+        self.0.rule(guard)
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<HeartbeatAnswer> {
         let config = Arc::clone(&services.config);
         let heartbeat = with_timeouts(&config.groups, self.0);
         send(&services, heartbeat, &context, move |answer| with_interval(&config.groups, answer))
@@ -42,10 +68,19 @@ fn send(
     adapt: impl FnOnce(HeartbeatAnswer) -> HeartbeatAnswer + Send + 'static,
 ) -> Started<HeartbeatAnswer> {
     heartbeat.client = (*context.client).clone();
+    heartbeat.viewer = viewer(&context.rights);
     ask(services, coordinator::Request::Heartbeat(heartbeat), context, |answer| {
         let Answer::Heartbeat(answer) = answer else { return None };
         Some(adapt(answer))
     })
+}
+
+fn viewer(rights: &Rights) -> Viewer {
+    if !rights.is_restricted() {
+        return Viewer::Unrestricted;
+    }
+    let identity = rights.identity();
+    Viewer::User { name: identity.principal.name().into(), address: identity.address }
 }
 
 /// The same heartbeat, with the timeouts of the broker.

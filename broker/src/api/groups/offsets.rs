@@ -6,7 +6,10 @@ use thalweg_protocol::TopicPartition;
 
 use super::ask::{ask, check_distinct, for_each, led_shards, refused};
 use super::size::{OffsetsSize, check_repetitions};
-use crate::api::{Call, Context, Failure, Services, Started, Wait};
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, View, Wait,
+};
 use crate::coordinator::{
     self, Answer, Commit, CommittedOffset, DeleteOffsets, Each, FetchOffsets,
 };
@@ -22,7 +25,17 @@ impl Call for Commit {
     type Response = EachPartition<()>;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        Ok(guard.partitions(Operation::Read, &mut self.items, |item| item.partition, |each| each))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
         ask(&services, coordinator::Request::Commit(self), &context, done)
     }
 }
@@ -31,7 +44,17 @@ impl Call for DeleteOffsets {
     type Response = EachPartition<()>;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.require(Operation::Delete, Resource::Group(&self.group))?;
+        Ok(guard.partitions(Operation::Read, &mut self.partitions, |at| *at, |each| each))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
         ask(&services, coordinator::Request::DeleteOffsets(self), &context, done)
     }
 }
@@ -41,7 +64,29 @@ impl Call for FetchAllOffsets {
     type Response = Vec<Result<EachPartition<CommittedOffset>, Failure>>;
     const WAIT: Wait<Self> = Wait::ForLeadership(led_shards);
 
-    fn begin(self, services: Arc<Services>, context: Context) -> Started<Self::Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        let wants_all: Vec<_> = self.0.iter().map(|fetch| fetch.partitions.is_none()).collect();
+        let check = |fetch: &FetchOffsets| {
+            guard.require(Operation::Describe, Resource::Group(&fetch.group))
+        };
+        let permit: Permit<Self::Response> =
+            Permit::each(&mut self.0, check, |_, failure| Err(failure), |groups| groups);
+        let Some(view) = guard.view_to_check(Operation::Describe) else { return Ok(permit) };
+        Ok(permit.amended(move |groups| {
+            for (group, wants_all) in groups.iter_mut().zip(wants_all) {
+                if let Ok(offsets) = group {
+                    withhold_offsets(&view, offsets, wants_all);
+                }
+            }
+        }))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
         let checked = check_distinct(self.0.iter().map(|fetch| &fetch.group))
             .and_then(|()| check_repetitions(&self.0, &services.config));
         if let Err(failure) = checked {
@@ -60,6 +105,19 @@ impl Call for FetchAllOffsets {
             }
         });
         Started::pending(async move { Ok(all.await) })
+    }
+}
+
+/// Refuses the offsets of topics that the caller may not describe, or omits them if the request names no topics.
+fn withhold_offsets(view: &View, offsets: &mut EachPartition<CommittedOffset>, wants_all: bool) {
+    if wants_all {
+        offsets.retain(|(at, _)| view.shows_id(at.topic));
+        return;
+    }
+    for (at, offset) in offsets {
+        if let Err(failure) = view.require_by_id(Operation::Describe, at.topic) {
+            *offset = Err(failure);
+        }
     }
 }
 

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_protocol::ErrorCode;
 use thalweg_storage::Read;
 
 use super::Session;
-use crate::api::{Call, Context, Services, Started, Wait};
+use crate::api::{Call, Checked, Context, Failure, Guard, Services, Started, Verdict, Wait};
 use crate::replication::{ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced};
 
 /// An encoded call for `cluster`. The response is the encoded reply.
@@ -17,7 +18,11 @@ impl Call for EncodedCall {
     type Response = Bytes;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
+        Err(refusal("cluster_call"))
+    }
+
+    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
         refuse("cluster_call")
     }
 
@@ -31,7 +36,11 @@ impl Call for ReplicaFetch {
     type Response = ReplicaFetched;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
+        Err(refusal("replica_fetch"))
+    }
+
+    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
         refuse("replica_fetch")
     }
 
@@ -46,7 +55,11 @@ impl Call for ReplicaRead {
     type Response = Option<Read>;
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
+        Err(refusal("replica_read"))
+    }
+
+    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
         refuse("replica_read")
     }
 
@@ -60,7 +73,11 @@ impl Call for ReplicaSynced {
     type Response = ();
     const WAIT: Wait<Self> = Wait::Ordinary;
 
-    fn begin(self, _: Arc<Services>, _: Context) -> Started<Self::Response> {
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
+        Err(refusal("replica_synced"))
+    }
+
+    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
         refuse("replica_synced")
     }
 
@@ -70,9 +87,14 @@ impl Call for ReplicaSynced {
     }
 }
 
-/// Refuses a request on a connection that is not from a broker, or that was opened for other requests.
 fn refuse<T>(name: &str) -> Started<T> {
-    Started::not_authorized(format!(
+    Started::Ready(Err(refusal(name)))
+}
+
+/// The error on a connection that is not from a broker, or that was opened for other requests. No ACL grants these requests.
+fn refusal(name: &str) -> Failure {
+    let message = format!(
         "{name} is accepted only from brokers of this cluster, on a connection that was opened for it"
-    ))
+    );
+    Failure::new(ErrorCode::NotAuthorized, message)
 }

@@ -5,8 +5,7 @@ use thalweg_protocol::{ErrorCode, PartitionIndex, TopicId, TopicPartition};
 
 use super::error::{kafka_error, known_in, report_internal};
 use super::request::RequestContext;
-use crate::api::Failure;
-use crate::cluster::Image;
+use crate::api::{Failure, Operation, View};
 
 /// The length of a message that each partition repeats. The message may quote names of 32 KiB.
 const REPEATED_MESSAGE_BYTES_MAX: usize = 1_024;
@@ -16,6 +15,8 @@ const REPEATED_MESSAGE_BYTES_MAX: usize = 1_024;
 pub(super) struct RequestedPartitions {
     api: ApiKey,
     version: i16,
+    /// The right that the request needs on each topic.
+    operation: Operation,
     hides_internal: bool,
     topics: Vec<AskedTopic>,
     partitions: Vec<TopicPartition>,
@@ -26,7 +27,8 @@ pub(super) struct RequestedPartitions {
 pub(super) struct AskedTopic {
     pub(super) name: String,
     pub(super) id: TopicId,
-    is_hidden: bool,
+    /// The error of all its partitions, if they do not reach their handler.
+    refusal: Option<Failure>,
     partition_count: usize,
 }
 
@@ -48,9 +50,19 @@ pub(super) struct Entries<T> {
 }
 
 impl RequestedPartitions {
-    pub(super) const fn new<R: Request>(context: &RequestContext<'_, R>) -> Self {
+    pub(super) const fn new<R: Request>(
+        context: &RequestContext<'_, R>,
+        operation: Operation,
+    ) -> Self {
         let (api, version) = (R::API, context.version);
-        Self { api, version, hides_internal: false, topics: Vec::new(), partitions: Vec::new() }
+        Self {
+            api,
+            version,
+            operation,
+            hides_internal: false,
+            topics: Vec::new(),
+            partitions: Vec::new(),
+        }
     }
 
     /// Refuses partitions of internal topics. Their records have a format of their own, which tools that parse Kafka's would
@@ -59,19 +71,27 @@ impl RequestedPartitions {
         Self { hides_internal: true, ..self }
     }
 
-    /// Adds a topic, and returns the id for the request to `api`. An unknown topic has none, so its partitions fail there.
-    pub(super) fn topic(&mut self, image: &Image, name: String, id: TopicId) -> TopicId {
-        let topic = if id == TopicId::NONE { image.topic_named(&name) } else { image.topic(id) };
-        let is_hidden = self.hides_internal && topic.is_some_and(|topic| topic.internal);
+    /// Adds a topic, and returns the id for the request to `api`. An unknown or refused topic has none, so its partitions have
+    /// no effect there. A forbidden name is refused here, because `api` gets only ids and cannot check a name without one.
+    pub(super) fn topic(&mut self, view: &View, name: String, id: TopicId) -> TopicId {
+        let found = if id == TopicId::NONE {
+            view.topic_named(self.operation, &name)
+        } else {
+            Ok(view.topic(id))
+        };
+        let (passed_id, refusal) = match found {
+            Ok(Some(topic)) if self.hides_internal && topic.internal => (
+                TopicId::NONE,
+                Some(Failure::new(ErrorCode::NotAuthorized, "the topic is internal")),
+            ),
+            Ok(topic) => (topic.map_or(id, |topic| topic.id), None),
+            Err(denied) => (TopicId::NONE, Some(denied)),
+        };
         // Some clients repeat the topic for each partition. As in Kafka, the response has it once.
         if self.topics.last().is_none_or(|last| (&last.name, last.id) != (&name, id)) {
-            self.topics.push(AskedTopic { name, id, is_hidden, partition_count: 0 });
+            self.topics.push(AskedTopic { name, id, refusal, partition_count: 0 });
         }
-        match topic {
-            Some(_) if is_hidden => TopicId::NONE,
-            Some(topic) => topic.id,
-            None => id,
-        }
+        passed_id
     }
 
     /// Adds a partition to the last topic, which has this `id`.
@@ -98,11 +118,15 @@ impl RequestedPartitions {
             failure.message.truncate(end);
             self.partitions.iter().map(|at| (*at, Err(failure.clone()))).collect()
         };
+        let has_failed = results.is_err();
         let mut results = results.unwrap_or_else(all_failed).into_iter();
         let mut error_codes = Vec::new();
         let respond = |asked: AskedTopic| {
             let partitions = results.by_ref().take(asked.partition_count).map(|(at, result)| {
-                let result = result.map_err(|failure| asked.refused(api, version, failure));
+                let refusal = asked.refusal.clone().filter(|_| !has_failed);
+                let result = refusal
+                    .map_or(result, Err)
+                    .map_err(|failure| asked.refused(api, version, failure));
                 error_codes.extend(result.as_ref().err().map(|refused| refused.failure.code));
                 partition(at.partition, result)
             });
@@ -115,15 +139,12 @@ impl RequestedPartitions {
 
 impl AskedTopic {
     fn refused(&self, api: ApiKey, version: i16, failure: Failure) -> Refused {
-        let mut failure = report_internal(failure);
-        if self.is_hidden {
-            failure = Failure::new(ErrorCode::NotAuthorized, "the topic is internal");
-        }
+        let failure = report_internal(failure);
         let is_unknown_id = failure.code == ErrorCode::UnknownTopic && self.id != TopicId::NONE;
         let code = if is_unknown_id {
             kafka::ErrorCode::UNKNOWN_TOPIC_ID
         } else {
-            known_in(api, version, kafka_error(api, failure.code))
+            known_in(api, version, kafka_error(api, &failure))
         };
         Refused { code, failure }
     }

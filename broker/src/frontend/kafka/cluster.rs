@@ -4,38 +4,40 @@ use thalweg_protocol::kafka::{CurrentLeader, NodeEndpoint};
 use thalweg_protocol::{BrokerId, ClusterId};
 use thalweg_storage::defects::{Defect, planted};
 
-use crate::api::Hint;
-use crate::cluster::{Broker, Endpoint, Image};
+use crate::api::{Hint, Operation, Resource, View};
+use crate::cluster::{Broker, Endpoint};
 use crate::partition::ReadFrom;
 
-/// A bit for each operation on a topic. Without access control, every client may carry out all of them.
-pub(super) const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
-
-/// A bit for each operation on the cluster.
-pub(super) const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
-
-/// The value of a field with allowed operations, which clients may ask for.
-pub(super) const fn operations(is_wanted: bool, allowed: i32) -> i32 {
-    if is_wanted { allowed } else { i32::MIN }
+/// The value of a field with authorized operations, which clients may ask for: a bit for each operation that the caller may
+/// carry out. As in Kafka, a caller that may not describe the cluster is told of none on it.
+pub(super) fn operations(is_wanted: bool, view: &View, resource: Resource<'_>) -> i32 {
+    if !is_wanted {
+        return i32::MIN;
+    }
+    if resource == Resource::Cluster && !view.allows(Operation::Describe, resource) {
+        return 0;
+    }
+    let allowed = resource.kind().operations().iter().filter(|it| view.allows(**it, resource));
+    allowed.fold(0, |bits, operation| bits | (1 << operation.number()))
 }
 
 /// The brokers that clients of this listener can use, with their addresses.
 pub(super) fn brokers<'a>(
-    image: &'a Image,
+    view: &'a View,
     mut listener: &'a str,
 ) -> impl Iterator<Item = (&'a Broker, &'a Endpoint)> {
     if planted(Defect::AddressOfOtherListener) {
         listener = "listener-0";
     }
-    image.live_brokers().filter_map(|broker| Some((&**broker, broker.endpoint(listener)?)))
+    view.live_brokers().filter_map(|broker| Some((&**broker, broker.endpoint(listener)?)))
 }
 
 /// The broker for requests that change topics: the controller, or while it is away any other, which passes them on later.
-pub(super) fn controller(image: &Image) -> BrokerId {
-    let live = |id| image.broker(id).is_some_and(|broker| !broker.fenced);
-    let controller = Some(image.controller()).filter(|id| live(*id));
+pub(super) fn controller(view: &View) -> BrokerId {
+    let live = |id| view.broker(id).is_some_and(|broker| !broker.fenced);
+    let controller = Some(view.controller()).filter(|id| live(*id));
     controller
-        .or_else(|| image.live_brokers().next().map(|broker| broker.id))
+        .or_else(|| view.live_brokers().next().map(|broker| broker.id))
         .unwrap_or(BrokerId::NONE)
 }
 
@@ -75,9 +77,9 @@ impl Leaders {
     }
 
     /// The addresses of all these leaders.
-    pub(super) fn endpoints(&self, image: &Image, listener: &str) -> Vec<NodeEndpoint> {
+    pub(super) fn endpoints(&self, view: &View, listener: &str) -> Vec<NodeEndpoint> {
         let endpoint = |id: &BrokerId| {
-            let broker = image.broker(*id)?;
+            let broker = view.broker(*id)?;
             let Endpoint { host, port, .. } = broker.endpoint(listener)?.clone();
             Some(NodeEndpoint { node_id: *id, host, port: port.into(), rack: broker.rack.clone() })
         };

@@ -13,6 +13,8 @@ use super::decode::translator_for;
 use super::old_produce::{is_old_produce, refuse};
 use super::request::RequestContext;
 use super::session::FetchSession;
+use crate::api::View;
+use crate::auth::Rights;
 use crate::cluster::MetadataHandle;
 use crate::frontend::IncomingRequest;
 
@@ -37,15 +39,17 @@ impl Codec {
         &mut self,
         frame: Bytes,
         elements_max: usize,
+        rights: &Arc<Rights>,
     ) -> Result<IncomingRequest, String> {
         let frame_bytes = frame.len();
         let (header, body) = decode_request_header(frame).map_err(|error| error.to_string())?;
         let body =
             body.with_elements_max(elements_allowed(header.api(), frame_bytes, elements_max));
+        let request = header.api().map_or("", ApiKey::name);
         let mut context = RequestContext {
             version: header.api_version,
             correlation_id: header.correlation_id,
-            image: self.metadata.image(),
+            view: View::new(self.metadata.image(), Arc::clone(rights), request),
             listener: &self.listener,
             fetch_session: &self.fetch_session,
             damage_log: &self.damage_log,

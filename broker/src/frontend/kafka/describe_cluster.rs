@@ -1,4 +1,4 @@
-//! Describes the brokers of the cluster.
+//! Describes the brokers of the cluster. Needs no right: every client has to know them.
 
 use thalweg_protocol::ErrorCode::InvalidRequest;
 use thalweg_protocol::kafka::ErrorCode;
@@ -6,8 +6,9 @@ use thalweg_protocol::kafka::describe_cluster::{
     DescribeClusterRequest, DescribeClusterResponse, DescribedBroker,
 };
 
-use super::cluster::{CLUSTER_OPERATIONS, brokers, cluster_id, controller, operations};
+use super::cluster::{brokers, cluster_id, controller, operations};
 use super::request::{RequestContext, Translate};
+use crate::api::Resource;
 use crate::frontend::{IncomingRequest, Reply};
 
 /// The value of `endpoint_type` that asks for the addresses of brokers.
@@ -25,10 +26,10 @@ impl Translate for DescribeClusterRequest {
             };
             return context.respond(Reply::new(vec![InvalidRequest], response));
         }
-        let image = &context.image;
-        let fenced = image.brokers().filter(|it| it.fenced && self.include_fenced_brokers);
+        let view = &context.view;
+        let fenced = view.brokers().filter(|it| it.fenced && self.include_fenced_brokers);
         let fenced = fenced.filter_map(|it| Some((&**it, it.endpoint(context.listener)?)));
-        let brokers = brokers(image, context.listener).chain(fenced);
+        let brokers = brokers(view, context.listener).chain(fenced);
         let brokers = brokers.map(|(broker, endpoint)| DescribedBroker {
             broker_id: broker.id,
             host: endpoint.host.clone(),
@@ -38,12 +39,13 @@ impl Translate for DescribeClusterRequest {
         });
         let response = DescribeClusterResponse {
             endpoint_type,
-            cluster_id: cluster_id(image.cluster()),
-            controller_id: controller(image),
+            cluster_id: cluster_id(view.cluster()),
+            controller_id: controller(view),
             brokers: brokers.collect(),
             cluster_authorized_operations: operations(
                 self.include_cluster_authorized_operations,
-                CLUSTER_OPERATIONS,
+                view,
+                Resource::Cluster,
             ),
             ..Default::default()
         };

@@ -9,16 +9,17 @@ use thalweg_protocol::kafka::describe_producers::{
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::request::{RequestContext, Translate};
+use crate::api::Operation;
 use crate::api::describe_producers::Request;
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::ActiveProducer;
 
 impl Translate for DescribeProducersRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::new(context);
+        let mut asked = RequestedPartitions::new(context, Operation::Read);
         let mut partitions = Vec::new();
         for topic in self.topics {
-            let id = asked.topic(&context.image, topic.name, TopicId::NONE);
+            let id = asked.topic(&context.view, topic.name, TopicId::NONE);
             let indexes = topic.partition_indexes.into_iter();
             partitions.extend(indexes.map(|index| asked.partition(id, index)));
         }

@@ -3,10 +3,11 @@
 //! Clients treat a code differently in each API: one that the Java consumer does not expect in a fetch response makes it throw.
 
 use thalweg_protocol::ErrorCode;
+use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_storage::defects::{Defect, planted};
 
-use crate::api::Failure;
+use crate::api::{Failure, Hint};
 
 /// Logs an internal error under a number, and gives the client that number instead of details.
 pub(super) fn report_internal(failure: Failure) -> Failure {
@@ -21,11 +22,23 @@ pub(super) fn report_internal(failure: Failure) -> Failure {
 
 /// The code of an entry in a response of `api`.
 pub(super) fn error_code<T>(api: ApiKey, result: &Result<T, Failure>) -> kafka::ErrorCode {
-    result.as_ref().err().map_or(kafka::ErrorCode::NONE, |failure| kafka_error(api, failure.code))
+    result.as_ref().err().map_or(kafka::ErrorCode::NONE, |failure| kafka_error(api, failure))
 }
 
 /// Kafka's code for a failure in a response of `api`.
-pub(super) fn kafka_error(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
+pub(super) fn kafka_error(api: ApiKey, failure: &Failure) -> kafka::ErrorCode {
+    match failure.hint {
+        Hint::Denied(ResourceKind::Topic) => kafka::ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+        Hint::Denied(ResourceKind::Group) => kafka::ErrorCode::GROUP_AUTHORIZATION_FAILED,
+        Hint::Denied(ResourceKind::TransactionalId) => {
+            kafka::ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+        }
+        Hint::Denied(_) => kafka::ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+        _ => from_code(api, failure.code),
+    }
+}
+
+fn from_code(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
     let special = match api {
         ApiKey::Produce => in_produce(code),
         ApiKey::Fetch => Some(in_fetch(code)),

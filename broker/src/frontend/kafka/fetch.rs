@@ -17,7 +17,7 @@ use super::damage_log::DamageLog;
 use super::request::{RequestContext, Translate};
 use super::session::SessionRequest;
 use crate::api::fetch::{Item, Request, Response};
-use crate::api::{Failure, Hint};
+use crate::api::{Failure, Hint, Operation};
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::Fetched;
 
@@ -53,10 +53,10 @@ fn translate_begun(
     begun: SessionRequest,
     context: &RequestContext<'_, FetchRequest>,
 ) -> (Request, impl FnOnce(Result<Response, Failure>) -> Reply<FetchResponse> + use<>) {
-    let mut asked = RequestedPartitions::new(context).hiding_internal_topics();
+    let mut asked = RequestedPartitions::new(context, Operation::Read).hiding_internal_topics();
     let mut items = Vec::new();
     for topic in message.topics {
-        let id = asked.topic(&context.image, topic.topic, topic.topic_id);
+        let id = asked.topic(&context.view, topic.topic, topic.topic_id);
         items.extend(topic.partitions.into_iter().map(|partition| Item {
             partition: asked.partition(id, partition.partition),
             leader_epoch: partition.current_leader_epoch,
@@ -76,7 +76,7 @@ fn translate_begun(
         items,
     };
     let skips_aborted = message.isolation_level == READ_COMMITTED;
-    let (image, listener) = (Arc::clone(&context.image), Arc::clone(context.listener));
+    let (view, listener) = (context.view.clone(), Arc::clone(context.listener));
     let (session, damage_log) = (Arc::clone(context.fetch_session), Arc::clone(context.damage_log));
     let respond = move |result: Result<Response, Failure>| {
         let results = result.map(|response| response.items);
@@ -92,7 +92,7 @@ fn translate_begun(
             throttle_time_ms: if is_overloaded { THROTTLE_MS } else { 0 },
             session_id: begun.session_id,
             responses: entries.topics,
-            node_endpoints: leaders.endpoints(&image, &listener),
+            node_endpoints: leaders.endpoints(&view, &listener),
             ..Default::default()
         };
         Reply::new(entries.error_codes, response).with_slices(slices)
@@ -172,6 +172,7 @@ mod tests {
     use thalweg_protocol::{PartitionIndex, TopicId, TopicPartition};
 
     use super::*;
+    use crate::api::View;
     use crate::frontend::Work;
 
     /// The response to a fetch from partitions 0 and 1, as the client decodes it, if the handler returns `result`.
@@ -183,7 +184,7 @@ mod tests {
         let context = RequestContext {
             version,
             correlation_id: 1,
-            image: Arc::default(),
+            view: View::empty(),
             listener: &Arc::from("listener-0"),
             fetch_session: &Arc::default(),
             damage_log: &Arc::default(),

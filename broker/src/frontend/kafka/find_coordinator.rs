@@ -42,7 +42,7 @@ impl Translate for FindCoordinatorRequest {
         let names = keys.clone();
         context.begin(groups::Find(keys), move |result| {
             let found = result.unwrap_or_else(|failure| all_failed(names, &failure));
-            respond(found, has_list, |code| kafka_error(ApiKey::FindCoordinator, code))
+            respond(found, has_list, |failure| kafka_error(ApiKey::FindCoordinator, failure))
         })
     }
 }
@@ -50,7 +50,7 @@ impl Translate for FindCoordinatorRequest {
 fn respond(
     found: Vec<(String, Result<CoordinatorAt, Failure>)>,
     has_list: bool,
-    error_code: impl Fn(ErrorCode) -> kafka::ErrorCode,
+    error_code: impl Fn(&Failure) -> kafka::ErrorCode,
 ) -> Reply<FindCoordinatorResponse> {
     let error_codes = error_codes(&found);
     let coordinator = |(key, result)| coordinator(key, result, &error_code);
@@ -75,7 +75,7 @@ fn respond(
 fn coordinator(
     key: String,
     result: Result<CoordinatorAt, Failure>,
-    error_code: impl Fn(ErrorCode) -> kafka::ErrorCode,
+    error_code: impl Fn(&Failure) -> kafka::ErrorCode,
 ) -> Coordinator {
     match result {
         Ok(CoordinatorAt { broker, host, port, .. }) => {
@@ -85,7 +85,7 @@ fn coordinator(
             key,
             node_id: BrokerId::NONE,
             port: -1,
-            error_code: error_code(failure.code),
+            error_code: error_code(&failure),
             error_message: Some(failure.message),
             ..Default::default()
         },

@@ -33,7 +33,7 @@ impl Translate for InitProducerIdRequest {
                 Reply::new(Vec::new(), response)
             }
             Err(failure) => {
-                let error_code = kafka_error(ApiKey::InitProducerId, failure.code);
+                let error_code = kafka_error(ApiKey::InitProducerId, &failure);
                 let response = InitProducerIdResponse { error_code, ..Default::default() };
                 Reply::new(vec![failure.code], response)
             }

@@ -1,13 +1,17 @@
 //! Lists the topics and brokers, whose settings `DescribeConfigs` shows. No other resource has settings of its own.
 
+use std::sync::Arc;
+
 use thalweg_protocol::ErrorCode::UnsupportedVersion;
-use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::list_config_resources::{
     ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
+use thalweg_protocol::kafka::{ApiKey, ErrorCode};
 
 use super::cluster::brokers;
+use super::error::kafka_error;
 use super::request::{RequestContext, Translate};
+use crate::api::list_config_resources::Request;
 use crate::frontend::{IncomingRequest, Reply};
 
 const TOPIC: i8 = 2;
@@ -31,18 +35,30 @@ impl Translate for ListConfigResourcesRequest {
             context.version >= FIRST_WITH_TYPES
                 && (types.is_empty() || types.contains(&resource_type))
         };
-        let resource =
-            |resource_type, resource_name| ConfigResource { resource_name, resource_type };
-        let mut config_resources = Vec::new();
-        if wants(BROKER) {
-            let brokers = brokers(&context.image, context.listener);
-            config_resources.extend(brokers.map(|(it, _)| resource(BROKER, it.id.to_string())));
-        }
-        if wants(TOPIC) {
-            let topics = context.image.topics();
-            config_resources.extend(topics.map(|it| resource(TOPIC, it.name.to_string())));
-        }
-        let response = ListConfigResourcesResponse { config_resources, ..Default::default() };
-        context.respond(Reply::new(Vec::new(), response))
+        let (wants_brokers, wants_topics) = (wants(BROKER), wants(TOPIC));
+        let listener = Arc::clone(context.listener);
+        context.begin(Request, move |result| {
+            let view = match result {
+                Ok(view) => view,
+                Err(failure) => {
+                    let error_code = kafka_error(ApiKey::ListConfigResources, &failure);
+                    let response = ListConfigResourcesResponse { error_code, ..Default::default() };
+                    return Reply::new(vec![failure.code], response);
+                }
+            };
+            let resource =
+                |resource_type, resource_name| ConfigResource { resource_name, resource_type };
+            let mut config_resources = Vec::new();
+            if wants_brokers {
+                let brokers = brokers(&view, &listener);
+                config_resources.extend(brokers.map(|(it, _)| resource(BROKER, it.id.to_string())));
+            }
+            if wants_topics {
+                config_resources
+                    .extend(view.topics().map(|it| resource(TOPIC, it.name.to_string())));
+            }
+            let response = ListConfigResourcesResponse { config_resources, ..Default::default() };
+            Reply::new(Vec::new(), response)
+        })
     }
 }

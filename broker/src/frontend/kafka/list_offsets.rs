@@ -8,8 +8,8 @@ use thalweg_protocol::{TimestampMs, TopicId};
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::cluster::read_from;
 use super::request::{RequestContext, Translate};
-use crate::api::Failure;
 use crate::api::list_offsets::{Item, Request, Response};
+use crate::api::{Failure, Operation};
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::OffsetQuery;
 
@@ -18,10 +18,10 @@ const WAIT_MS_MAX: i32 = 1_000;
 
 impl Translate for ListOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::new(context);
+        let mut asked = RequestedPartitions::new(context, Operation::Describe);
         let mut items = Vec::new();
         for topic in self.topics {
-            let id = asked.topic(&context.image, topic.name, TopicId::NONE);
+            let id = asked.topic(&context.view, topic.name, TopicId::NONE);
             items.extend(topic.partitions.into_iter().map(|partition| Item {
                 partition: asked.partition(id, partition.partition_index),
                 leader_epoch: partition.current_leader_epoch,

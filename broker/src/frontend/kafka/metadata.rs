@@ -6,16 +6,14 @@ use thalweg_protocol::kafka::metadata::{
     Broker, MetadataRequest, MetadataResponse, PartitionMetadata, TopicMetadata,
 };
 use thalweg_protocol::kafka::{self, ApiKey};
-use thalweg_protocol::{BrokerId, TopicId, TopicName, TopicPartition};
+use thalweg_protocol::{BrokerId, ErrorCode, TopicId, TopicName, TopicPartition};
 
-use super::cluster::{
-    CLUSTER_OPERATIONS, TOPIC_OPERATIONS, brokers, cluster_id, controller, operations,
-};
+use super::cluster::{brokers, cluster_id, controller, operations};
 use super::error::kafka_error;
 use super::request::{RequestContext, Translate};
-use crate::api::Failure;
 use crate::api::metadata::{Missing, Request, Response};
-use crate::cluster::{self, Endpoint, Image, Partition, Replica, Topic};
+use crate::api::{Failure, Resource, View};
+use crate::cluster::{self, Endpoint, Partition, Replica, Topic};
 use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for MetadataRequest {
@@ -37,12 +35,10 @@ impl Translate for MetadataRequest {
             names
         });
         let request = Request { names, ids, creates_missing: self.allow_auto_topic_creation };
-        let cluster_operations =
-            operations(self.include_cluster_authorized_operations, CLUSTER_OPERATIONS);
-        let topic_operations =
-            operations(self.include_topic_authorized_operations, TOPIC_OPERATIONS);
+        let (of_cluster, of_topics) =
+            (self.include_cluster_authorized_operations, self.include_topic_authorized_operations);
         let respond = move |result: Result<Response, Failure>| match result {
-            Ok(response) => describe(&response, cluster_operations, topic_operations),
+            Ok(response) => describe(&response, of_cluster, of_topics),
             Err(failure) => refuse(&failure),
         };
         context.begin(request, respond)
@@ -51,14 +47,14 @@ impl Translate for MetadataRequest {
 
 fn describe(
     response: &Response,
-    cluster_authorized_operations: i32,
-    topic_authorized_operations: i32,
+    wants_cluster_operations: bool,
+    wants_topic_operations: bool,
 ) -> Reply<MetadataResponse> {
-    let Response { image, listener, topics, .. } = response;
+    let Response { view, listener, topics, .. } = response;
     let missing = topics.iter().filter_map(|topic| topic.as_ref().err());
     let error_codes = missing.map(|missing| missing.failure.code).collect();
     let topic = |topic: &Result<Arc<Topic>, Missing>| match topic {
-        Ok(topic) => describe_topic(response, topic, topic_authorized_operations),
+        Ok(topic) => describe_topic(response, topic, wants_topic_operations),
         Err(missing) => describe_missing(missing),
     };
     let broker = |(broker, endpoint): (&cluster::Broker, &Endpoint)| Broker {
@@ -68,28 +64,32 @@ fn describe(
         rack: broker.rack.clone(),
     };
     let response = MetadataResponse {
-        brokers: brokers(image, listener).map(broker).collect(),
-        cluster_id: Some(cluster_id(image.cluster())),
-        controller_id: controller(image),
+        brokers: brokers(view, listener).map(broker).collect(),
+        cluster_id: Some(cluster_id(view.cluster())),
+        controller_id: controller(view),
         topics: topics.iter().map(topic).collect(),
-        cluster_authorized_operations,
+        cluster_authorized_operations: operations(
+            wants_cluster_operations,
+            view,
+            Resource::Cluster,
+        ),
         ..Default::default()
     };
     Reply::new(error_codes, response)
 }
 
 fn describe_topic(
-    Response { image, listener, doubted, .. }: &Response,
+    Response { view, listener, doubted, .. }: &Response,
     topic: &Topic,
-    topic_authorized_operations: i32,
+    wants_operations: bool,
 ) -> TopicMetadata {
     let partition = |partition: &Arc<Partition>| {
         // Kafka's clients would come back to this broker. Our own client asks the next broker by itself.
         if doubted.is_disclaimed(TopicPartition::new(topic.id, partition.index)) {
             let leaderless = Partition { leader: BrokerId::NONE, ..Partition::clone(partition) };
-            return describe_partition(image, listener, &leaderless);
+            return describe_partition(view, listener, &leaderless);
         }
-        describe_partition(image, listener, partition)
+        describe_partition(view, listener, partition)
     };
     TopicMetadata {
         error_code: kafka::ErrorCode::NONE,
@@ -97,15 +97,19 @@ fn describe_topic(
         topic_id: topic.id,
         is_internal: topic.internal,
         partitions: topic.partitions.iter().map(partition).collect(),
-        topic_authorized_operations,
+        topic_authorized_operations: operations(
+            wants_operations,
+            view,
+            Resource::Topic(topic.name.as_str()),
+        ),
     }
 }
 
-fn describe_partition(image: &Image, listener: &str, partition: &Partition) -> PartitionMetadata {
+fn describe_partition(view: &View, listener: &str, partition: &Partition) -> PartitionMetadata {
     let is_reachable =
-        image.broker(partition.leader).is_some_and(|it| it.endpoint(listener).is_some());
+        view.broker(partition.leader).is_some_and(|it| it.endpoint(listener).is_some());
     let is_offline = |replica: &&Replica| {
-        image.broker(replica.broker).is_none_or(|broker| {
+        view.broker(replica.broker).is_none_or(|broker| {
             broker.fenced
                 || broker.endpoint(listener).is_none()
                 || broker.offline.contains(&replica.directory)
@@ -132,12 +136,14 @@ fn describe_partition(image: &Image, listener: &str, partition: &Partition) -> P
 fn describe_missing(missing: &Missing) -> TopicMetadata {
     let Missing { name, id, failure } = missing;
     let is_named = *id == TopicId::NONE;
-    let error_code = if !is_named {
+    let error_code = if failure.code == ErrorCode::NotAuthorized {
+        kafka_error(ApiKey::Metadata, failure)
+    } else if !is_named {
         kafka::ErrorCode::UNKNOWN_TOPIC_ID
     } else if TopicName::new(name).is_err() {
         kafka::ErrorCode::INVALID_TOPIC_EXCEPTION
     } else {
-        kafka_error(ApiKey::Metadata, failure.code)
+        kafka_error(ApiKey::Metadata, failure)
     };
     let name = is_named.then(|| name.clone());
     TopicMetadata { error_code, name, topic_id: *id, ..Default::default() }
@@ -146,7 +152,7 @@ fn describe_missing(missing: &Missing) -> TopicMetadata {
 /// The response to a request for too many topics. Only its newest version has a place for the error.
 fn refuse(failure: &Failure) -> Reply<MetadataResponse> {
     tracing::warn!(%failure, "cannot describe topics for a Kafka client");
-    let error_code = kafka_error(ApiKey::Metadata, failure.code);
+    let error_code = kafka_error(ApiKey::Metadata, failure);
     Reply::new(vec![failure.code], MetadataResponse { error_code, ..Default::default() })
 }
 
@@ -162,7 +168,7 @@ mod tests {
         let replica = Replica { broker: BrokerId::new(2), directory: DirectoryId::NONE };
         let partition = Partition::new(PartitionIndex::new(0), vec![replica]);
         let partition = Partition { leader: BrokerId::NONE, ..partition };
-        let described = describe_partition(&Image::default(), "listener-0", &partition);
+        let described = describe_partition(&View::empty(), "listener-0", &partition);
         assert_eq!(described.error_code, kafka::ErrorCode::LEADER_NOT_AVAILABLE);
         assert_eq!((described.leader_id, described.leader_epoch.get()), (BrokerId::NONE, 0));
         assert_eq!(described.replica_nodes, [BrokerId::new(2)]);

@@ -7,15 +7,16 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::request::{RequestContext, Translate};
+use crate::api::Operation;
 use crate::api::leader_epoch::{Item, Request};
 use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for OffsetForLeaderEpochRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::new(context);
+        let mut asked = RequestedPartitions::new(context, Operation::Describe);
         let mut items = Vec::new();
         for topic in self.topics {
-            let id = asked.topic(&context.image, topic.topic, TopicId::NONE);
+            let id = asked.topic(&context.view, topic.topic, TopicId::NONE);
             items.extend(topic.partitions.into_iter().map(|partition| Item {
                 partition: asked.partition(id, partition.partition),
                 leader_epoch: partition.current_leader_epoch,

@@ -12,19 +12,20 @@ use thalweg_storage::defects::{Defect, planted};
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::Leaders;
 use super::request::{RequestContext, Translate};
-use crate::api::Failure;
 use crate::api::produce::{Acks, Idempotence, Item, Request, Response};
+use crate::api::{Failure, Operation};
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::Accepted;
 
 impl Translate for ProduceRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::new(context).hiding_internal_topics();
+        let mut asked =
+            RequestedPartitions::new(context, Operation::Write).hiding_internal_topics();
         let mut items = Vec::new();
         // The places of partitions with no batch, several, or one of a transaction.
         let mut unusable = Vec::new();
         for topic in self.topic_data {
-            let id = asked.topic(&context.image, topic.name, topic.topic_id);
+            let id = asked.topic(&context.view, topic.name, topic.topic_id);
             for partition in topic.partition_data {
                 let records = partition.records.unwrap_or_default();
                 if !is_storable(&records) {
@@ -37,7 +38,7 @@ impl Translate for ProduceRequest {
                 });
             }
         }
-        let (image, listener) = (Arc::clone(&context.image), Arc::clone(context.listener));
+        let (view, listener) = (context.view.clone(), Arc::clone(context.listener));
         let respond = move |result: Result<Response, Failure>| {
             let mut results = result.map(|response| response.items);
             for place in unusable {
@@ -51,7 +52,7 @@ impl Translate for ProduceRequest {
             }
             let mut leaders = Leaders::default();
             let Entries { topics, error_codes } = entries(asked, results, &mut leaders);
-            let node_endpoints = leaders.endpoints(&image, &listener);
+            let node_endpoints = leaders.endpoints(&view, &listener);
             let response =
                 ProduceResponse { responses: topics, node_endpoints, ..Default::default() };
             Reply::new(error_codes, response)

@@ -9,8 +9,7 @@ use thalweg_protocol::kafka::{Request, response_frame};
 use super::damage_log::DamageLog;
 use super::error::report_internal;
 use super::session::FetchSession;
-use crate::api::{Call, Failure};
-use crate::cluster::Image;
+use crate::api::{Call, Failure, View};
 use crate::frontend::{EncodedResponse, Exchange, IncomingRequest, Reply, RequestKind, Work};
 
 /// A message that this broker serves.
@@ -25,8 +24,8 @@ pub(super) struct RequestContext<'a, R> {
     pub(super) version: i16,
     /// Returned in the response.
     pub(super) correlation_id: i32,
-    /// The cluster when the message arrived.
-    pub(super) image: Arc<Image>,
+    /// The cluster when the message arrived, as the client may see it.
+    pub(super) view: View,
     /// The listener through which the client has connected. Responses contain the addresses of this listener.
     pub(super) listener: &'a Arc<str>,
     /// The fetch session of the connection.
@@ -39,11 +38,11 @@ pub(super) struct RequestContext<'a, R> {
 impl<'a> RequestContext<'a, ()> {
     /// The same, for the message `R`.
     pub(super) fn of<R>(self) -> RequestContext<'a, R> {
-        let Self { version, correlation_id, image, listener, fetch_session, damage_log, .. } = self;
+        let Self { version, correlation_id, view, listener, fetch_session, damage_log, .. } = self;
         RequestContext {
             version,
             correlation_id,
-            image,
+            view,
             listener,
             fetch_session,
             damage_log,
@@ -66,7 +65,7 @@ impl<R: Request> RequestContext<'_, R> {
         incoming::<R>(version, Work::Begin(Exchange::new(call, encode), None))
     }
 
-    /// Responds without a handler.
+    /// Responds without a handler, and so without a rule. The response must have no effect, and show no more than the view.
     pub(super) fn respond(&self, reply: Reply<R::Response>) -> IncomingRequest {
         let response = encode::<R>(self.version, self.correlation_id, reply);
         incoming::<R>(self.version, Work::Respond(response))

@@ -11,7 +11,7 @@ use crate::api::{Failure, groups};
 use crate::coordinator::{
     AssignedTopic, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,
     DescribedMember, DescribedOffset, FetchOffsets, GroupKind, GroupState, Heartbeat, ListedGroup,
-    Subscription,
+    Subscription, Viewer,
 };
 use crate::frontend::{Encode, Exchange, Reply, error_codes};
 
@@ -40,8 +40,9 @@ impl Translate for native::GroupHeartbeatRequest {
             pattern,
             assignor: self.assignor,
             owned: self.owned.map(partitions),
-            // The handler adds the client, which only the connection knows.
+            // The handler adds client and viewer, which only the connection knows.
             client: ClientInfo::default(),
+            viewer: Viewer::Unrestricted,
         };
         context.change(heartbeat, |answer| {
             let topics = |topics: Vec<_>| topics.into_iter().map(assigned).collect();

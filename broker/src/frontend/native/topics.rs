@@ -86,7 +86,7 @@ impl Translate for native::MetadataRequest {
 }
 
 fn from_metadata(response: metadata::Response) -> Reply<native::MetadataResponse> {
-    let brokers = response.image.live_brokers().map(|broker| {
+    let brokers = response.view.live_brokers().map(|broker| {
         let (host, port) = endpoint(broker, &response.listener);
         native::BrokerEndpoint {
             id: broker.id,
@@ -115,8 +115,8 @@ fn from_metadata(response: metadata::Response) -> Reply<native::MetadataResponse
         },
     };
     let message = native::MetadataResponse {
-        cluster: response.image.cluster(),
-        controller: response.image.controller(),
+        cluster: response.view.cluster(),
+        controller: response.view.controller(),
         brokers: brokers.collect(),
         topics: response.topics.into_iter().map(topic).collect(),
     };

@@ -11,7 +11,7 @@ use thalweg_protocol::ErrorCode;
 use super::Connection;
 use crate::api::Context;
 use crate::frontend::native::ErrorEncoder;
-use crate::frontend::{EncodedResponse, Progress, Work};
+use crate::frontend::{EncodedResponse, Progress, RequestKind, Work};
 use crate::metrics::Phase;
 use crate::server::closed::Closed;
 use crate::server::pending::OpenRequest;
@@ -23,7 +23,7 @@ use crate::server::send_queue::UnsentResponse;
 impl Connection {
     pub(super) fn begin(&mut self, frame: Bytes) -> Result<(), Closed> {
         let bytes = frame.len();
-        let incoming = self.codec.decode(frame, self.limits.request_elements_max);
+        let incoming = self.codec.decode(frame, self.limits.request_elements_max, &self.rights);
         let incoming = incoming.map_err(|error| self.violated(error))?;
         if let Some(usage) = &mut self.usage {
             usage.received(&incoming);
@@ -36,9 +36,11 @@ impl Connection {
         match incoming.work {
             Work::Begin(mut exchange, errors) => {
                 let context = Context {
+                    request: incoming.kind.map_or("", RequestKind::name),
                     timeout: self.limits.request_timeout(incoming.timeout),
                     listener: Arc::clone(&self.listener),
                     client: Arc::clone(&self.client),
+                    rights: Arc::clone(&self.rights),
                     early_end: self.early_end.clone(),
                 };
                 let awaits_rebalance = exchange.steps().awaits_rebalance();

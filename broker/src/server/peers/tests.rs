@@ -20,6 +20,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::open::ADDRESS_MAX;
 use super::{BrokerAccess, ClusterSecret, PeerLinks, PeerOptions};
 use crate::api::peers::CallServer;
+use crate::auth::{Audit, Authorizer};
 use crate::base::{SystemClock, Tasks};
 use crate::cluster::{
     CallHandler, ClusterCall, ClusterReply, ControllerLink, Endpoint, Failure, MetadataIndex,
@@ -106,6 +107,7 @@ impl Called {
             protocol: Protocol::Native,
             clients: Arc::new(SetOnce::new()),
             brokers: Arc::clone(&access),
+            authorizer: Arc::new(Authorizer::new(&config, Audit::capturing().0)),
             limits: Arc::new(Limits::of(&config.limits, &metrics.connections, 10_000, 10)),
             surplus: ConnectionSlots::new(1),
             clock: Arc::new(SystemClock::new()),

@@ -135,6 +135,7 @@ impl Listening {
                 protocol: listener.protocol,
                 clients: Arc::clone(&self.clients),
                 brokers: Arc::clone(&self.brokers),
+                authorizer: Arc::clone(&self.auth.authorizer),
                 limits: Arc::clone(&limits),
                 surplus: Arc::clone(&surplus),
                 clock: Arc::clone(&self.clock),

@@ -11,7 +11,7 @@ use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::coordinator::{
     Answer, ClientInfo, Commit, CommitItem, Coordinator, CoordinatorError, CoordinatorOptions,
     DescribedGroup, FetchOffsets, GroupOptions, Groups, Heartbeat, HeartbeatAnswer, Listing,
-    Record, Request, shard_of,
+    Record, Request, Viewer, shard_of,
 };
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{
@@ -272,6 +272,7 @@ impl OneShard {
             assignor: None,
             owned: None,
             client: ClientInfo::default(),
+            viewer: Viewer::Unrestricted,
         })
     }
 

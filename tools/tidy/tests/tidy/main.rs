@@ -39,6 +39,11 @@ fn modules_use_lower_layers_only() {
 }
 
 #[test]
+fn frontends_see_the_metadata_only_through_a_view() {
+    demand_none(&modules::images_in_frontends(&source::all()));
+}
+
+#[test]
 fn files_form_no_new_cycle() {
     demand_none(&cycles::new_cycles(&source::all()));
 }

@@ -40,6 +40,17 @@ pub(crate) fn unread_packages(files: &[Source]) -> Vec<String> {
     unread.map(|(folder, _)| format!("no file of {folder} was read")).collect()
 }
 
+/// Finds frontends that name the metadata image. They get a `View` of it, which hides the topics that a caller may not see.
+pub(crate) fn images_in_frontends(files: &[Source]) -> Vec<String> {
+    let is_frontend =
+        |file: &&Source| file.path.starts_with("broker/src/frontend/") && !file.is_test();
+    let names_image = |file: &&Source| {
+        file.shipped().split(|c: char| !c.is_alphanumeric()).any(|word| word == "Image")
+    };
+    let found = files.iter().filter(is_frontend).filter(names_image);
+    found.map(|file| format!("{}: names `Image`; use `api::View`", file.path)).collect()
+}
+
 fn order_in(folder: &str, layers: Layers, files: &[Source]) -> Vec<String> {
     let layer =
         |module: &str| layers.iter().position(|layer| layer.split(' ').any(|it| it == module));
@@ -148,4 +159,11 @@ fn code_in_mod_file_is_found() {
 #[test]
 fn missing_opening_docs_are_found() {
     assert_eq!(opening_docs(&[Source::sample("client/src/a.rs", "fn a() {}")]).len(), 1);
+}
+
+#[test]
+fn image_in_a_frontend_is_found() {
+    let check = |path| images_in_frontends(&[Source::sample(path, "use crate::cluster::Image;")]);
+    assert_eq!(check("broker/src/frontend/kafka/a.rs").len(), 1);
+    assert_eq!(check("broker/src/api/a.rs").len(), 0);
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use fastrand::Rng;
 use thalweg_groups::{
     Answer, ClientInfo, Commit, CommitItem, FetchOffsets, GroupError, Heartbeat, HeartbeatAnswer,
-    Request, Subscription,
+    Request, Subscription, Viewer,
 };
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicPartition};
 
@@ -148,6 +148,7 @@ impl Client {
             assignor: None,
             owned: reports.then(|| self.reading.keys().copied().collect()),
             client: ClientInfo::default(),
+            viewer: Viewer::Unrestricted,
         }
     }
 

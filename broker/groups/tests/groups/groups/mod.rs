@@ -17,6 +17,7 @@ mod network;
 mod records;
 pub mod rules;
 pub mod sim;
+mod viewers;
 pub mod world;
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_groups::{
     Answer, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,
     FetchOffsets, GroupError, GroupOptions, GroupState, Groups, Heartbeat, HeartbeatAnswer, Record,
-    Request, Round,
+    Request, Round, Viewer,
 };
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 
@@ -136,6 +136,7 @@ pub fn heartbeat(member: &str, epoch: i32) -> Heartbeat {
         assignor: None,
         owned: None,
         client: ClientInfo::default(),
+        viewer: Viewer::Unrestricted,
     }
 }
 

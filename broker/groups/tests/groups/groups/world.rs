@@ -1,6 +1,7 @@
 //! The topics of a simulated cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 use thalweg_groups::{TopicFacts, Topics};
 use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicPartition};
@@ -15,6 +16,8 @@ pub struct Topic {
 #[derive(Clone, Debug, Default)]
 pub struct World {
     pub topics: BTreeMap<String, Topic>,
+    /// The ACLs: a user, and a topic that it may describe.
+    pub describable: Vec<(&'static str, TopicId)>,
     deleted: BTreeSet<TopicId>,
     made: u128,
 }
@@ -85,6 +88,14 @@ impl Topics for World {
         for (name, topic) in &self.topics {
             visit(name, TopicFacts { id: topic.id, partitions: topic.ends.len() });
         }
+    }
+
+    fn has_acls(&self) -> bool {
+        !self.describable.is_empty()
+    }
+
+    fn may_describe(&self, user: &str, _address: IpAddr, topic: TopicId) -> bool {
+        self.describable.iter().any(|allowed| *allowed == (user, topic))
     }
 
     fn log_end(&self, at: TopicPartition) -> Option<Offset> {

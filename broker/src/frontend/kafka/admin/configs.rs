@@ -17,7 +17,7 @@ use thalweg_protocol::{BrokerId, ErrorCode, TopicName};
 use super::entries::{Entries, check_distinct};
 use super::settings;
 use crate::api::Failure;
-use crate::api::describe_configs::{Request, Resource, Response, Settings};
+use crate::api::describe_configs::{Request, Response, Settings, SettingsOf};
 use crate::api::topics::{Alter, Outcomes};
 use crate::cluster::{SettingChange, TopicChange};
 use crate::config::TopicOverrides;
@@ -84,28 +84,25 @@ fn describe(
     let DescribeConfigsResource { resource_type, resource_name, configuration_keys } = resource;
     let error_code = error_code(ApiKey::DescribeConfigs, &result);
     let (configs, error_message) = match result {
-        Ok(settings) => {
-            (list(resource_type, settings, configuration_keys.as_deref()), Some(String::new()))
-        }
+        Ok(settings) => (list(settings, configuration_keys.as_deref()), Some(String::new())),
         Err(failure) => (Vec::new(), Some(failure.message)),
     };
     DescribedResource { error_code, error_message, resource_type, resource_name, configs }
 }
 
-fn find(resource: &DescribeConfigsResource) -> Result<Resource, Failure> {
+fn find(resource: &DescribeConfigsResource) -> Result<SettingsOf, Failure> {
     let (resource_type, name) = (resource.resource_type, &resource.resource_name);
     match resource_type {
         TOPIC => {
             check_name(name)?;
             let keys = resource.configuration_keys.clone().unwrap_or_default();
-            Ok(Resource::Topic { name: name.clone(), keys })
+            Ok(SettingsOf::Topic { name: name.clone(), keys })
         }
         // Asks for what all brokers have in common.
-        BROKER if name.is_empty() => Ok(Resource::Broker(BrokerId::NONE)),
-        // Every group has the settings of the broker, even before it exists.
-        GROUP => Ok(Resource::Broker(BrokerId::NONE)),
+        BROKER if name.is_empty() => Ok(SettingsOf::Broker(BrokerId::NONE)),
+        GROUP => Ok(SettingsOf::Group(name.clone())),
         BROKER => match name.parse() {
-            Ok(id) => Ok(Resource::Broker(BrokerId::new(id))),
+            Ok(id) => Ok(SettingsOf::Broker(BrokerId::new(id))),
             Err(_) => Err(refuse(format!("broker {name:?}: expected a number"))),
         },
         _ => Err(refuse(format!("resource type {resource_type} of {name:?} has no settings here"))),
@@ -122,11 +119,11 @@ fn refuse(message: String) -> Failure {
 }
 
 /// The settings with these names, or all of them.
-fn list(resource_type: i8, settings: Settings, keys: Option<&[String]>) -> Vec<DescribedConfig> {
+fn list(settings: Settings, keys: Option<&[String]>) -> Vec<DescribedConfig> {
     let mut configs = match settings {
         // The handler has chosen them.
         Settings::Topic(settings) => return settings.into_iter().map(settings::of_topic).collect(),
-        Settings::Broker(broker) if resource_type == GROUP => settings::of_group(&broker.config),
+        Settings::Group(config) => settings::of_group(&config),
         Settings::Broker(broker) => settings::of_broker(broker),
     };
     if let Some(keys) = keys.filter(|keys| !keys.is_empty()) {

@@ -5,18 +5,18 @@ use thalweg_protocol::kafka::delete_records::{
 };
 use thalweg_protocol::{Offset, TopicId};
 
-use crate::api::Failure;
 use crate::api::delete_records::{Item, Request, Response};
+use crate::api::{Failure, Operation};
 use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions};
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for DeleteRecordsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::new(context);
+        let mut asked = RequestedPartitions::new(context, Operation::Delete);
         let mut items = Vec::new();
         for topic in self.topics {
-            let id = asked.topic(&context.image, topic.name, TopicId::NONE);
+            let id = asked.topic(&context.view, topic.name, TopicId::NONE);
             items.extend(topic.partitions.into_iter().map(|partition| Item {
                 partition: asked.partition(id, partition.partition_index),
                 before: (partition.offset != Offset::NONE).then_some(partition.offset),

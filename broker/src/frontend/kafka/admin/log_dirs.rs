@@ -23,7 +23,7 @@ impl Translate for DescribeLogDirsRequest {
                 Reply::new(error_codes, DescribeLogDirsResponse { results, ..Default::default() })
             }
             Err(failure) => {
-                let error_code = kafka_error(ApiKey::DescribeLogDirs, failure.code);
+                let error_code = kafka_error(ApiKey::DescribeLogDirs, &failure);
                 let response = DescribeLogDirsResponse { error_code, ..Default::default() };
                 Reply::new(vec![failure.code], response)
             }

@@ -18,8 +18,8 @@ use thalweg_protocol::{ErrorCode, TopicId};
 
 use super::entries::{Entries, check_distinct};
 use super::settings;
-use crate::api::Failure;
 use crate::api::topics::{Alter, Create, Created, Delete, Deleted, DeletedTopic, Outcomes};
+use crate::api::{Failure, Operation, Resource, View, list_reassignments};
 use crate::cluster::{self, NewTopic, TopicChange, TopicSelector, TopicSettings};
 use crate::config::BrokerConfig;
 use crate::frontend::kafka::error::{error_code, kafka_error};
@@ -36,9 +36,11 @@ impl Translate for CreateTopicsRequest {
         let (entries, topics) =
             Entries::split_distinct(topics.map(|topic| (topic.name.clone(), new_topic(topic))));
         let request = Create { topics, validate_only: self.validate_only };
+        let view = context.view.clone();
         let respond = move |result: Result<Created, Failure>| {
             let created = result.map(|Created { topics, config }| {
-                let created = move |topic: cluster::CreatedTopic| created_topic(&topic, &config);
+                let created =
+                    move |topic: cluster::CreatedTopic| created_topic(&topic, &config, &view);
                 topics.into_iter().map(move |(_, result)| result.map(&created))
             });
             let topics = entries.join(created);
@@ -69,7 +71,20 @@ fn new_topic(topic: CreatableTopic) -> Result<NewTopic, Failure> {
     })
 }
 
-fn created_topic(topic: &cluster::CreatedTopic, config: &BrokerConfig) -> CreatedTopic {
+fn created_topic(
+    topic: &cluster::CreatedTopic,
+    config: &BrokerConfig,
+    view: &View,
+) -> CreatedTopic {
+    if !view.allows(Operation::DescribeConfigs, Resource::Topic(topic.name.as_str())) {
+        return CreatedTopic {
+            name: topic.name.to_string(),
+            topic_id: topic.id,
+            topic_config_error_code: kafka::ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+            configs: Some(Vec::new()),
+            ..Default::default()
+        };
+    }
     let replicas = usize::try_from(topic.replication_factor).unwrap_or(1);
     let settings = TopicSettings::of_stored(&topic.configs, replicas, &config.topic_defaults);
     let configs = settings.sources.describe_for_kafka().into_iter().map(|setting| CreatedConfig {
@@ -89,13 +104,14 @@ fn created_topic(topic: &cluster::CreatedTopic, config: &BrokerConfig) -> Create
 }
 
 fn refused_topic(name: String, failure: Failure) -> CreatedTopic {
+    let error_code = kafka_error(ApiKey::CreateTopics, &failure);
     let mut message = failure.message;
     if failure.code == ErrorCode::InvalidReplicationFactor {
         message = format!("{message}. {ADVICE_FOR_CONNECT}");
     }
     CreatedTopic {
         name,
-        error_code: kafka_error(ApiKey::CreateTopics, failure.code),
+        error_code,
         error_message: Some(message),
         configs: Some(Vec::new()),
         ..Default::default()
@@ -132,7 +148,7 @@ fn deleted_topic(
     let is_named = !topic.name.is_empty();
     let code = |failure: &Failure| match failure.code {
         ErrorCode::UnknownTopic if !is_named => kafka::ErrorCode::UNKNOWN_TOPIC_ID,
-        code => kafka_error(ApiKey::DeleteTopics, code),
+        _ => kafka_error(ApiKey::DeleteTopics, failure),
     };
     delete_topics::DeletedTopic {
         name: is_named.then_some(topic.name),
@@ -176,8 +192,13 @@ fn more_partitions(topic: CreatePartitionsTopic) -> TopicChange {
 }
 
 impl Translate for ListPartitionReassignmentsRequest {
-    /// Partitions get their new brokers at once; the metadata shows which of them are not in sync yet.
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        context.respond(Reply::new(Vec::new(), ListPartitionReassignmentsResponse::default()))
+        context.begin(list_reassignments::Request, |result| {
+            let mut response = ListPartitionReassignmentsResponse::default();
+            let Err(failure) = result else { return Reply::new(Vec::new(), response) };
+            response.error_code = kafka_error(ApiKey::ListPartitionReassignments, &failure);
+            response.error_message = Some(failure.message);
+            Reply::new(vec![failure.code], response)
+        })
     }
 }

@@ -68,7 +68,7 @@ const NEVER_IN_FETCH: &[ErrorCode] = &[
 fn every_failure_has_a_code() {
     for api in ApiKey::ALL {
         for code in ErrorCode::ALL {
-            let kafka = kafka_error(*api, *code);
+            let kafka = from_code(*api, *code);
             let is_fetch = *api == ApiKey::Fetch;
             let is_empty = is_fetch && EMPTY_IN_FETCH.contains(code);
             let is_bug =
@@ -86,7 +86,7 @@ fn every_failure_has_a_code() {
 fn check(apis: &[ApiKey], rows: &[(ErrorCode, i16)]) {
     for api in apis {
         for (code, expected) in rows {
-            assert_eq!(kafka_error(*api, *code).get(), *expected, "{api:?} {code:?}");
+            assert_eq!(from_code(*api, *code).get(), *expected, "{api:?} {code:?}");
         }
     }
 }
@@ -186,9 +186,9 @@ fn internal_error_has_a_number_instead_of_details() {
 
 #[test]
 fn classic_member_joins_again_if_its_group_moves() {
-    let sync = kafka_error(ApiKey::SyncGroup, ErrorCode::CoordinatorLoading);
+    let sync = from_code(ApiKey::SyncGroup, ErrorCode::CoordinatorLoading);
     assert_eq!(sync, kafka::ErrorCode::REBALANCE_IN_PROGRESS);
-    let heartbeat = kafka_error(ApiKey::Heartbeat, ErrorCode::GroupKind);
+    let heartbeat = from_code(ApiKey::Heartbeat, ErrorCode::GroupKind);
     assert_eq!(heartbeat, kafka::ErrorCode::UNKNOWN_MEMBER_ID);
 }
 
@@ -206,7 +206,7 @@ fn java_consumer_repeats_requests_to_its_group() {
         |code: &ErrorCode| matches!(code, ErrorCode::UnknownTopic | ErrorCode::UnknownPartition);
     for code in ErrorCode::ALL.iter().filter(|it| it.is_retriable() && !is_of_topic(it)) {
         for (api, expected) in EXPECTED {
-            let kafka = kafka_error(api, *code);
+            let kafka = from_code(api, *code);
             assert!(expected.contains(&kafka.get()), "{api:?}: {code:?} becomes {kafka}");
         }
     }
@@ -215,7 +215,7 @@ fn java_consumer_repeats_requests_to_its_group() {
 #[test]
 fn sarama_waits_for_a_new_topic() {
     for code in [ErrorCode::TimedOut, ErrorCode::Overloaded, ErrorCode::NotController] {
-        let kafka = kafka_error(ApiKey::Metadata, code);
+        let kafka = from_code(ApiKey::Metadata, code);
         assert_eq!(kafka, kafka::ErrorCode::LEADER_NOT_AVAILABLE, "{code:?}");
     }
 }
@@ -224,7 +224,7 @@ fn sarama_waits_for_a_new_topic() {
 fn java_consumer_expects_the_codes_of_fetch() {
     const EXPECTED: [i16; 13] = [-1, 0, 1, 2, 3, 6, 29, 56, 74, 75, 78, 100, 103];
     for code in ErrorCode::ALL {
-        let kafka = kafka_error(ApiKey::Fetch, *code);
+        let kafka = from_code(ApiKey::Fetch, *code);
         assert!(EXPECTED.contains(&kafka.get()), "{code:?} becomes {kafka}");
     }
 }
@@ -241,7 +241,7 @@ fn old_versions_get_codes_that_they_know() {
         (ApiKey::OffsetForLeaderEpoch, ErrorCode::Overloaded, 3, [5, 78]),
         (ApiKey::OffsetCommit, ErrorCode::StaleMemberEpoch, 9, [22, 113]),
     ] {
-        let sent = |version| known_in(api, version, kafka_error(api, code)).get();
+        let sent = |version| known_in(api, version, from_code(api, code)).get();
         assert_eq!([version - 1, version].map(sent), expected, "{api:?} {code:?}");
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::kafka::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
     DescribedGroup as DescribedConsumerGroup, Member, TopicPartitions,
@@ -17,15 +18,12 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, GroupEpoch};
 
 use super::consumer::kafka_assignor;
-use crate::api::{Failure, groups};
+use crate::api::{Failure, Hint, Resource, groups};
 use crate::coordinator::{self, AssignedTopic, DescribedMember, GroupKind, GroupState};
 use crate::frontend::kafka::cluster::operations;
 use crate::frontend::kafka::error::{error_code, kafka_error};
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply, all_failed, error_codes};
-
-/// A bit for each operation on a group: read, delete, describe.
-const GROUP_OPERATIONS: i32 = 0b1_0100_1000;
 
 /// From this version on, a missing group is an error. Before, it has the state `Dead`.
 const FIRST_WITH_MISSING_GROUPS: i16 = 6;
@@ -33,12 +31,15 @@ const FIRST_WITH_MISSING_GROUPS: i16 = 6;
 impl Translate for DescribeGroupsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let version = context.version;
-        let allowed = operations(self.include_authorized_operations, GROUP_OPERATIONS);
+        let (view, wants_operations) = (context.view.clone(), self.include_authorized_operations);
         let names = distinct(self.groups);
         context.begin(groups::Describe(names.clone()), move |result| {
             let described = result.unwrap_or_else(|failure| all_failed(names, &failure));
             let codes = error_codes(&described);
-            let group = |(name, group)| describe(version, name, group, allowed);
+            let group = |(name, group): (String, _)| {
+                let allowed = operations(wants_operations, &view, Resource::Group(&name));
+                describe(version, name, group, allowed)
+            };
             let groups = described.into_iter().map(group).collect();
             Reply::new(codes, DescribeGroupsResponse { groups, ..Default::default() })
         })
@@ -58,29 +59,31 @@ fn describe(
     group: Result<coordinator::DescribedGroup, Failure>,
     authorized_operations: i32,
 ) -> DescribedGroup {
-    let missing = |code| {
-        let mut error_code = kafka_error(ApiKey::DescribeGroups, code);
+    let missing = |failure: Failure| {
+        let mut error_code = kafka_error(ApiKey::DescribeGroups, &failure);
         let is_missing = error_code == kafka::ErrorCode::GROUP_ID_NOT_FOUND;
         if is_missing && version < FIRST_WITH_MISSING_GROUPS {
             error_code = kafka::ErrorCode::NONE;
         }
         let group_state = if is_missing { "Dead" } else { "" }.to_owned();
-        let group_id = group_id.clone();
-        DescribedGroup { error_code, group_id, group_state, ..Default::default() }
+        let (group_id, error_message) = (group_id.clone(), Some(failure.message));
+        DescribedGroup { error_code, error_message, group_id, group_state, ..Default::default() }
     };
+    let not_classic =
+        || Failure::new(ErrorCode::GroupKind, format!("group {group_id:?} is not a classic group"));
     let group = match group {
-        Ok(group) => group,
-        Err(failure) => {
-            let error_message = Some(failure.message);
-            return DescribedGroup { error_message, ..missing(failure.code) };
+        // Clients describe the groups of the newer protocol with another request. Older tools do not know it, but may reset
+        // the offsets of empty groups.
+        Ok(group) if group.kind == GroupKind::Consumer && group.state != GroupState::Empty => {
+            return missing(not_classic());
         }
+        // Only a group of the newer protocol is refused because of its topics.
+        Err(failure) if failure.hint == Hint::Denied(ResourceKind::Topic) => {
+            return missing(not_classic());
+        }
+        Err(failure) => return missing(failure),
+        Ok(group) => group,
     };
-    // Clients describe the groups of the newer protocol with another request. Older tools do not know it, but may reset the
-    // offsets of empty groups.
-    if group.kind == GroupKind::Consumer && group.state != GroupState::Empty {
-        let error_message = Some(format!("group {group_id:?} is not a classic group"));
-        return DescribedGroup { error_message, ..missing(ErrorCode::GroupKind) };
-    }
     DescribedGroup {
         group_state: state(GroupKind::Classic, group.state).to_owned(),
         protocol_type: group.protocol_type,
@@ -112,7 +115,7 @@ fn java_address(host: &str) -> String {
 
 impl Translate for ConsumerGroupDescribeRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let allowed = operations(self.include_authorized_operations, GROUP_OPERATIONS);
+        let (view, wants_operations) = (context.view.clone(), self.include_authorized_operations);
         let names = distinct(self.group_ids);
         context.begin(groups::Describe(names.clone()), move |result| {
             let mut described = result.unwrap_or_else(|failure| all_failed(names, &failure));
@@ -123,7 +126,10 @@ impl Translate for ConsumerGroupDescribeRequest {
                 }
             }
             let codes = error_codes(&described);
-            let group = |(name, group)| describe_consumer_group(name, group, allowed);
+            let group = |(name, group): (String, _)| {
+                let allowed = operations(wants_operations, &view, Resource::Group(&name));
+                describe_consumer_group(name, group, allowed)
+            };
             let groups = described.into_iter().map(group).collect();
             Reply::new(codes, ConsumerGroupDescribeResponse { groups, ..Default::default() })
         })
@@ -153,7 +159,7 @@ fn describe_consumer_group(
             ..Default::default()
         },
         Err(failure) => DescribedConsumerGroup {
-            error_code: kafka_error(ApiKey::ConsumerGroupDescribe, failure.code),
+            error_code: kafka_error(ApiKey::ConsumerGroupDescribe, &failure),
             error_message: Some(failure.message),
             group_id,
             ..Default::default()
@@ -194,9 +200,9 @@ impl Translate for ListGroupsRequest {
         context.begin(groups::List(Vec::new()), move |result| {
             let (groups, missing) = match result {
                 Ok((groups, missing)) => {
-                    (groups, missing.into_iter().map(|(_, failure)| failure.code).collect())
+                    (groups, missing.into_iter().map(|(_, failure)| failure).collect())
                 }
-                Err(failure) => (Vec::new(), vec![failure.code]),
+                Err(failure) => (Vec::new(), vec![failure]),
             };
             let fits = |filter: &[String], value: &str| {
                 filter.is_empty() || filter.iter().any(|wanted| wanted.eq_ignore_ascii_case(value))
@@ -205,13 +211,14 @@ impl Translate for ListGroupsRequest {
             let groups = groups.filter(|group| {
                 fits(&states, &group.group_state) && fits(&types, &group.group_type)
             });
-            let error_code = missing.first().map(|code| kafka_error(ApiKey::ListGroups, *code));
+            let error_code =
+                missing.first().map(|failure| kafka_error(ApiKey::ListGroups, failure));
             let response = ListGroupsResponse {
                 error_code: error_code.unwrap_or(kafka::ErrorCode::NONE),
                 groups: groups.collect(),
                 ..Default::default()
             };
-            Reply::new(missing, response)
+            Reply::new(missing.iter().map(|failure| failure.code).collect(), response)
         })
     }
 }

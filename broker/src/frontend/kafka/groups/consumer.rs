@@ -10,8 +10,8 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, MemberEpoch, TopicName, TopicPartition};
 use uuid::Uuid;
 
-use crate::api::{Failure, groups};
-use crate::coordinator::{AssignedTopic, ClientInfo, Heartbeat};
+use crate::api::groups;
+use crate::coordinator::{AssignedTopic, ClientInfo, Heartbeat, Viewer};
 use crate::frontend::kafka::error::kafka_error;
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};
@@ -60,8 +60,9 @@ impl Translate for ConsumerGroupHeartbeatRequest {
             pattern: self.subscribed_topic_regex,
             assignor,
             owned: self.topic_partitions.map(|it| it.into_iter().flat_map(partitions).collect()),
-            // The handler adds the client, which only the connection knows.
+            // The handler adds client and viewer, which only the connection knows.
             client: ClientInfo::default(),
+            viewer: Viewer::Unrestricted,
         };
         context.begin(groups::PacedHeartbeat(heartbeat), move |result| match result {
             Ok(answer) => {
@@ -75,8 +76,9 @@ impl Translate for ConsumerGroupHeartbeatRequest {
                 };
                 Reply::new(Vec::new(), response)
             }
-            Err(Failure { code, message, .. }) => {
-                refused(code, kafka_error(ApiKey::ConsumerGroupHeartbeat, code), message)
+            Err(failure) => {
+                let error_code = kafka_error(ApiKey::ConsumerGroupHeartbeat, &failure);
+                refused(failure.code, error_code, failure.message)
             }
         })
     }

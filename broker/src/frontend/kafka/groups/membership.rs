@@ -11,7 +11,6 @@ use thalweg_protocol::kafka::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, GroupEpoch};
 
-use crate::api::Failure;
 use crate::api::groups::JoinResponse;
 use crate::coordinator::{
     ClassicHeartbeat, ClientInfo, JoinGroup, Joined, JoinedMember, LeaveGroup, Leaver,
@@ -58,11 +57,11 @@ impl Translate for JoinGroupRequest {
                 let response = JoinGroupResponse { error_code, member_id, ..Default::default() };
                 Reply::new(Vec::new(), response)
             }
-            Err(Failure { code, .. }) => {
-                let error_code = kafka_error(ApiKey::JoinGroup, code);
+            Err(failure) => {
+                let error_code = kafka_error(ApiKey::JoinGroup, &failure);
                 let response =
                     JoinGroupResponse { error_code, member_id: member, ..Default::default() };
-                Reply::new(vec![code], response)
+                Reply::new(vec![failure.code], response)
             }
         })
     }
@@ -108,9 +107,12 @@ impl Translate for SyncGroupRequest {
                 };
                 Reply::new(Vec::new(), response)
             }
-            Err(Failure { code, .. }) => {
-                let error_code = kafka_error(ApiKey::SyncGroup, code);
-                Reply::new(vec![code], SyncGroupResponse { error_code, ..Default::default() })
+            Err(failure) => {
+                let error_code = kafka_error(ApiKey::SyncGroup, &failure);
+                Reply::new(
+                    vec![failure.code],
+                    SyncGroupResponse { error_code, ..Default::default() },
+                )
             }
         })
     }
@@ -130,9 +132,12 @@ impl Translate for HeartbeatRequest {
             Err(failure) if failure.code == ErrorCode::CoordinatorLoading => {
                 Reply::new(vec![failure.code], HeartbeatResponse::default())
             }
-            Err(Failure { code, .. }) => {
-                let error_code = kafka_error(ApiKey::Heartbeat, code);
-                Reply::new(vec![code], HeartbeatResponse { error_code, ..Default::default() })
+            Err(failure) => {
+                let error_code = kafka_error(ApiKey::Heartbeat, &failure);
+                Reply::new(
+                    vec![failure.code],
+                    HeartbeatResponse { error_code, ..Default::default() },
+                )
             }
         })
     }
@@ -155,10 +160,10 @@ impl Translate for LeaveGroupRequest {
         context.begin(leave, move |result| {
             let left = match result {
                 Ok(left) => left,
-                Err(Failure { code, .. }) => {
-                    let error_code = kafka_error(ApiKey::LeaveGroup, code);
+                Err(failure) => {
+                    let error_code = kafka_error(ApiKey::LeaveGroup, &failure);
                     let response = LeaveGroupResponse { error_code, ..Default::default() };
-                    return Reply::new(vec![code], response);
+                    return Reply::new(vec![failure.code], response);
                 }
             };
             let codes = left.iter().filter_map(|left| left.as_ref().err()).map(|it| it.code);

@@ -1,7 +1,6 @@
 //! Committed offsets: storing, fetching and deleting them.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use thalweg_protocol::kafka::offset_commit::{
     CommittedPartition, CommittedTopic, OffsetCommitRequest, OffsetCommitResponse,
@@ -16,11 +15,10 @@ use thalweg_protocol::kafka::offset_fetch::{
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, MemberEpoch, PartitionIndex, TopicId, TopicPartition};
 
-use crate::api::{Failure, groups};
-use crate::cluster::Image;
+use crate::api::{Failure, Operation, View, groups};
 use crate::coordinator::{Commit, CommitItem, CommittedOffset, DeleteOffsets, FetchOffsets};
 use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions};
-use crate::frontend::kafka::error::kafka_error;
+use crate::frontend::kafka::error::{error_code, kafka_error};
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};
 
@@ -35,10 +33,10 @@ type Results<T> = Vec<(TopicPartition, Result<T, Failure>)>;
 
 impl Translate for OffsetCommitRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::new(context);
+        let mut asked = RequestedPartitions::new(context, Operation::Read);
         let mut items = Vec::new();
         for topic in self.topics {
-            let id = asked.topic(&context.image, topic.name, topic.topic_id);
+            let id = asked.topic(&context.view, topic.name, topic.topic_id);
             items.extend(topic.partitions.into_iter().map(|partition| CommitItem {
                 partition: asked.partition(id, partition.partition_index),
                 offset: partition.committed_offset,
@@ -86,7 +84,7 @@ struct AskedGroup {
 
 impl Translate for OffsetFetchRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let (version, image) = (context.version, Arc::clone(&context.image));
+        let (version, view) = (context.version, context.view.clone());
         let groups = if version >= FIRST_WITH_GROUPS {
             self.groups
         } else {
@@ -99,7 +97,7 @@ impl Translate for OffsetFetchRequest {
             let results = result.unwrap_or_else(|failure| vec![Err(failure); asked.len()]);
             let mut codes = Vec::new();
             let respond = |(group, result): (AskedGroup, _)| {
-                group.respond(&image, version, result, &mut codes)
+                group.respond(&view, version, result, &mut codes)
             };
             let groups = asked.into_iter().zip(results).map(respond).collect();
             let response = respond_to_fetch(version, groups);
@@ -114,9 +112,9 @@ fn ask(
 ) -> (AskedGroup, FetchOffsets) {
     let mut partitions = Vec::new();
     let asked = group.topics.map(|topics| {
-        let mut asked = RequestedPartitions::new(context);
+        let mut asked = RequestedPartitions::new(context, Operation::Describe);
         for OffsetFetchTopic { name, topic_id, partition_indexes } in topics {
-            let id = asked.topic(&context.image, name, topic_id);
+            let id = asked.topic(&context.view, name, topic_id);
             let at = |index: PartitionIndex| asked.partition(id, index);
             partitions.extend(partition_indexes.into_iter().map(at));
         }
@@ -134,19 +132,17 @@ fn ask(
 impl AskedGroup {
     fn respond(
         self,
-        image: &Image,
+        view: &View,
         version: i16,
         result: Result<Results<CommittedOffset>, Failure>,
         codes: &mut Vec<ErrorCode>,
     ) -> FetchedGroupOffsets {
-        let failed = result.as_ref().err().map(|failure| failure.code);
-        let error_code =
-            failed.map_or(kafka::ErrorCode::NONE, |code| kafka_error(ApiKey::OffsetFetch, code));
-        codes.extend(failed);
+        let error_code = error_code(ApiKey::OffsetFetch, &result);
+        codes.extend(result.as_ref().err().map(|failure| failure.code));
         let topics = match self.asked {
-            None => all_topics(image, result.unwrap_or_default()),
+            None => all_topics(view, result.unwrap_or_default()),
             Some(asked) => {
-                let results = result.map(|results| refuse_unknown_ids(image, version, results));
+                let results = result.map(|results| refuse_unknown_ids(view, version, results));
                 let entries =
                     asked.respond(results, fetched, |AskedTopic { name, id, .. }, partitions| {
                         FetchedTopicOffsets { name, topic_id: id, partitions }
@@ -160,13 +156,13 @@ impl AskedGroup {
 
 /// An unknown name has no offset, which is no error. An unknown id is one: the client has to look for the new id.
 fn refuse_unknown_ids(
-    image: &Image,
+    view: &View,
     version: i16,
     mut results: Results<CommittedOffset>,
 ) -> Results<CommittedOffset> {
     if version >= FIRST_WITH_IDS {
         for (at, result) in &mut results {
-            if image.topic(at.topic).is_none() {
+            if result.is_ok() && view.topic(at.topic).is_none() {
                 *result = Err(Failure::new(ErrorCode::UnknownTopic, "no topic has this id"));
             }
         }
@@ -190,14 +186,14 @@ fn fetched(
 }
 
 /// The offsets of a group in all existing topics.
-fn all_topics(image: &Image, offsets: Results<CommittedOffset>) -> Vec<FetchedTopicOffsets> {
+fn all_topics(view: &View, offsets: Results<CommittedOffset>) -> Vec<FetchedTopicOffsets> {
     let mut topics: BTreeMap<TopicId, Vec<FetchedOffset>> = BTreeMap::new();
     for (at, result) in offsets {
         let Ok(offset) = result else { continue };
         topics.entry(at.topic).or_default().push(fetched(at.partition, Ok(offset)));
     }
     let topic = |(topic_id, partitions)| {
-        let name = image.topic(topic_id)?.name.to_string();
+        let name = view.topic(topic_id)?.name.to_string();
         Some(FetchedTopicOffsets { name, topic_id, partitions })
     };
     topics.into_iter().filter_map(topic).collect()
@@ -214,10 +210,10 @@ fn respond_to_fetch(version: i16, mut groups: Vec<FetchedGroupOffsets>) -> Offse
 
 impl Translate for OffsetDeleteRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        let mut asked = RequestedPartitions::new(context);
+        let mut asked = RequestedPartitions::new(context, Operation::Read);
         let mut partitions = Vec::new();
         for topic in self.topics {
-            let id = asked.topic(&context.image, topic.name, TopicId::NONE);
+            let id = asked.topic(&context.view, topic.name, TopicId::NONE);
             let indexes = topic.partitions.into_iter().map(|partition| partition.partition_index);
             partitions.extend(indexes.map(|index| asked.partition(id, index)));
         }
@@ -225,10 +221,10 @@ impl Translate for OffsetDeleteRequest {
         context.begin(delete, move |result| {
             let results = match result {
                 Ok(results) => results,
-                Err(Failure { code, .. }) => {
-                    let error_code = kafka_error(ApiKey::OffsetDelete, code);
+                Err(failure) => {
+                    let error_code = kafka_error(ApiKey::OffsetDelete, &failure);
                     let response = OffsetDeleteResponse { error_code, ..Default::default() };
-                    return Reply::new(vec![code], response);
+                    return Reply::new(vec![failure.code], response);
                 }
             };
             let entries = asked.respond(

@@ -1,0 +1,16 @@
+//! The rights of a member, which decide the topics that its pattern may match.
+//!
+//! Each heartbeat names its viewer, and no record stores it. After a load, the pattern of a member matches only the topics of
+//! its target until its next heartbeat. So the load neither moves partitions nor adds a forbidden topic.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The sender of a heartbeat, as far as access rules apply to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Viewer {
+    /// It may describe every topic.
+    Unrestricted,
+    /// It may describe the topics that the ACLs allow for this user and address.
+    User { name: Arc<str>, address: IpAddr },
+}

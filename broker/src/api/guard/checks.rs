@@ -1,0 +1,111 @@
+//! The checks from which the rules of requests are made.
+
+use std::sync::Arc;
+
+use thalweg_protocol::access::Operation;
+use thalweg_protocol::{ErrorCode, TopicId, TopicPartition};
+
+use super::permit::Permit;
+use super::view::View;
+use crate::api::{Context, Failure, Services};
+use crate::auth::Resource;
+use crate::config::AccessMode;
+
+/// One result for each partition, in the order of the request.
+type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
+
+/// Checks one request against the current rights of its caller. Audits denials and administrative changes.
+pub(crate) struct Guard<'a> {
+    services: &'a Services,
+    context: &'a Context,
+}
+
+impl<'a> Guard<'a> {
+    pub(in crate::api) const fn new(services: &'a Services, context: &'a Context) -> Self {
+        Self { services, context }
+    }
+
+    /// The current metadata, as the caller may see it.
+    pub(crate) fn view(&self) -> View {
+        let Context { rights, request, .. } = self.context;
+        View::new(self.services.metadata.image(), Arc::clone(rights), request)
+    }
+
+    /// The view for checks of this operation; `None` if they would neither refuse nor audit anything.
+    pub(crate) fn view_to_check(&self, operation: Operation) -> Option<View> {
+        self.context.rights.checks(operation).then(|| self.view())
+    }
+
+    pub(crate) fn require(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<(), Failure> {
+        self.view_to_check(operation).map_or(Ok(()), |view| view.require(operation, resource))
+    }
+
+    /// Checks an operation on a topic that the same right on the cluster allows, too.
+    pub(crate) fn require_on_topic_or_cluster(
+        &self,
+        operation: Operation,
+        topic: &str,
+    ) -> Result<(), Failure> {
+        let (Context { rights, request, .. }, image) =
+            (self.context, self.services.metadata.image());
+        Ok(rights.require_there_or_on_cluster(
+            &image,
+            request,
+            operation,
+            Resource::Topic(topic),
+        )?)
+    }
+
+    /// Checks that the caller may write some topic.
+    pub(crate) fn require_any_write(&self) -> Result<(), Failure> {
+        let Context { rights, request, .. } = self.context;
+        Ok(rights.require_any_write(&self.services.metadata.image(), request)?)
+    }
+
+    /// Checks an operation on users, ACLs or quotas, which is an operation on the cluster. Refuses also in `report`, and
+    /// refuses every anonymous caller.
+    pub(crate) fn require_for_access(&self, operation: Operation) -> Result<(), Failure> {
+        if self.services.config.access.mode() == AccessMode::Open {
+            let message = "this broker has no users, ACLs or quotas, because access.mode is open; \
+                `thalweg security init` sets up security";
+            return Err(Failure::new(ErrorCode::SecurityDisabled, message));
+        }
+        let Context { rights, request, .. } = self.context;
+        Ok(rights.require_for_access(&self.services.metadata.image(), request, operation)?)
+    }
+
+    /// Permits the items for whose topics the caller has the right.
+    pub(crate) fn partitions<I, T: Send + 'static, R: Send + 'static>(
+        &self,
+        operation: Operation,
+        items: &mut Vec<I>,
+        partition: fn(&I) -> TopicPartition,
+        entries: fn(&mut R) -> &mut EachPartition<T>,
+    ) -> Permit<R> {
+        let Some(view) = self.view_to_check(operation) else { return Permit::whole() };
+        // The partitions of a topic follow each other, so one check serves them all.
+        let mut last: (TopicId, Result<(), Failure>) = (TopicId::NONE, Ok(()));
+        let check = |item: &I| {
+            let topic = partition(item).topic;
+            if topic != last.0 {
+                last = (topic, view.require_by_id(operation, topic));
+            }
+            last.1.clone()
+        };
+        Permit::each(items, check, |item, failure| (partition(item), Err(failure)), entries)
+    }
+
+    /// Permits the groups for which the caller has the right.
+    pub(crate) fn groups<T: Send + 'static>(
+        &self,
+        operation: Operation,
+        names: &mut Vec<String>,
+    ) -> Permit<Vec<(String, Result<T, Failure>)>> {
+        let check = |name: &String| self.require(operation, Resource::Group(name));
+        Permit::each(names, check, |name, failure| (name.clone(), Err(failure)), |each| each)
+    }
+}

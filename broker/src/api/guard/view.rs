@@ -1,0 +1,139 @@
+//! The metadata as one caller may see it.
+
+use std::sync::Arc;
+
+use thalweg_protocol::access::Operation;
+use thalweg_protocol::{BrokerId, ClusterId, ErrorCode, TopicId};
+
+use crate::api::Failure;
+use crate::auth::{Resource, Rights};
+use crate::cluster::{Broker, Image, Topic};
+
+/// One image for one request. Shows all brokers, but a topic only together with a right on it. The frontends have no other
+/// access to the metadata.
+#[derive(Clone, Debug)]
+pub(crate) struct View {
+    image: Arc<Image>,
+    rights: Arc<Rights>,
+    /// The name of the request, for the audit log.
+    request: &'static str,
+}
+
+impl View {
+    pub(crate) const fn new(image: Arc<Image>, rights: Arc<Rights>, request: &'static str) -> Self {
+        Self { image, rights, request }
+    }
+
+    pub(crate) fn cluster(&self) -> ClusterId {
+        self.image.cluster()
+    }
+
+    pub(crate) fn controller(&self) -> BrokerId {
+        self.image.controller()
+    }
+
+    pub(crate) fn broker(&self, id: BrokerId) -> Option<&Arc<Broker>> {
+        self.image.broker(id)
+    }
+
+    pub(crate) fn brokers(&self) -> impl Iterator<Item = &Arc<Broker>> {
+        self.image.brokers()
+    }
+
+    pub(crate) fn live_brokers(&self) -> impl Iterator<Item = &Arc<Broker>> {
+        self.image.live_brokers()
+    }
+
+    /// The topics that the caller may describe.
+    pub(crate) fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
+        self.image.topics().filter(|topic| self.shows(topic.name.as_str()))
+    }
+
+    /// The topic with this id, if the caller may describe it.
+    pub(crate) fn topic(&self, id: TopicId) -> Option<&Arc<Topic>> {
+        self.image.topic(id).filter(|topic| self.shows(topic.name.as_str()))
+    }
+
+    /// Finds a topic for an operation on it. A forbidden name is an error whether it exists or not.
+    pub(crate) fn topic_named(
+        &self,
+        operation: Operation,
+        name: &str,
+    ) -> Result<Option<&Arc<Topic>>, Failure> {
+        // Only a refusal is audited here. The rule of the request audits the rest.
+        if !self.allows(operation, Resource::Topic(name)) {
+            self.require(operation, Resource::Topic(name))?;
+        }
+        Ok(self.image.topic_named(name))
+    }
+
+    /// Whether the caller may describe a topic with this name.
+    pub(crate) fn shows(&self, topic: &str) -> bool {
+        self.allows(Operation::Describe, Resource::Topic(topic))
+    }
+
+    /// Whether the caller may describe the topic with this id. No ACL covers an unknown id.
+    pub(in crate::api) fn shows_id(&self, id: TopicId) -> bool {
+        !self.rights.is_restricted() || self.topic(id).is_some()
+    }
+
+    /// Whether the caller may carry out the operation. Audits nothing.
+    pub(crate) fn allows(&self, operation: Operation, resource: Resource<'_>) -> bool {
+        self.rights.allows(&self.image, operation, resource)
+    }
+
+    pub(in crate::api) fn require(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Result<(), Failure> {
+        Ok(self.rights.require(&self.image, self.request, operation, resource)?)
+    }
+
+    /// Checks an operation on the topic with this id.
+    pub(in crate::api) fn require_by_id(
+        &self,
+        operation: Operation,
+        id: TopicId,
+    ) -> Result<(), Failure> {
+        let Some(topic) = self.image.topic(id) else {
+            // The controller, a log or a newer image may know the id, so no handler must get it unchecked.
+            if self.rights.is_restricted() && id != TopicId::NONE {
+                let message = format!("there is no topic with id {id}");
+                return Err(Failure::new(ErrorCode::UnknownTopic, message));
+            }
+            return Ok(());
+        };
+        self.require_concealed(
+            operation,
+            topic.name.as_str(),
+            format_args!("the topic with id {id}"),
+        )
+    }
+
+    /// Checks an operation on a topic that the request does not name. Unless the caller may describe the topic, the error has
+    /// `description` instead of its name.
+    pub(in crate::api) fn require_concealed(
+        &self,
+        operation: Operation,
+        topic: &str,
+        description: impl std::fmt::Display,
+    ) -> Result<(), Failure> {
+        match self.rights.require(&self.image, self.request, operation, Resource::Topic(topic)) {
+            Err(denied) if !self.shows(topic) => Err(denied.concealed_as(description).into()),
+            checked => Ok(checked?),
+        }
+    }
+}
+
+#[cfg(test)]
+impl View {
+    /// An empty cluster without security.
+    pub(crate) fn empty() -> Self {
+        use crate::auth::{Audit, Authorizer, Identity, Principal};
+        let config = crate::config::BrokerConfig::default();
+        let authorizer = Arc::new(Authorizer::new(&config, Audit::capturing().0));
+        let identity = Identity::new(Principal::Anonymous, [127, 0, 0, 1].into(), "test");
+        Self::new(Arc::default(), Arc::new(authorizer.rights(identity)), "test")
+    }
+}
