@@ -4,45 +4,19 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::SecurityMetrics;
-use thalweg_base::{Clock, Tasks};
-use tokio::runtime::Handle;
-use tokio_util::sync::CancellationToken;
-
 use crate::audit::Audit;
+use crate::login::Authenticator;
+use crate::options::AuthOptions;
 use crate::quota::QuotaBuckets;
 use crate::reload::Reloader;
 use crate::rights::Authorizer;
 use crate::status::Status;
 
-#[derive(Debug)]
-pub struct AuthOptions {
-    pub config: Arc<BrokerConfig>,
-    pub clock: Arc<dyn Clock>,
-    pub metrics: Arc<SecurityMetrics>,
-    pub tasks: Tasks,
-    /// Runs the background tasks.
-    pub runtime: Handle,
-    /// Ends the background tasks.
-    pub stop: CancellationToken,
-}
-
-impl AuthOptions {
-    /// Runs a supervised task until the broker stops.
-    pub(crate) fn spawn(
-        &self,
-        name: &'static str,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) {
-        self.tasks.spawn(name, &self.runtime, self.stop.clone().run_until_cancelled_owned(task));
-    }
-}
-
 /// The parts of one broker's security. They exist before the broker has its metadata, and get the image with each call.
 #[derive(Debug)]
 pub struct Auth {
     pub audit: Audit,
+    pub authenticator: Arc<Authenticator>,
     pub authorizer: Arc<Authorizer>,
     pub quota_buckets: Arc<QuotaBuckets>,
     pub status: Arc<Status>,
@@ -54,6 +28,9 @@ pub struct Auth {
 pub enum AuthError {
     #[error("cannot write audit.file {}: {source}", path.display())]
     AuditFile { path: PathBuf, source: io::Error },
+    /// A file for logins cannot be used. The text names the setting.
+    #[error("{0}")]
+    LoginFile(String),
 }
 
 impl Auth {
@@ -70,9 +47,11 @@ impl Auth {
                 })?;
         let authorizer = Arc::new(Authorizer::new(config, audit.clone()));
         let reloader = Reloader::new(audit.clone(), Arc::clone(metrics));
+        let authenticator = Authenticator::start(options, &reloader, audit.clone());
+        let authenticator = Arc::new(authenticator.map_err(AuthError::LoginFile)?);
         options.spawn("audit", audit.clone().run());
         options.spawn("reload", reloader.clone().run(config.reload_interval_ms.duration()));
         let quota_buckets = Arc::new(QuotaBuckets::new(Arc::clone(clock), Arc::clone(metrics)));
-        Ok(Self { audit, authorizer, quota_buckets, status, reloader })
+        Ok(Self { audit, authenticator, authorizer, quota_buckets, status, reloader })
     }
 }

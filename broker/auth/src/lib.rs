@@ -6,6 +6,9 @@
 mod audit;
 mod auth;
 mod identity;
+mod login;
+mod oidc;
+mod options;
 mod quota;
 mod reload;
 mod rights;
@@ -13,8 +16,14 @@ mod status;
 mod text;
 
 pub use audit::{Audit, AuditCapture, AuditEvent, AuditOutcome};
-pub use auth::{Auth, AuthError, AuthOptions};
+pub use auth::{Auth, AuthError};
 pub use identity::{Identity, Principal};
+pub use login::{
+    Applicant, Attempt, Authenticator, LoginError, Session, Step, TooManyConnections,
+    UserConnection, log_in_over_http,
+};
+pub use oidc::TokenError;
+pub use options::AuthOptions;
 pub use quota::{Charge, QuotaBuckets, Throttle};
 pub use reload::Reloader;
 pub use rights::{Authorizer, Denied, Resource, Rights};

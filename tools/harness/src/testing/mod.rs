@@ -23,6 +23,7 @@ pub mod member;
 mod mutate;
 pub mod observe;
 pub mod shim;
+mod tokens;
 mod wait;
 
 pub use broker::{Broker, closed_ports};
@@ -34,6 +35,7 @@ pub use files::copy_folder;
 pub use gate::Gate;
 pub use log::Log;
 pub use mutate::mutate;
+pub use tokens::TokenSigner;
 pub use wait::{
     DEADLINE, Observation, PATIENCE, get, get_blocking, until, until_async, until_blocking, within,
 };

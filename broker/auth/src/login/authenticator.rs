@@ -1,0 +1,126 @@
+//! The parts that all logins of a broker share.
+
+use std::sync::Arc;
+
+use thalweg_base::Clock;
+use thalweg_base::config::Login;
+use thalweg_base::metrics::{LoginOutcome, SecurityMetrics};
+use thalweg_cluster::Image;
+
+use super::applicant::Applicant;
+use super::backoff::Backoff;
+use super::connections::{TooManyConnections, UserConnection, UserConnections};
+use super::credentials::{Credentials, Images};
+use super::error::LoginError;
+use super::passwords::Passwords;
+use super::session::{Basis, Session};
+use crate::audit::{Audit, AuditEvent, AuditOutcome};
+use crate::identity::Principal;
+use crate::oidc::Issuer;
+use crate::options::AuthOptions;
+use crate::reload::Reloader;
+
+/// Admits the clients of one broker.
+pub struct Authenticator {
+    pub(super) credentials: Credentials,
+    pub(super) passwords: Passwords,
+    pub(super) issuer: Option<Issuer>,
+    pub(super) backoff: Backoff,
+    connections: Arc<UserConnections>,
+    pub(super) clock: Arc<dyn Clock>,
+    pub(super) metrics: Arc<SecurityMetrics>,
+    audit: Audit,
+}
+
+impl Authenticator {
+    /// Reads the admin's password and the issuer's keys. The error names the setting.
+    pub(crate) fn start(
+        options: &AuthOptions,
+        reloader: &Reloader,
+        audit: Audit,
+    ) -> Result<Self, String> {
+        let AuthOptions { config, clock, metrics, runtime, .. } = options;
+        Ok(Self {
+            credentials: Credentials::new(&config.access, reloader)?,
+            passwords: Passwords::new(Arc::clone(clock), Arc::clone(metrics)),
+            issuer: Issuer::start(options, reloader)?,
+            backoff: Backoff::new(runtime.clone(), Arc::clone(metrics)),
+            connections: Arc::default(),
+            clock: Arc::clone(clock),
+            metrics: Arc::clone(metrics),
+            audit,
+        })
+    }
+
+    /// The session of a client that begins its requests without a mechanism: by its certificate, or anonymous.
+    pub fn without_mechanism(&self, applicant: &Applicant) -> Result<Session, LoginError> {
+        let principal = applicant.implicit_principal().inspect_err(|error| {
+            let is_certificate = *error == LoginError::CertificateName;
+            let login = if is_certificate { Login::Certificate } else { Login::Anonymous };
+            self.failed(applicant, Some(login), None, &error.to_string());
+        })?;
+        if principal == Principal::Anonymous {
+            self.metrics.login(Login::Anonymous, LoginOutcome::Succeeded);
+        } else {
+            self.succeeded(applicant, Login::Certificate, &principal);
+        }
+        Ok(Session { principal, basis: Basis::Connection })
+    }
+
+    /// Counts a connection for its user, unless the user's quota is reached.
+    pub fn count_connection(
+        &self,
+        session: &Session,
+        image: &Image,
+    ) -> Result<UserConnection, TooManyConnections> {
+        self.connections.open(&session.principal, image)
+    }
+
+    /// Waits until the password of `session` is changed or its user removed. Never ends for other sessions.
+    pub async fn revoked(&self, session: &Session, images: Images) {
+        match &session.basis {
+            Basis::Password(credential) => {
+                self.credentials.replaced(session.principal.name(), credential, images).await;
+            }
+            Basis::Connection | Basis::Token { .. } => std::future::pending().await,
+        }
+    }
+
+    /// Records that the broker has ended a session.
+    pub fn ended(&self, applicant: &Applicant, session: &Session, cause: &str) {
+        let principal = &session.principal.to_string();
+        let event = applicant.event(AuditOutcome::SessionEnded);
+        self.audit.record(&AuditEvent { principal, detail: cause, ..event });
+    }
+
+    pub(super) fn succeeded(&self, applicant: &Applicant, login: Login, principal: &Principal) {
+        self.metrics.login(login, LoginOutcome::Succeeded);
+        let (principal, event) = (&principal.to_string(), applicant.event(AuditOutcome::LoggedIn));
+        self.audit.record(&AuditEvent { principal, request: login.name(), ..event });
+    }
+
+    /// Records a failed login. `principal` must exist: an unknown name may be a password in the wrong field.
+    pub(super) fn failed(
+        &self,
+        applicant: &Applicant,
+        login: Option<Login>,
+        principal: Option<&Principal>,
+        cause: &str,
+    ) {
+        if let Some(login) = login {
+            self.metrics.login(login, LoginOutcome::Failed);
+        }
+        self.audit.record(&AuditEvent {
+            principal: &principal.map(Principal::to_string).unwrap_or_default(),
+            request: login.map_or("", Login::name),
+            detail: cause,
+            ..applicant.event(AuditOutcome::LoginFailed)
+        });
+    }
+}
+
+impl std::fmt::Debug for Authenticator {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Authenticator").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,177 @@
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use thalweg_base::config::{BrokerConfig, Login, Logins};
+use thalweg_base::metrics::Metrics;
+use thalweg_base::{SystemClock, Tasks};
+use thalweg_cluster::{AccessEdit, Image};
+use thalweg_protocol::access::ScramHash;
+use thalweg_sasl::{ClientLogin, Mechanism, derive_credential};
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::backoff::Backoff;
+use super::*;
+use crate::audit::{Audit, AuditCapture};
+use crate::identity::Principal;
+use crate::options::AuthOptions;
+use crate::reload::Reloader;
+
+const HASH: ScramHash = ScramHash::Sha256;
+
+fn applicant(logins: &[Login]) -> Applicant {
+    Applicant {
+        address: IpAddr::from([192, 0, 2, 1]),
+        client_id: "test".into(),
+        logins: logins.iter().copied().collect::<Logins>(),
+        is_encrypted: true,
+        is_confidential: true,
+        certificate_user: None,
+    }
+}
+
+/// A broker whose user `alice` has the password `secret`, for one hash.
+struct Broker {
+    authenticator: Arc<Authenticator>,
+    images: watch::Sender<Arc<Image>>,
+    audit: AuditCapture,
+}
+
+impl Broker {
+    fn new() -> Self {
+        let config = Arc::new(BrokerConfig::default());
+        let options = AuthOptions {
+            metrics: Arc::clone(&Metrics::new(&config).security),
+            config,
+            clock: Arc::new(SystemClock::new()),
+            tasks: Tasks::new(|_| {}),
+            runtime: Handle::current(),
+            stop: CancellationToken::new(),
+        };
+        let (audit, capture) = Audit::capturing();
+        let reloader = Reloader::new(audit.clone(), Arc::clone(&options.metrics));
+        let authenticator = Arc::new(Authenticator::start(&options, &reloader, audit).unwrap());
+        let broker = Self { authenticator, images: watch::Sender::default(), audit: capture };
+        broker.set_password("alice", "secret");
+        broker
+    }
+
+    fn set_password(&self, user: &str, password: &str) {
+        let credential = derive_credential(HASH, password);
+        let edit = AccessEdit::SetCredential { user: user.to_owned(), credential };
+        self.images.send_modify(|image| *image = Arc::new(image.with_access(&[edit]).unwrap()));
+    }
+
+    fn begin(&self, mechanism: Mechanism) -> Attempt {
+        let (applicant, images) = (applicant(Login::ALL), self.images.subscribe());
+        Attempt::begin(&self.authenticator, &applicant, images, mechanism.name(), None).unwrap()
+    }
+
+    /// The number of tokens that the broker has accepted, and the result.
+    async fn log_in(&self, client: (ClientLogin, Vec<u8>)) -> (u32, Result<Session, LoginError>) {
+        let (mut client, mut token) = client;
+        let (mut attempt, mut accepted) = (self.begin(client.mechanism()), 0);
+        loop {
+            match attempt.step(&token).await {
+                Ok(Step { session: Some(session), .. }) => return (accepted + 1, Ok(session)),
+                Ok(step) => token = client.step(&step.token).unwrap().unwrap(),
+                Err(error) => return (accepted, Err(error)),
+            }
+            accepted += 1;
+        }
+    }
+}
+
+#[test]
+fn secrets_need_a_confidential_connection() {
+    let exposed = Applicant { is_confidential: false, ..applicant(Login::ALL) };
+    assert_eq!(exposed.mechanisms(), ["SCRAM-SHA-512", "SCRAM-SHA-256"]);
+    for mechanism in [Mechanism::Plain, Mechanism::OAuthBearer] {
+        assert_eq!(exposed.choose(mechanism.name()), Err(LoginError::Cleartext(mechanism)));
+        assert_eq!(applicant(Login::ALL).choose(mechanism.name()), Ok(mechanism));
+    }
+    let refused = applicant(&[Login::Plain]).choose("SCRAM-SHA-512").unwrap_err().to_string();
+    assert!(refused.ends_with(r#"set sasl.mechanism to one of ["PLAIN"]"#), "{refused}");
+}
+
+#[test]
+fn certificate_counts_only_where_the_listener_allows_it() {
+    let principal = |logins: &[Login], user: Option<&str>| {
+        let certificate_user = user.map(str::to_owned);
+        Applicant { certificate_user, ..applicant(logins) }.implicit_principal()
+    };
+    assert_eq!(principal(Login::ALL, Some("alice")), Ok(Principal::User("alice".into())));
+    assert_eq!(principal(Login::ALL, None), Ok(Principal::Anonymous));
+    assert_eq!(principal(&[Login::Anonymous], Some("alice")), Ok(Principal::Anonymous));
+    assert_eq!(principal(&[Login::Plain], Some("alice")), Err(LoginError::Required));
+    assert_eq!(principal(&[Login::Certificate], None), Err(LoginError::Required));
+    for reserved in ["admin", "ANONYMOUS", "*", ""] {
+        assert_eq!(principal(Login::ALL, Some(reserved)), Err(LoginError::CertificateName));
+    }
+}
+
+#[tokio::test]
+async fn only_the_audit_log_tells_why_a_password_fails() {
+    let broker = Broker::new();
+    for (client, accepted) in [
+        (ClientLogin::scram(HASH, "alice", "canary"), 1),
+        (ClientLogin::scram(HASH, "canary", "secret"), 1),
+        (ClientLogin::scram(ScramHash::Sha512, "alice", "secret"), 1),
+        (ClientLogin::plain("admin", "canary"), 0),
+    ] {
+        let (count, result) = broker.log_in(client).await;
+        assert_eq!((count, result.unwrap_err()), (accepted, LoginError::Password));
+    }
+    let lines = broker.audit.lines();
+    let causes: Vec<_> = lines.iter().map(|line| line["detail"].as_str().unwrap()).collect();
+    let one_hash = "the user has a password only for SCRAM-SHA-256";
+    assert_eq!(causes, ["wrong password", "unknown user", one_hash, "unknown user"]);
+    assert!(!format!("{lines:?}").contains("canary"));
+}
+
+#[tokio::test]
+async fn password_that_changes_during_a_login_is_refused() {
+    let broker = Broker::new();
+    let (mut client, first) = ClientLogin::scram(HASH, "alice", "secret");
+    let mut attempt = broker.begin(client.mechanism());
+    let challenge = attempt.step(&first).await.unwrap().token;
+    broker.set_password("alice", "new");
+    let proof = client.step(&challenge).unwrap().unwrap();
+    assert_eq!(attempt.step(&proof).await.unwrap_err(), LoginError::Password);
+    assert_eq!(attempt.step(&proof).await.unwrap_err(), LoginError::OutOfTurn);
+}
+
+#[tokio::test]
+async fn changed_password_ends_session_and_is_not_remembered() {
+    let broker = Broker::new();
+    let plain = |password| broker.log_in(ClientLogin::plain("alice", password));
+    let session = plain("secret").await.1.unwrap();
+    assert!(plain("other").await.1.is_err());
+    let mut revoked = Box::pin(broker.authenticator.revoked(&session, broker.images.subscribe()));
+    broker.set_password("bob", "other");
+    assert!(revoked.as_mut().now_or_never().is_none());
+    broker.set_password("alice", "new");
+    assert!(revoked.now_or_never().is_some());
+    assert!(plain("secret").await.1.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_failures_slow_down_and_only_their_address() {
+    let metrics = Metrics::new(&BrokerConfig::default());
+    let backoff = Backoff::new(Handle::current(), Arc::clone(&metrics.security));
+    let (address, start) = (|text: &str| text.parse::<IpAddr>().unwrap(), Instant::now());
+    for _ in 0..100 {
+        backoff.turn(address("2001:db8::1")).await.succeeded();
+    }
+    assert_eq!(start.elapsed(), Duration::ZERO);
+    for host in 0..60 {
+        drop(backoff.turn(address(&format!("2001:db8::{host}"))).await);
+    }
+    assert_eq!(start.elapsed().as_secs(), 2);
+    assert!(backoff.turn(address("2001:db8::1")).now_or_never().is_none());
+    assert!(backoff.turn(address("2001:db8:0:1::1")).now_or_never().is_some());
+}

@@ -1,0 +1,186 @@
+//! Keeps the keys of the issuer current, and checks tokens with them.
+
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::Clock;
+use thalweg_base::config::OidcConfig;
+use thalweg_base::metrics::SecurityMetrics;
+use thalweg_tls::{KeyFile, Trust, client_config};
+use tokio::sync::{Notify, watch};
+use tokio::time::sleep;
+
+use super::download::Download;
+use super::key_set::KeySet;
+use super::token::{Bearer, TokenError, TokenRules};
+use crate::options::AuthOptions;
+use crate::reload::Reloader;
+
+/// The time after which a key that the issuer has withdrawn is no longer accepted.
+const REFRESH_PERIOD: Duration = Duration::from_hours(1);
+
+/// The minimum time between two downloads: anybody can send a token with an unknown key.
+const REFRESH_PAUSE: Duration = Duration::from_secs(10);
+
+const NO_USABLE_KEY: &str =
+    "no key for RS256 or PS256 (RSA with at least 2048 bits) or for ES256 (P-256)";
+
+/// The issuer whose tokens the broker accepts.
+pub(crate) struct Issuer {
+    rules: TokenRules,
+    keys: Keys,
+    clock: Arc<dyn Clock>,
+}
+
+enum Keys {
+    File(watch::Receiver<Arc<KeySet>>),
+    Downloaded(DownloadedKeys),
+}
+
+impl Issuer {
+    /// `None` if no issuer is configured. Does not wait for the issuer: its outage must not keep a broker from starting.
+    pub(crate) fn start(
+        options: &AuthOptions,
+        reloader: &Reloader,
+    ) -> Result<Option<Self>, String> {
+        let config = &options.config.oidc;
+        let Some(issuer) = config.issuer.as_deref() else { return Ok(None) };
+        let keys = if let Some(file) = config.jwks_file.clone() {
+            let files = vec![file.clone()];
+            Keys::File(reloader.watch("the keys of oidc.issuer", files, move || read_keys(&file))?)
+        } else {
+            let download = download(issuer, config)?;
+            let (keys, refresher) = DownloadedKeys::new(Arc::clone(&options.metrics));
+            options.spawn("oidc", async move { refresher.run(|| download.keys()).await });
+            Keys::Downloaded(keys)
+        };
+        let (rules, clock) = (TokenRules::new(issuer, config), Arc::clone(&options.clock));
+        Ok(Some(Self { rules, keys, clock }))
+    }
+
+    /// May wait for a download.
+    pub(crate) async fn check(&self, token: &str) -> Result<Bearer, TokenError> {
+        let check = |keys: &KeySet| self.rules.check(token, keys, self.clock.wall());
+        match &self.keys {
+            Keys::File(keys) => {
+                let keys = Arc::clone(&keys.borrow());
+                check(&keys)
+            }
+            Keys::Downloaded(keys) => keys.check(check).await,
+        }
+    }
+}
+
+fn read_keys(file: &Path) -> Result<KeySet, String> {
+    let failed = |error: &dyn std::fmt::Display| format!("oidc.jwks_file: {error}");
+    let text = KeyFile::read(file).map_err(|error| failed(&error))?.text();
+    let keys = KeySet::parse(text.as_bytes());
+    let keys = keys.and_then(|keys| (!keys.is_empty()).then_some(keys).ok_or(NO_USABLE_KEY.into()));
+    keys.map_err(|error| failed(&format!("{}: {error}", file.display())))
+}
+
+fn download(issuer: &str, config: &OidcConfig) -> Result<Download, String> {
+    let trust =
+        config.ca_file.as_deref().map_or_else(Trust::system, |file| Trust::read(file, None));
+    let trust = trust.map_err(|error| format!("oidc.ca_file: {error}"))?;
+    let keys_url = config.jwks_url.as_deref().map(str::to_owned);
+    Ok(Download { issuer: issuer.to_owned(), keys_url, tls: client_config(&trust, None) })
+}
+
+/// The result of the downloads so far.
+#[derive(Clone, Default)]
+struct Known {
+    /// Those of the last download that succeeded.
+    keys: Arc<KeySet>,
+    /// Whether the last download ended less than [`REFRESH_PAUSE`] ago.
+    is_recent: bool,
+    /// Why the last download failed.
+    failure: Option<Arc<str>>,
+}
+
+/// The side of the logins.
+pub(super) struct DownloadedKeys {
+    known: watch::Receiver<Known>,
+    wanted: Arc<Notify>,
+}
+
+/// The side of the task that downloads.
+pub(super) struct Refresher {
+    known: watch::Sender<Known>,
+    wanted: Arc<Notify>,
+    metrics: Arc<SecurityMetrics>,
+}
+
+impl DownloadedKeys {
+    pub(super) fn new(metrics: Arc<SecurityMetrics>) -> (Self, Refresher) {
+        let (sender, known) = watch::channel(Known::default());
+        let wanted = Arc::new(Notify::new());
+        (Self { known, wanted: Arc::clone(&wanted) }, Refresher { known: sender, wanted, metrics })
+    }
+
+    /// Runs `check` again with fresh keys if the token's key may be new.
+    pub(super) async fn check<T>(
+        &self,
+        check: impl Fn(&KeySet) -> Result<T, TokenError>,
+    ) -> Result<T, TokenError> {
+        let mut known = self.known.borrow().clone();
+        let mut checked = check(&known.keys);
+        // A new key that has no id, or the id of its predecessor, shows as a wrong signature.
+        if matches!(checked, Err(TokenError::UnknownKey | TokenError::Signature))
+            && !known.is_recent
+        {
+            self.wanted.notify_waiters();
+            let mut downloads = self.known.clone();
+            let recent = downloads.wait_for(|known| known.is_recent).await;
+            known = recent.map_err(|_stopped| TokenError::KeysUnavailable)?.clone();
+            checked = check(&known.keys);
+        }
+        match checked {
+            Err(TokenError::UnknownKey) if known.failure.is_some() => {
+                Err(TokenError::KeysUnavailable)
+            }
+            checked => checked,
+        }
+    }
+}
+
+impl Refresher {
+    /// Never ends.
+    pub(super) async fn run<F>(self, download: impl Fn() -> F)
+    where
+        F: Future<Output = Result<KeySet, String>>,
+    {
+        loop {
+            let has_failed = self.publish(download().await);
+            sleep(REFRESH_PAUSE).await;
+            // Created first: a login asks for a download only after it has seen the next line.
+            let wanted = self.wanted.notified();
+            self.known.send_modify(|known| known.is_recent = false);
+            if !has_failed {
+                let _ = tokio::time::timeout(REFRESH_PERIOD, wanted).await;
+            }
+        }
+    }
+
+    /// Returns whether the download has failed.
+    fn publish(&self, downloaded: Result<KeySet, String>) -> bool {
+        let last = self.known.borrow().clone();
+        let (keys, failure) = match downloaded {
+            Ok(keys) if keys.is_empty() => (Arc::new(keys), Some(NO_USABLE_KEY.into())),
+            Ok(keys) => (Arc::new(keys), None),
+            Err(failure) => (last.keys, Some(Arc::<str>::from(failure))),
+        };
+        match &failure {
+            _ if failure == last.failure => {}
+            Some(error) => {
+                tracing::warn!(%error, "cannot get the keys of oidc.issuer; trying again")
+            }
+            None => tracing::info!("got the keys of oidc.issuer"),
+        }
+        let has_failed = failure.is_some();
+        self.metrics.oidc_refreshed(!has_failed);
+        self.known.send_replace(Known { keys, is_recent: true, failure });
+        has_failed
+    }
+}

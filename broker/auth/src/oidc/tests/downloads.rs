@@ -1,0 +1,151 @@
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use thalweg_base::config::BrokerConfig;
+use thalweg_base::metrics::Metrics;
+use thalweg_harness::TokenSigner;
+use thalweg_tls::issuing::{Authority, always};
+use thalweg_tls::{ClientCertificates, Stream, client_config, server_config};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
+use tokio::time::sleep;
+
+use super::{NOW, claims, key_set, rules};
+use crate::oidc::download::Download;
+use crate::oidc::issuer::DownloadedKeys;
+use crate::oidc::token::TokenError;
+
+/// An issuer without a network, and a broker's copy of its keys.
+struct Following {
+    /// `None` during an outage.
+    published: Arc<Mutex<Option<Vec<Value>>>>,
+    downloads: Arc<AtomicU32>,
+    keys: DownloadedKeys,
+}
+
+impl Following {
+    fn start() -> Self {
+        let metrics = Metrics::new(&BrokerConfig::default());
+        let (keys, refresher) = DownloadedKeys::new(Arc::clone(&metrics.security));
+        let following = Self { published: Arc::default(), downloads: Arc::default(), keys };
+        let (published, count) =
+            (Arc::clone(&following.published), Arc::clone(&following.downloads));
+        tokio::spawn(refresher.run(move || {
+            count.fetch_add(1, Ordering::Relaxed);
+            let keys = published.lock().unwrap().as_deref().map(key_set);
+            std::future::ready(keys.ok_or_else(|| "outage".to_owned()))
+        }));
+        following
+    }
+
+    fn publish(&self, signer: Option<&TokenSigner>) {
+        *self.published.lock().unwrap() = signer.map(|signer| vec![signer.public_key()]);
+    }
+
+    async fn check(&self, signer: &TokenSigner) -> Result<(), TokenError> {
+        let token = signer.sign(&claims());
+        self.keys.check(|keys| rules().check(&token, keys, NOW).map(drop)).await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unknown_keys_cause_few_downloads() {
+    let (broker, old, new) = (Following::start(), TokenSigner::new("old"), TokenSigner::new("new"));
+    broker.publish(Some(&old));
+    assert_eq!(broker.check(&old).await, Ok(()));
+    for _ in 0..25 {
+        assert_eq!(broker.check(&new).await, Err(TokenError::UnknownKey));
+        sleep(Duration::from_secs(1)).await;
+    }
+    assert_eq!(broker.downloads.load(Ordering::Relaxed), 3);
+    broker.publish(Some(&new));
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!(broker.check(&new).await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn outage_keeps_the_last_keys() {
+    let (broker, old, new) = (Following::start(), TokenSigner::new("old"), TokenSigner::new("new"));
+    assert_eq!(broker.check(&old).await, Err(TokenError::KeysUnavailable));
+    broker.publish(Some(&old));
+    sleep(Duration::from_secs(11)).await;
+    broker.publish(None);
+    sleep(Duration::from_hours(2)).await;
+    assert_eq!(broker.check(&old).await, Ok(()));
+    assert_eq!(broker.check(&new).await, Err(TokenError::KeysUnavailable));
+}
+
+#[tokio::test(start_paused = true)]
+async fn withdrawn_key_ends_after_an_hour() {
+    let (broker, old, new) = (Following::start(), TokenSigner::new("old"), TokenSigner::new("new"));
+    broker.publish(Some(&old));
+    assert_eq!(broker.check(&old).await, Ok(()));
+    broker.publish(Some(&new));
+    sleep(Duration::from_mins(61)).await;
+    assert_eq!(broker.check(&old).await, Err(TokenError::UnknownKey));
+}
+
+/// Serves HTTPS with a certificate for `host`. `respond` gets the server's URL and the path, and returns status and body.
+async fn serve(host: &str, respond: fn(&str, &str) -> (u16, String)) -> Download {
+    let authority = Authority::new("issuer", always()).unwrap();
+    let identity = authority.issue_broker(&[host], always()).unwrap().identity().unwrap();
+    let config = server_config(&identity, ClientCertificates::Ignored).unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("https://{}", listener.local_addr().unwrap());
+    let issuer = url.clone();
+    tokio::spawn(async move {
+        while let Ok((socket, _)) = listener.accept().await {
+            let Ok(stream) = Stream::accept(socket, Arc::clone(&config)).await else { continue };
+            let (mut stream, mut head) = (BufReader::new(stream), String::new());
+            while stream.read_line(&mut head).await.unwrap() > "\r\n".len() {}
+            let (status, body) = respond(&url, head.split(' ').nth(1).unwrap());
+            let length = body.len();
+            let response = format!(
+                "HTTP/1.1 {status} X\r\nlocation: /keys\r\ncontent-length: {length}\r\n\r\n{body}"
+            );
+            // The client may close the connection early.
+            let _ = stream.write_all(response.as_bytes()).await;
+            let _ = stream.flush().await;
+        }
+    });
+    Download { issuer, keys_url: None, tls: client_config(&authority.trust(), None) }
+}
+
+fn discovery(issuer: &str, keys_url: &str) -> (u16, String) {
+    (200, json!({"issuer": issuer, "jwks_uri": keys_url}).to_string())
+}
+
+fn proper(url: &str, path: &str) -> (u16, String) {
+    match path {
+        "/.well-known/openid-configuration" => discovery(url, &format!("{url}/keys?v=1")),
+        "/keys?v=1" => (200, TokenSigner::new("a").key_set()),
+        _ => (404, String::new()),
+    }
+}
+
+#[tokio::test]
+async fn keys_are_found_by_discovery_or_url() {
+    let mut download = serve("127.0.0.1", proper).await;
+    assert!(!download.keys().await.unwrap().is_empty());
+    download.keys_url = Some(format!("{}/keys?v=1", download.issuer));
+    download.issuer = "no URL".to_owned();
+    assert!(!download.keys().await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn bad_answers_of_an_issuer_name_their_cause() {
+    let local = "127.0.0.1";
+    for (download, cause) in [
+        (serve("other.test", proper).await, "oidc.ca_file"),
+        (serve(local, |_, _| (302, String::new())).await, "status 302"),
+        (serve(local, |url, _| discovery("other", url)).await, "names the issuer \"other\""),
+        (serve(local, |url, _| discovery(url, &url.replace("https", "http"))).await, "with https"),
+        (serve(local, |url, _| discovery(url, url)).await, "JSON Web Key Set"),
+        (serve(local, |_, _| (200, " ".repeat(1024 * 1024 + 1))).await, "length limit"),
+    ] {
+        let error = download.keys().await.unwrap_err();
+        assert!(error.contains(cause), "{error}");
+    }
+}
