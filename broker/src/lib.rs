@@ -21,5 +21,6 @@ pub use thalweg_partition as partition;
 
 pub use server::{
     Broker, CopiedMetadata, NewCluster, RecoverError, SecretError, StartError, StoppedBroker,
+    TlsError,
 };
 pub use transport::PeerError;

@@ -5,6 +5,7 @@
 //! exhaust the broker.
 
 mod can_stop;
+mod encryption;
 mod guarded;
 mod rendering;
 
@@ -23,10 +24,13 @@ use tokio::net::TcpListener;
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
-use self::guarded::{Guarded, RequestSlot, protect_slot};
+use self::encryption::require_tls;
+use self::guarded::{Guarded, HttpPeer, protect_slot};
 use self::rendering::Rendering;
 use super::listener_context::ClientService;
+use super::tls::TlsAcceptor;
 pub(super) use crate::base::Readiness;
+use crate::config::TlsMode;
 use crate::metrics::{self, Metrics};
 
 /// A connection on which no byte moves for this time is closed.
@@ -53,35 +57,39 @@ impl Sources {
 /// Serves requests until `stop`, then finishes those that have begun. Must be spawned on the runtime for control.
 pub(super) async fn serve(
     listener: TcpListener,
+    tls: TlsAcceptor,
     readiness: Readiness,
     metrics: Arc<Metrics>,
     started: Arc<SetOnce<ClientService>>,
     stop: CancellationToken,
 ) {
-    serve_within(listener, Sources::new(readiness, metrics, started), stop, IDLE_MAX).await;
+    serve_within(listener, tls, Sources::new(readiness, metrics, started), stop, IDLE_MAX).await;
 }
 
 async fn serve_within(
     listener: TcpListener,
+    tls: TlsAcceptor,
     sources: Sources,
     stop: CancellationToken,
     idle_max: Duration,
 ) {
-    let guarded = Guarded::new(listener, idle_max);
-    let router = router(Arc::new(sources)).into_make_service_with_connect_info::<RequestSlot>();
+    let router = router(Arc::new(sources), tls.mode());
+    let router = router.into_make_service_with_connect_info::<HttpPeer>();
+    let guarded = Guarded::new(listener, tls, idle_max);
     let server = axum::serve(guarded, router).with_graceful_shutdown(stop.cancelled_owned());
     if let Err(error) = server.await {
         tracing::error!(%error, "the HTTP server ended");
     }
 }
 
-fn router(sources: Arc<Sources>) -> Router {
+fn router(sources: Arc<Sources>, tls: TlsMode) -> Router {
     Router::new()
         .route("/healthz", get(alive))
         .route("/readyz", get(answer_ready))
         .route("/can-stop", get(answer_can_stop))
         .route("/metrics", get(render))
         .fallback(unknown)
+        .layer(middleware::from_fn_with_state(tls, require_tls))
         .layer(middleware::from_fn(protect_slot))
         .with_state(sources)
 }

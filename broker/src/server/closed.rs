@@ -28,6 +28,9 @@ pub(super) enum Closed {
     /// The rest of a frame did not arrive in time.
     #[error("the rest of a frame did not arrive within {0:?}")]
     SlowFrame(Duration),
+    /// The handshake of TLS failed, one side has no TLS, or the client's certificate is no longer valid.
+    #[error("{0}")]
+    Tls(String),
     /// The other side could not prove that it is a broker of this cluster.
     #[error("not accepted as a broker of this cluster: {0}")]
     NotAccepted(String),
@@ -65,6 +68,7 @@ impl Closed {
             Self::HandshakeLate(_) => "handshake_late",
             Self::SlowReader { .. } => "slow_reader",
             Self::SlowFrame(_) => "slow_frame",
+            Self::Tls(_) => "tls",
             Self::NotAccepted(_) => "not_accepted",
             Self::MadeRoom => "handshakes_max",
             Self::NoMemory(_) => "answer_memory",

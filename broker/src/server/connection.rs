@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use thalweg_protocol::frame::FrameReader;
+use thalweg_tls::Stream;
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -44,9 +44,7 @@ const MEMORY_CHECK_PERIOD: Duration = Duration::from_millis(100);
 
 /// A connection after its handshake.
 pub(super) struct Connection {
-    reader: OwnedReadHalf,
-    /// Shared with the gate, which closes the socket from another thread.
-    writer: Arc<OwnedWriteHalf>,
+    stream: Stream,
     codec: ConnectionCodec,
     frames: FrameReader,
     /// Memory for the frame that is being received.
@@ -78,23 +76,21 @@ pub(super) struct Connection {
 
 impl Connection {
     pub(super) fn new(
-        stream: TcpStream,
+        stream: Stream,
         opened: Opened,
         service: Service,
         limits: Arc<Limits>,
         listener: &ListenerContext,
     ) -> Self {
-        let Opened { codec, mut frames, response, peer, admitted, usage } = opened;
+        let Opened { codec, mut frames, response, peer, admitted, usage, .. } = opened;
         frames.set_bytes_max(limits.frame_bytes_max);
         // A listener on `[::]` sees IPv4 clients at mapped addresses.
         let host = peer.address.ip().to_canonical().to_string();
         let client = ClientInfo { name: peer.name.clone(), host };
         let identity = Identity::new(Principal::Anonymous, peer.address.ip(), &peer.name);
         let inactivity = Inactivity::new(Arc::clone(&limits), codec.reads_when_asked());
-        let (reader, writer) = stream.into_split();
         Self {
-            reader,
-            writer: Arc::new(writer),
+            stream,
             frames,
             memory: limits.memory.frame(),
             arrived: listener.clock.now(),
@@ -119,16 +115,16 @@ impl Connection {
         }
     }
 
+    /// The socket for the gate, which closes it from another thread.
     pub(super) fn socket(&self) -> Arc<OwnedWriteHalf> {
-        Arc::clone(&self.writer)
+        self.stream.shared_socket()
     }
 
     /// Serves the client until the connection has to end, and returns the reason.
     pub(super) async fn serve(mut self, stop: &CancellationToken) -> Closed {
-        match self.run(stop).await {
-            Ok(never) => match never {},
-            Err(closed) => closed,
-        }
+        let Err(closed) = self.run(stop).await;
+        self.stream.close();
+        closed
     }
 
     async fn run(&mut self, stop: &CancellationToken) -> Result<Infallible, Closed> {
@@ -137,7 +133,8 @@ impl Connection {
         let mut alarm = std::pin::pin!(sleep_until(self.deadline()));
         loop {
             self.begin_received().await?;
-            if stop.is_cancelled() && !self.is_busy() && self.unsent.is_empty() {
+            let writes = !self.unsent.is_empty() || self.stream.split().1.needs_flush();
+            if stop.is_cancelled() && !self.is_busy() && !writes {
                 return Err(Closed::Stopping);
             }
             let reads = self.may_begin() && !stop.is_cancelled();
@@ -148,6 +145,7 @@ impl Connection {
             if alarm.is_elapsed() || deadline < alarm.deadline() {
                 alarm.as_mut().reset(deadline);
             }
+            let (reader, mut writer) = self.stream.split();
             tokio::select! {
                 // Earlier branches free what later ones take: slots and memory for requests.
                 biased;
@@ -160,9 +158,7 @@ impl Connection {
                     self.respond(finished.sequence, finished.request)?;
                 }
                 // Before reading, so that a client that only sends cannot delay its own responses.
-                written = self.unsent.write_some(self.reader.as_ref(), &*self.clock),
-                    if !self.unsent.is_empty() =>
-                {
+                written = self.unsent.write_some(&mut writer, &*self.clock), if writes => {
                     self.metrics.sent_bytes.increment(written? as u64);
                     self.inactivity.reset();
                 }
@@ -173,7 +169,7 @@ impl Connection {
                 // A large frame is received only with memory from the budget of all connections.
                 () = self.memory.take(self.frames.announced_bytes()), if reads && !has_memory => {}
                 // Past the limits for requests in flight the client's bytes stay in the socket: that slows it down.
-                ready = self.reader.readable(), if reads && has_memory => {
+                ready = reader.readable(), if reads && has_memory => {
                     ready?;
                     self.receive()?;
                 }
@@ -189,7 +185,7 @@ impl Connection {
     fn receive(&mut self) -> Result<(), Closed> {
         // `try_read_buf` would ask the socket once more after a read that did not fill the buffer. This one knows that such a
         // read has emptied the socket.
-        let Some(count) = self.reader.read_buf(self.frames.buffer()).now_or_never() else {
+        let Some(count) = self.stream.read_buf(self.frames.buffer()).now_or_never() else {
             return Ok(());
         };
         let count = count?;

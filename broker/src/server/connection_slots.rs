@@ -1,7 +1,11 @@
-//! A bounded number of connection slots, in which a new connection replaces the oldest one. Otherwise silent connections
-//! could occupy all slots until their deadlines.
+//! A bounded number of connection slots, in which a new connection replaces an old one. Otherwise silent connections could
+//! occupy all slots until their deadlines.
+//!
+//! The address with the most slots loses its oldest, so that one host cannot push out brokers and other clients.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
 use thalweg_storage::MutexExt;
@@ -18,10 +22,43 @@ pub(crate) struct ConnectionSlots {
 struct State {
     /// The number of the next slot: a higher number is newer.
     next: u64,
-    /// Notifies the connection in each slot that can be evicted.
-    evictable: BTreeMap<u64, Arc<Notify>>,
+    /// The slots of each address that can be evicted, each with the means to notify its connection.
+    evictable: HashMap<IpAddr, BTreeMap<u64, Arc<Notify>>>,
+    /// The number of slots in `evictable`.
+    count: usize,
+    /// Each address of `evictable`, behind its number of slots and its oldest one. The last is evicted next.
+    ranking: BTreeSet<(usize, Reverse<u64>, IpAddr)>,
     /// How many slots are protected from eviction.
     protected: usize,
+}
+
+impl State {
+    /// Changes the slots of one address, and keeps count and ranking up to date.
+    fn change<T>(
+        &mut self,
+        address: IpAddr,
+        change: impl FnOnce(&mut BTreeMap<u64, Arc<Notify>>) -> T,
+    ) -> T {
+        let rank = |slots: &BTreeMap<u64, Arc<Notify>>| {
+            slots.keys().next().map(|oldest| (slots.len(), Reverse(*oldest), address))
+        };
+        let mut slots = self.evictable.remove(&address).unwrap_or_default();
+        if let Some(rank) = rank(&slots) {
+            self.ranking.remove(&rank);
+        }
+        self.count -= slots.len();
+        let result = change(&mut slots);
+        self.count += slots.len();
+        if let Some(rank) = rank(&slots) {
+            self.ranking.insert(rank);
+            self.evictable.insert(address, slots);
+        }
+        result
+    }
+
+    fn remove(&mut self, address: IpAddr, number: u64) -> Option<Arc<Notify>> {
+        self.change(address, |slots| slots.remove(&number))
+    }
 }
 
 impl ConnectionSlots {
@@ -29,23 +66,26 @@ impl ConnectionSlots {
         Arc::new(Self { max, state: Mutex::default() })
     }
 
-    /// Occupies a slot until it is dropped. Evicts the oldest connection when all slots are occupied.
-    pub(crate) fn occupy(self: &Arc<Self>) -> Slot {
-        let evicted = Arc::new(Notify::new());
-        let number = Mutex::new(self.insert(&evicted));
-        Slot { number, slots: Arc::clone(self), evicted }
+    /// Occupies a slot for a connection from `address` until it is dropped. Evicts another connection when all slots are
+    /// occupied.
+    pub(crate) fn occupy(self: &Arc<Self>, address: IpAddr) -> Slot {
+        // IPv6 listeners show IPv4 callers as mapped addresses.
+        let (address, evicted) = (address.to_canonical(), Arc::new(Notify::new()));
+        let number = Mutex::new(self.insert(address, &evicted));
+        Slot { address, number, slots: Arc::clone(self), evicted }
     }
 
     /// Adds a connection as the newest and returns its number.
-    fn insert(&self, evicted: &Arc<Notify>) -> u64 {
+    fn insert(&self, address: IpAddr, evicted: &Arc<Notify>) -> u64 {
         let mut state = self.state.locked();
         let number = state.next;
         state.next += 1;
-        state.evictable.insert(number, Arc::clone(evicted));
-        if state.evictable.len() > self.max
-            && let Some((_, oldest)) = state.evictable.pop_first()
+        state.change(address, |slots| slots.insert(number, Arc::clone(evicted)));
+        if state.count > self.max
+            && let Some(&(_, Reverse(oldest), greediest)) = state.ranking.last()
+            && let Some(connection) = state.remove(greediest, oldest)
         {
-            oldest.notify_one();
+            connection.notify_one();
         }
         number
     }
@@ -54,6 +94,7 @@ impl ConnectionSlots {
 /// The slot of one connection.
 #[derive(Debug)]
 pub(crate) struct Slot {
+    address: IpAddr,
     number: Mutex<u64>,
     slots: Arc<ConnectionSlots>,
     evicted: Arc<Notify>,
@@ -71,7 +112,7 @@ impl Slot {
         let number = *self.number.locked();
         let mut state = self.slots.state.locked();
         let is_protected =
-            state.protected < self.slots.max && state.evictable.remove(&number).is_some();
+            state.protected < self.slots.max && state.remove(self.address, number).is_some();
         state.protected += usize::from(is_protected);
         SlotGuard { slot: is_protected.then_some(self) }
     }
@@ -80,7 +121,7 @@ impl Slot {
 impl Drop for Slot {
     fn drop(&mut self) {
         let number = *self.number.locked();
-        self.slots.state.locked().evictable.remove(&number);
+        self.slots.state.locked().remove(self.address, number);
     }
 }
 
@@ -94,7 +135,7 @@ pub(crate) struct SlotGuard<'a> {
 impl Drop for SlotGuard<'_> {
     fn drop(&mut self) {
         if let Some(slot) = self.slot {
-            let number = slot.slots.insert(&slot.evicted);
+            let number = slot.slots.insert(slot.address, &slot.evicted);
             slot.slots.state.locked().protected -= 1;
             *slot.number.locked() = number;
         }
@@ -107,31 +148,46 @@ mod tests {
 
     use super::*;
 
+    fn host(number: u8) -> IpAddr {
+        IpAddr::from([10, 0, 0, number])
+    }
+
+    #[tokio::test]
+    async fn address_with_most_slots_loses_its_oldest() {
+        let slots = ConnectionSlots::new(3);
+        let mut held = [1, 2, 2, 2, 3, 4].map(|number| slots.occupy(host(number))).into_iter();
+        let evicted = [(); 6].map(|()| held.next().unwrap().evicted().now_or_never().is_some());
+        assert_eq!(evicted, [true, true, true, false, false, false]);
+        let broker = slots.occupy(host(1));
+        let _flood: Vec<_> = (0..100).map(|_| slots.occupy(host(2))).collect();
+        assert!(broker.evicted().now_or_never().is_none());
+    }
+
     /// A thousand silent connections must not keep others out until their handshakes time out.
     #[tokio::test]
     async fn newest_connection_evicts_oldest() {
         let slots = ConnectionSlots::new(2);
-        let (first, second) = (slots.occupy(), slots.occupy());
+        let (first, second) = (slots.occupy(host(1)), slots.occupy(host(1)));
         assert!(first.evicted().now_or_never().is_none());
-        let third = slots.occupy();
+        let third = slots.occupy(host(1));
         assert!(first.evicted().now_or_never().is_some());
         drop((first, second));
-        let _fourth = slots.occupy();
+        let _fourth = slots.occupy(host(1));
         assert!(third.evicted().now_or_never().is_none(), "the second slot is free again");
     }
 
     #[tokio::test]
     async fn protected_slot_is_newest_afterwards() {
         let slots = ConnectionSlots::new(2);
-        let (first, second) = (slots.occupy(), slots.occupy());
+        let (first, second) = (slots.occupy(host(1)), slots.occupy(host(1)));
         let guard = first.protect();
-        let third = slots.occupy();
+        let third = slots.occupy(host(1));
         assert!(second.evicted().now_or_never().is_none(), "a protected slot takes no room");
         drop(guard);
         assert!(first.evicted().now_or_never().is_none());
         assert!(second.evicted().now_or_never().is_some());
         drop((first.protect(), second));
-        let _fourth = slots.occupy();
+        let _fourth = slots.occupy(host(1));
         assert!(third.evicted().now_or_never().is_some());
         assert!(first.evicted().now_or_never().is_none());
     }

@@ -14,6 +14,7 @@ use thalweg_protocol::frame::{
     FrameReader, HANDSHAKE_BYTES_MAX, WireProtocol, decode_request_header,
 };
 use thalweg_protocol::native::{Api, HandshakeRequest, HandshakeResponse, PREFACE, Purpose};
+use thalweg_tls::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -22,13 +23,14 @@ use super::broker_identity::BrokerIdentity;
 use super::closed::Closed;
 use super::limits::Limits;
 use super::listener_context::{ClientService, ListenerContext};
+use super::tls::Channel;
 use crate::api::Failure;
 use crate::cluster::METADATA_VERSION;
-use crate::config::Protocol;
+use crate::config::{Protocol, TlsMode};
 use crate::frontend::kafka::first_client_id;
 use crate::frontend::native::{Decoded, decode, encode_failure, encode_handshake};
 use crate::frontend::{ConnectionCodec, Frontend, IncomingRequest, RequestKind};
-use crate::metrics::{ClientMetrics, KafkaRequests, OpenConnection};
+use crate::metrics::{ClientMetrics, KafkaRequests, OpenConnection, TlsFailure};
 
 /// The start of the feature with which a broker tells other brokers the highest metadata version that it supports.
 pub(super) const METADATA_VERSION_FEATURE: &str = "metadata-version-";
@@ -57,6 +59,7 @@ pub(super) struct Greeting {
     handshake: Option<u32>,
     pub(super) purpose: Purpose,
     pub(super) peer: Peer,
+    pub(super) channel: Channel,
 }
 
 /// A connection whose handshake is done.
@@ -67,6 +70,7 @@ pub(super) struct Opened {
     /// The response to the handshake, which is not sent yet. Empty without a handshake.
     pub(super) response: Chunks,
     pub(super) peer: Peer,
+    pub(super) channel: Channel,
     pub(super) admitted: Admitted,
     /// `None` for another broker.
     pub(super) usage: Option<ClientUsage>,
@@ -100,26 +104,74 @@ impl ClientUsage {
     }
 }
 
-/// Waits for the handshake, or for the header of a Kafka client's first request.
+/// Performs the handshake of TLS if the client begins one. Then waits for the handshake request, or for the header of a Kafka
+/// client's first request.
 pub(super) async fn greet(
-    stream: &mut TcpStream,
+    socket: TcpStream,
     address: SocketAddr,
     within: Duration,
     listener: &ListenerContext,
-) -> Result<Greeting, Closed> {
-    let mut frames = FrameReader::new(HANDSHAKE_BYTES_MAX);
-    let first = async {
-        match detect(stream, &mut frames, listener).await? {
-            Frontend::Native => handshake(stream, &mut frames, listener).await,
-            Frontend::Kafka => first_kafka_request(stream, &mut frames, listener).await,
+) -> Result<(Stream, Greeting), Closed> {
+    let greeted = async {
+        let (mut stream, channel) = listener.tls.accept(socket).await?;
+        let mut frames = FrameReader::new(HANDSHAKE_BYTES_MAX);
+        let first = match detect(&mut stream, &mut frames, listener).await? {
+            Frontend::Native => handshake(&mut stream, &mut frames, listener).await?,
+            Frontend::Kafka => first_kafka_request(&mut stream, &mut frames, listener).await?,
+        };
+        if !channel.is_encrypted {
+            check_plain(&mut stream, &first, listener).await?;
         }
+        let First { handshake, purpose, client_name, client_version: version } = first;
+        let name: String = client_name.chars().take(NAME_CHARS_MAX).collect();
+        let (tls, certificate) = (channel.is_encrypted, channel.certificate_user.as_deref());
+        tracing::debug!(client = name, %address, version, ?purpose, tls, certificate, "connected");
+        Ok((stream, Greeting { frames, handshake, purpose, peer: Peer { address, name }, channel }))
     };
-    let first = tokio::time::timeout(within, first).await;
-    let First { handshake, purpose, client_name, client_version } =
-        first.map_err(|_elapsed| Closed::HandshakeLate(within))??;
-    let name: String = client_name.chars().take(NAME_CHARS_MAX).collect();
-    tracing::debug!(client = name, %address, version = client_version, ?purpose, "connected");
-    Ok(Greeting { frames, handshake, purpose, peer: Peer { address, name } })
+    tokio::time::timeout(within, greeted).await.map_err(|_elapsed| Closed::HandshakeLate(within))?
+}
+
+/// Refuses a connection without TLS if its kind needs TLS.
+async fn check_plain(
+    stream: &mut Stream,
+    first: &First,
+    listener: &ListenerContext,
+) -> Result<(), Closed> {
+    let (mode, advice) = if first.purpose.is_between_brokers() {
+        let advice = "set tls.cert_file on the calling broker, or tls.mode = \"optional\" on the other brokers until then";
+        (listener.brokers.security().tls_mode(), advice)
+    } else if first.handshake.is_some() {
+        (
+            listener.tls.mode(),
+            "turn TLS on in the client (on the command line, with --tls or --ca-file)",
+        )
+    } else {
+        (listener.tls.mode(), "set security.protocol=SSL or SASL_SSL in the client")
+    };
+    if matches!(mode, TlsMode::Off | TlsMode::Optional) {
+        return Ok(());
+    }
+    let reason = format!("the connection has no TLS, which the broker requires: {advice}");
+    // Kafka's protocol has no error for this. Its Java client would take an alert for a length, and run out of memory.
+    if let Some(correlation) = first.handshake {
+        let failure = Failure::new(ErrorCode::TlsRequired, reason.clone());
+        send_failure(stream, correlation, failure, listener).await?;
+    }
+    Err(listener.tls.refuse(TlsFailure::PlainClient, reason))
+}
+
+/// Tells a native client why its connection is about to be closed.
+async fn send_failure(
+    stream: &mut Stream,
+    correlation: u32,
+    failure: Failure,
+    listener: &ListenerContext,
+) -> Result<(), Closed> {
+    for chunk in encode_failure(correlation, failure) {
+        stream.write_all(&chunk).await?;
+        listener.metrics.sent_bytes.increment(chunk.len() as u64);
+    }
+    Ok(stream.flush().await?)
 }
 
 /// The content of the first request.
@@ -144,7 +196,8 @@ impl Greeting {
             None => ConnectionCodec::kafka(services.metadata.clone(), Arc::clone(&listener.name)),
         };
         let usage = Some(ClientUsage::new(&listener.metrics.clients, codec.frontend()));
-        Opened { codec, frames: self.frames, response, peer: self.peer, admitted, usage }
+        let Self { frames, peer, channel, .. } = self;
+        Opened { codec, frames, response, peer, channel, admitted, usage }
     }
 
     /// The response to the handshake, if there is one. It demands authentication if there are `mechanisms`.
@@ -178,7 +231,7 @@ impl Greeting {
 
 /// Waits for the handshake request of the native protocol.
 async fn handshake(
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     frames: &mut FrameReader,
     listener: &ListenerContext,
 ) -> Result<First, Closed> {
@@ -204,19 +257,15 @@ async fn handshake(
             ),
             Err(failure) => failure,
         };
-        // Tell the client why before closing the connection.
         let message = failure.message.clone();
-        for chunk in encode_failure(correlation, failure) {
-            stream.write_all(&chunk).await?;
-            listener.metrics.sent_bytes.increment(chunk.len() as u64);
-        }
+        send_failure(stream, correlation, failure, listener).await?;
         return Err(violated(message));
     }
 }
 
 /// Waits for the header of a first request in Kafka's protocol. The request stays in `frames`.
 async fn first_kafka_request(
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     frames: &mut FrameReader,
     listener: &ListenerContext,
 ) -> Result<First, Closed> {
@@ -233,7 +282,7 @@ async fn first_kafka_request(
 
 /// Reads the first bytes, which show the protocol of the client.
 async fn detect(
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     frames: &mut FrameReader,
     listener: &ListenerContext,
 ) -> Result<Frontend, Closed> {
@@ -262,7 +311,6 @@ async fn detect(
         WireProtocol::Kafka => Ok(Frontend::Kafka),
         WireProtocol::Unknown { first } => {
             let reason = match first {
-                [0x16, 3, ..] => "the client speaks TLS, which this listener does not".to_owned(),
                 [b'G', b'E', b'T', b' '] | [b'P', b'O', b'S', b'T'] | [b'H', b'E', b'A', b'D'] => {
                     "the client speaks HTTP; http_address serves metrics and health".to_owned()
                 }
@@ -275,7 +323,7 @@ async fn detect(
 }
 
 async fn read_more(
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     frames: &mut FrameReader,
     listener: &ListenerContext,
 ) -> Result<(), Closed> {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::native::Purpose;
+use thalweg_tls::Stream;
 use tokio::net::{TcpListener, TcpStream};
 
 use super::admission::{Admitted, Refused};
@@ -56,7 +57,7 @@ fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<ListenerContext>)
     // beyond the limits may send one.
     let admitted = listener.limits.admission.admit(address.ip());
     let slots = if admitted.is_ok() { &listener.limits.handshakes } else { &listener.surplus };
-    let slot = slots.occupy();
+    let slot = slots.occupy(address.ip());
     // The gate may be shut because no thread of the runtime for data is free.
     let is_shut = listener.clients.get().is_some_and(|service| service.gate.is_shut());
     let runtime = if is_shut { &listener.control } else { &listener.data };
@@ -95,7 +96,7 @@ impl Drop for Counted {
 }
 
 async fn serve(
-    mut stream: TcpStream,
+    socket: TcpStream,
     address: SocketAddr,
     admitted: Result<Admitted, Refused>,
     slot: Slot,
@@ -104,7 +105,7 @@ async fn serve(
     counted: Counted,
 ) {
     let handshake = listener.metrics.handshake();
-    if let Err(error) = prepare(&stream, listener.limits.admission.open_connections()) {
+    if let Err(error) = prepare(&socket, listener.limits.admission.open_connections()) {
         return report(&listener, counted, &address, &Closed::Socket(error));
     }
     let within = match admitted {
@@ -112,21 +113,21 @@ async fn serve(
         Err(_) => SURPLUS_HANDSHAKE_MAX.min(listener.limits.handshake_max),
     };
     let greeted = tokio::select! {
-        greeted = greet(&mut stream, address, within, &listener) => greeted,
+        greeted = greet(socket, address, within, &listener) => greeted,
         () = slot.evicted() => Err(Closed::MadeRoom),
         () = listener.stop.cancelled() => Err(Closed::Stopping),
     };
     drop((slot, handshake));
     // Boxed: a task is as large as its largest state, and connections before their handshake should stay small.
     match (greeted, admitted) {
-        (Ok(greeting), _) if is_shut && !is_for_control(greeting.purpose) => {
+        (Ok((_, greeting)), _) if is_shut && !is_for_control(greeting.purpose) => {
             report(&listener, counted, &greeting.peer, &Closed::TurnedAway);
         }
-        (Ok(greeting), admitted) if greeting.purpose.is_between_brokers() => {
+        (Ok((stream, greeting)), admitted) if greeting.purpose.is_between_brokers() => {
             drop(admitted);
             Box::pin(serve_broker(stream, greeting, listener, counted)).await;
         }
-        (Ok(greeting), Ok(admitted)) => {
+        (Ok((stream, greeting)), Ok(admitted)) => {
             Box::pin(serve_client(stream, greeting, admitted, listener, counted)).await;
         }
         (Err(closed), Ok(_)) => report(&listener, counted, &address, &closed),
@@ -139,7 +140,7 @@ async fn serve(
 
 /// Serves a client once the broker has started.
 async fn serve_client(
-    stream: TcpStream,
+    stream: Stream,
     greeting: Greeting,
     admitted: Admitted,
     listener: Arc<ListenerContext>,
@@ -148,7 +149,7 @@ async fn serve_client(
     let service = tokio::select! {
         biased;
         service = listener.clients.wait() => service,
-        closed = closed_by_client(&stream) => return report(&listener, counted, &greeting.peer, &closed),
+        closed = closed_by_client(stream.socket()) => return report(&listener, counted, &greeting.peer, &closed),
         () = listener.stop.cancelled() => {
             return report(&listener, counted, &greeting.peer, &Closed::Stopping);
         }
@@ -162,14 +163,14 @@ async fn serve_client(
 
 /// Serves another broker once it has authenticated itself.
 async fn serve_broker(
-    mut stream: TcpStream,
+    mut stream: Stream,
     greeting: Greeting,
     listener: Arc<ListenerContext>,
     counted: Counted,
 ) {
     let (purpose, peer) = (greeting.purpose, greeting.peer.clone());
     let limits = Arc::clone(listener.brokers.limits(purpose));
-    let slot = limits.handshakes.occupy();
+    let slot = limits.handshakes.occupy(peer.address.ip());
     let accepted = tokio::select! {
         accepted = accept_broker(&mut stream, greeting, &listener.brokers) => accepted,
         () = slot.evicted() => Err(Closed::MadeRoom),
@@ -189,7 +190,7 @@ const fn is_for_control(purpose: Purpose) -> bool {
 }
 
 async fn run_for_purpose(
-    stream: TcpStream,
+    stream: Stream,
     ready: Ready,
     listener: Arc<ListenerContext>,
     counted: Counted,
@@ -202,8 +203,8 @@ async fn run_for_purpose(
 }
 
 /// Waits until the client closes its connection before the broker has started.
-async fn closed_by_client(stream: &TcpStream) -> Closed {
-    match stream.peek(&mut [0]).await {
+async fn closed_by_client(socket: &TcpStream) -> Closed {
+    match socket.peek(&mut [0]).await {
         Ok(0) => Closed::ByClient,
         // The client has already sent requests. Its end is seen after they are read.
         Ok(_) => std::future::pending().await,
@@ -220,13 +221,8 @@ struct Ready {
 }
 
 /// Serves the connection on the runtime for control.
-fn move_to_control(
-    stream: TcpStream,
-    ready: Ready,
-    listener: Arc<ListenerContext>,
-    counted: Counted,
-) {
-    let stream = match stream.into_std() {
+fn move_to_control(stream: Stream, ready: Ready, listener: Arc<ListenerContext>, counted: Counted) {
+    let stream = match stream.detach() {
         Ok(stream) => stream,
         Err(error) => {
             return report(&listener, counted, &ready.opened.peer, &Closed::Socket(error));
@@ -235,7 +231,7 @@ fn move_to_control(
     let control = listener.control.clone();
     let connections = listener.connections.clone();
     let task = async move {
-        match TcpStream::from_std(stream) {
+        match stream.attach() {
             Ok(stream) => run(stream, ready, listener, counted).await,
             Err(error) => report(&listener, counted, &ready.opened.peer, &Closed::Socket(error)),
         }
@@ -243,14 +239,20 @@ fn move_to_control(
     connections.spawn("connection", &control, task);
 }
 
-async fn run(stream: TcpStream, ready: Ready, listener: Arc<ListenerContext>, counted: Counted) {
+async fn run(stream: Stream, ready: Ready, listener: Arc<ListenerContext>, counted: Counted) {
     let Ready { opened, service, limits, purpose } = ready;
-    let peer = opened.peer.clone();
+    let (peer, channel) = (opened.peer.clone(), opened.channel.clone());
     let connection = Connection::new(stream, opened, service, limits, &listener);
     let is_gated = !is_for_control(purpose) && !purpose.is_between_brokers();
     let gate = listener.clients.get().filter(|_| is_gated).map(|service| &service.gate);
     let pass = gate.map(|gate| gate.pass(connection.socket()));
-    let closed = connection.serve(&listener.stop).await;
+    // The secret makes a broker, and not its certificate.
+    let is_rechecked = channel.has_certificate() && !purpose.is_between_brokers();
+    let closed = tokio::select! {
+        biased;
+        error = channel.until_invalid(), if is_rechecked => listener.tls.explain(&error),
+        closed = connection.serve(&listener.stop) => closed,
+    };
     let closed =
         if pass.is_some_and(|pass| pass.is_revoked()) { Closed::TurnedAway } else { closed };
     report(&listener, counted, &peer, &closed);

@@ -13,6 +13,7 @@ use super::limits::Limits;
 use super::log_rate_limiter::LogRateLimiter;
 use super::peers::BrokerAccess;
 use super::requests::RequestCounts;
+use super::tls::TlsAcceptor;
 use crate::api::Services;
 use crate::auth::Authorizer;
 use crate::base::{Clock, Tasks};
@@ -24,6 +25,7 @@ pub(super) struct ListenerContext {
     /// Metadata responses contain the addresses of the listener with this name.
     pub(super) name: Arc<str>,
     pub(super) protocol: Protocol,
+    pub(super) tls: TlsAcceptor,
     /// Set when the broker has started and serves clients.
     pub(super) clients: Arc<SetOnce<ClientService>>,
     pub(super) brokers: Arc<BrokerAccess>,

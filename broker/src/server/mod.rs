@@ -31,8 +31,9 @@ mod response_order;
 mod send_queue;
 mod start;
 mod stop;
-mod write;
+mod tls;
 
 pub use peers::SecretError;
 pub use recover::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
 pub use start::{Broker, StartError};
+pub use tls::TlsError;

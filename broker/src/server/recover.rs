@@ -10,13 +10,15 @@ use thalweg_protocol::{BrokerId, ClusterId, DirectoryId, PartitionIndex, Timesta
 use thalweg_storage::fs::OsFileSystem;
 use thalweg_storage::{LogDir, LogDirOptions, OpenDirError, OpenFiles, Owner};
 
-use super::peers::{ClusterSecret, SecretError, ask_others};
+use super::peers::{PeerSecurity, SecretError, ask_others};
+use super::tls::TlsError;
 use crate::base::{Clock, SystemClock};
 use crate::cluster::{
     ControllerView, FileMetadataLog, FileMetadataLogOptions, Image, MetadataLog, MetadataLogError,
     Partition, Proposal, Refusal, VoterId, Voters, forget_vote, has_vote, plan_new_cluster,
     plan_recovery, take_over_entries,
 };
+use crate::config::BrokerConfig;
 use crate::transport::PeerError;
 
 const METADATA_FOLDER: &str = "metadata";
@@ -41,6 +43,8 @@ pub enum RecoverError {
     Metadata(#[from] MetadataLogError),
     #[error(transparent)]
     Secret(#[from] SecretError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// This broker is the controller: there is nothing to recover from.
@@ -99,7 +103,7 @@ pub enum RecoverError {
     /// A broker responds, but not to the question whether it is in contact with the controller.
     #[error(
         "broker {broker} runs, but cannot be asked whether it reaches the controller: {reason}; nothing was changed. Name the \
-         cluster's secret with --cluster-secret-file, or stop that broker"
+         cluster's secret with --cluster-secret-file or this broker's configuration with --config, or stop that broker"
     )]
     NotAsked { broker: BrokerId, reason: String },
     /// This may be the only valid copy of the metadata.
@@ -123,6 +127,8 @@ pub struct CopiedMetadata {
     pub controller: BrokerId,
     /// Whether this broker is the only controller, so that there is nothing to recover from.
     pub keeps_metadata_alone: bool,
+    /// Whether the metadata has users, ACLs or quotas.
+    pub has_access_rules: bool,
     pub last_entry: u64,
     /// The last entry's time, if it is known.
     pub last_time: Option<TimestampMs>,
@@ -151,12 +157,18 @@ pub struct StoppedBroker {
     dir: Arc<LogDir>,
     broker: BrokerId,
     log: FileMetadataLog,
-    secret: ClusterSecret,
+    security: PeerSecurity,
 }
 
 impl StoppedBroker {
     /// Opens the first data folder of a broker. `secret_file` contains the secret that the brokers share, if they have one.
     pub fn open(data_dir: &Path, secret_file: Option<&Path>) -> Result<Self, RecoverError> {
+        let cluster_secret_file = secret_file.map(Path::to_owned);
+        Self::open_with(data_dir, &BrokerConfig { cluster_secret_file, ..BrokerConfig::default() })
+    }
+
+    /// Like [`Self::open`], but calls the other brokers with the secrets and certificates of `config`.
+    pub fn open_with(data_dir: &Path, config: &BrokerConfig) -> Result<Self, RecoverError> {
         let dir = data_dir.to_owned();
         if !is_data_folder(&dir) {
             return Err(RecoverError::NoBroker { dir });
@@ -165,14 +177,14 @@ impl StoppedBroker {
         if !folder.exists() {
             return Err(RecoverError::NoMetadata { dir });
         }
-        let secret = secret_file.map(ClusterSecret::read).transpose()?.unwrap_or_default();
+        let security = PeerSecurity::read::<RecoverError>(config, None)?;
         let opened = lock(data_dir)?;
         let options = FileMetadataLogOptions { folder, snapshot_log_bytes: u64::MAX };
         let log = FileMetadataLog::open(Arc::new(OsFileSystem), options)?;
         if log.image().is_empty() {
             return Err(RecoverError::NoMetadata { dir });
         }
-        Ok(Self { broker: opened.identity().node, dir: opened, log, secret })
+        Ok(Self { broker: opened.identity().node, dir: opened, log, security })
     }
 
     pub fn describe(&self) -> CopiedMetadata {
@@ -193,6 +205,7 @@ impl StoppedBroker {
             broker: self.broker,
             keeps_metadata_alone: image.sole_controller() == self.broker,
             controller,
+            has_access_rules: !image.access().is_empty(),
             last_entry: image.index().get(),
             last_time: self.log.last_time(),
             recovery: image.recovery(),
@@ -210,7 +223,7 @@ impl StoppedBroker {
         if image.sole_controller() == self.broker {
             return Err(RecoverError::IsController { broker: self.broker });
         }
-        let answers = ask_others(&self.secret, &image, self.broker, ANSWER_MAX).await;
+        let answers = ask_others(&self.security, &image, self.broker, ANSWER_MAX).await;
         let folder = self.dir.path().join(METADATA_FOLDER);
         let stopped_voter = has_vote(self.dir.fs().as_ref(), &folder).then_some(self.broker);
         check_others(&image, stopped_voter, &answers)?;
@@ -271,7 +284,7 @@ impl StoppedBroker {
         let image = self.log.image();
         let is_outdated = |known: u32| known > image.recovery();
         if image.controller() == self.broker && !is_outdated(self.dir.recovery()) {
-            let answers = ask_others(&self.secret, &image, self.broker, ANSWER_MAX).await;
+            let answers = ask_others(&self.security, &image, self.broker, ANSWER_MAX).await;
             let mut known = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
             if !known.any(|view| is_outdated(view.recovery)) {
                 return Err(RecoverError::StillNeeded { broker: self.broker });

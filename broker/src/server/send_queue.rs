@@ -2,20 +2,27 @@
 //!
 //! Responses are sent in the order in which they were pushed. The queue itself has no limit, but its connection begins no
 //! further request while it has too many unsent bytes.
+//!
+//! Never touches a slice of the log, because a failing disk raises `SIGBUS` in a map. Without TLS, the kernel reads the slices.
+//! With TLS, they are read from their files just before they are encrypted.
 
+use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::io;
+use std::future::poll_fn;
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use thalweg_protocol::codec::Chunks;
 use thalweg_storage::SegmentPin;
-use tokio::net::TcpStream;
+use thalweg_tls::{WRITE_BYTES_MAX, WriteHalf};
+use tokio::io::AsyncWrite;
 use tokio::time::Instant;
 
 use super::byte_budget::ByteShare;
 use super::request_timer::RequestTimer;
-use super::write::write_some;
 use crate::base::Clock;
 use crate::frontend::EncodedResponse;
 
@@ -24,6 +31,14 @@ pub(super) const PINNED_MAX: Duration = Duration::from_secs(2);
 
 /// How often to check after that whether the space is needed.
 const PIN_CHECK_PERIOD: Duration = Duration::from_millis(500);
+
+/// The most chunks in one write. The kernel takes 1,024, but more than 64 gain nothing.
+const CHUNKS_MAX: usize = 64;
+
+thread_local! {
+    /// The plaintext of one write with TLS. A buffer for each thread stays in the processor's cache, and costs connections nothing.
+    static PLAINTEXT: RefCell<Vec<u8>> = RefCell::new(vec![0; WRITE_BYTES_MAX]);
+}
 
 /// Unsent responses, and what is kept for each until the socket has taken its last byte.
 pub(super) struct SendQueue {
@@ -55,10 +70,24 @@ struct QueuedResponse {
     /// The value of `written` at which the response has been sent.
     end: u64,
     copied_bytes: usize,
+    /// Sorted by the addresses of their maps.
     pinned: Vec<SegmentPin>,
     timer: RequestTimer,
     /// Its share of the memory for large responses.
     _memory: Option<ByteShare>,
+}
+
+impl QueuedResponse {
+    /// Copies a part of one of the response's chunks.
+    fn copy(&self, source: &[u8], target: &mut [u8]) -> io::Result<()> {
+        let address = source.as_ptr().addr();
+        let below = self.pinned.partition_point(|pin| pin.addresses().start <= address);
+        if let Some(pin) = self.pinned[..below].last() {
+            return pin.copy(source, target);
+        }
+        target.copy_from_slice(source);
+        Ok(())
+    }
 }
 
 impl SendQueue {
@@ -80,7 +109,8 @@ impl SendQueue {
     /// Adds a response behind all others.
     pub(super) fn push(&mut self, response: UnsentResponse) {
         let UnsentResponse { response, timer, memory } = response;
-        let EncodedResponse { chunks, bytes, copied_bytes, pinned, .. } = response;
+        let EncodedResponse { chunks, bytes, copied_bytes, mut pinned, .. } = response;
+        pinned.sort_unstable_by_key(|pin| pin.addresses().start);
         if self.is_empty() {
             self.progressed = Instant::now();
         }
@@ -116,19 +146,71 @@ impl SendQueue {
         self.copied_bytes
     }
 
-    /// Writes as much as the socket takes, or waits until it takes something, and releases what was kept for the responses
-    /// that are sent. Returns the number of bytes. Dropping the future loses nothing.
+    /// Writes as much as the stream takes, or waits until it takes something, and releases what was kept for the responses
+    /// that are sent. Returns the number of bytes. Only flushes if the queue is empty. Dropping the future loses nothing.
     pub(super) async fn write_some(
         &mut self,
-        stream: &TcpStream,
+        writer: &mut WriteHalf<'_>,
         clock: &dyn Clock,
     ) -> io::Result<usize> {
-        let written = write_some(stream, &mut self.chunks).await?;
+        let written = poll_fn(|context| self.poll_write(writer, context)).await?;
+        if written == 0 && !self.is_empty() {
+            return Err(io::ErrorKind::WriteZero.into());
+        }
         self.advance(written, clock);
         Ok(written)
     }
 
+    fn poll_write(
+        &self,
+        writer: &mut WriteHalf<'_>,
+        context: &mut Context<'_>,
+    ) -> Poll<io::Result<usize>> {
+        // After a flush, TLS takes the whole plaintext at once: nothing is read twice.
+        ready!(Pin::new(&mut *writer).poll_flush(context))?;
+        if self.is_empty() {
+            return Poll::Ready(Ok(0));
+        }
+        if writer.is_encrypted() {
+            return PLAINTEXT.with_borrow_mut(|plaintext| {
+                let count = self.copy_next(plaintext)?;
+                Pin::new(writer).poll_write(context, &plaintext[..count])
+            });
+        }
+        let mut slices = [IoSlice::new(&[]); CHUNKS_MAX];
+        for (slice, chunk) in slices.iter_mut().zip(&self.chunks) {
+            *slice = IoSlice::new(chunk);
+        }
+        Pin::new(writer).poll_write_vectored(context, &slices[..self.chunks.len().min(CHUNKS_MAX)])
+    }
+
+    /// Copies as many of the next bytes as fit into `buffer`, and returns their number.
+    fn copy_next(&self, buffer: &mut [u8]) -> io::Result<usize> {
+        let (mut responses, mut filled) = (self.responses.iter().peekable(), 0);
+        for chunk in &self.chunks {
+            if filled == buffer.len() {
+                break;
+            }
+            while responses.next_if(|next| next.end <= self.written + filled as u64).is_some() {}
+            let count = chunk.len().min(buffer.len() - filled);
+            let (source, target) = (&chunk[..count], &mut buffer[filled..filled + count]);
+            match responses.peek() {
+                Some(response) => response.copy(source, target)?,
+                None => target.copy_from_slice(source),
+            }
+            filled += count;
+        }
+        Ok(filled)
+    }
+
     fn advance(&mut self, written: usize, clock: &dyn Clock) {
+        let mut left = written;
+        while let Some(chunk) = self.chunks.pop_front_if(|chunk| chunk.len() <= left) {
+            left -= chunk.len();
+        }
+        if let Some(chunk) = self.chunks.front_mut() {
+            chunk.advance(left);
+        }
         self.written += written as u64;
         self.progressed = Instant::now();
         if self.responses.front().is_none_or(|next| next.end > self.written) {
@@ -187,6 +269,8 @@ mod tests {
         assert_eq!((queue.count(), queue.bytes(), queue.copied_bytes()), (2, 12, 7));
         queue.advance(7, &clock);
         assert_eq!((queue.count(), queue.bytes(), queue.copied_bytes()), (2, 5, 7));
+        let mut next = [0; 4];
+        assert_eq!((queue.copy_next(&mut next).unwrap(), &next), (4, b"cdef"));
         queue.advance(1, &clock);
         assert_eq!((queue.count(), queue.bytes(), queue.copied_bytes()), (1, 4, 4));
         queue.advance(4, &clock);

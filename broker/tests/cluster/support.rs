@@ -99,9 +99,12 @@ impl Cluster {
 
     /// Starts several brokers at the same time, because none can start without the others.
     pub fn start_brokers(&mut self, numbers: &[u16]) {
-        let configs: Vec<_> =
-            numbers.iter().map(|number| (*number, self.config(*number))).collect();
-        self.held.retain(|number, _| !numbers.contains(number));
+        self.start_all_with(numbers.iter().map(|number| (*number, self.config(*number))).collect());
+    }
+
+    /// Like [`Self::start_brokers`], with these settings.
+    pub fn start_all_with(&mut self, configs: Vec<(u16, BrokerConfig)>) {
+        self.held.retain(|held, _| configs.iter().all(|(number, _)| number != held));
         let started: Vec<_> = std::thread::scope(|scope| {
             let start = |(number, config)| (number, scope.spawn(|| Broker::start(config).unwrap()));
             let starting: Vec<_> = configs.into_iter().map(start).collect();
@@ -167,7 +170,11 @@ impl Cluster {
 
     /// An HTTP request to a broker; returns the status and the body.
     pub async fn get(&self, number: u16, path: &str) -> (u16, String) {
-        get(self.brokers[&number].http_address().unwrap(), path).await
+        get(self.http_address(number), path).await
+    }
+
+    pub fn http_address(&self, number: u16) -> Address {
+        Address::new("127.0.0.1", self.brokers[&number].http_address().unwrap().port())
     }
 
     /// A client that knows the addresses of all running brokers.

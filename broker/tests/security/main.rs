@@ -11,5 +11,11 @@
     reason = "tests fail by panicking"
 )]
 
+mod brokers;
+#[expect(dead_code, reason = "the tests of clusters use the rest")]
+#[path = "../cluster/support.rs"]
+mod cluster;
+mod sockets;
 mod start;
 mod support;
+mod tls;

@@ -1,12 +1,12 @@
 //! Accepts HTTP connections: few at once, none that is idle, and always one more.
 //!
 //! Without these limits, clients that send a byte now and then could occupy all connections and keep out health checks.
+//! The handshake of TLS runs in the task of its connection, under the same limits.
 
-use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -15,13 +15,19 @@ use axum::extract::connect_info::{ConnectInfo, Connected};
 use axum::middleware::Next;
 use axum::response::Response;
 use axum::serve::IncomingStream;
+use futures_util::future::BoxFuture;
+use thalweg_tls::Stream;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, Sleep};
 
+use crate::base::{Clock, SystemClock};
+use crate::server::closed::Closed;
 use crate::server::connection_slots::{ConnectionSlots, Slot};
+use crate::server::log_rate_limiter::LogRateLimiter;
+use crate::server::tls::{Channel, TlsAcceptor};
 
-/// Connections at once. One more evicts the oldest.
+/// Connections at once. One more evicts another.
 const CONNECTIONS_MAX: usize = 64;
 
 /// The pause after a failed accept, for example without free descriptors.
@@ -30,14 +36,40 @@ const ACCEPT_RETRY: Duration = Duration::from_millis(100);
 /// Accepts connections and closes those that are idle or evicted.
 pub(super) struct Guarded {
     listener: TcpListener,
+    tls: TlsAcceptor,
     slots: Arc<ConnectionSlots>,
     idle_max: Duration,
+    clock: SystemClock,
+    log_limiter: Arc<LogRateLimiter>,
 }
 
 impl Guarded {
     /// Closes connections on which no byte moves for `idle_max`.
-    pub(super) fn new(listener: TcpListener, idle_max: Duration) -> Self {
-        Self { listener, slots: ConnectionSlots::new(CONNECTIONS_MAX), idle_max }
+    pub(super) fn new(listener: TcpListener, tls: TlsAcceptor, idle_max: Duration) -> Self {
+        let (slots, clock) = (ConnectionSlots::new(CONNECTIONS_MAX), SystemClock::new());
+        Self { listener, tls, slots, idle_max, clock, log_limiter: Arc::default() }
+    }
+
+    fn watch(&self, socket: TcpStream, address: SocketAddr) -> Watched {
+        let slot = Arc::new(self.slots.occupy(address.ip()));
+        let (tls, clock, limiter) = (self.tls.clone(), self.clock, Arc::clone(&self.log_limiter));
+        let opening = async move {
+            let accepted = tls.accept(socket).await;
+            if let Err(Closed::Tls(reason)) = &accepted
+                && let Some(suppressed) = limiter.permit(clock.now())
+            {
+                tracing::warn!(peer = %address, %reason, unsaid = suppressed, "HTTP connection closed");
+            }
+            accepted.ok()
+        };
+        let own = Arc::clone(&slot);
+        Watched {
+            state: State::Opening(Box::pin(opening)),
+            idle: Box::pin(tokio::time::sleep(self.idle_max)),
+            idle_max: self.idle_max,
+            peer: HttpPeer { slot, channel: Arc::default() },
+            revoked: Box::pin(async move { own.evicted().await }),
+        }
     }
 }
 
@@ -48,14 +80,11 @@ impl axum::serve::Listener for Guarded {
     async fn accept(&mut self) -> (Watched, SocketAddr) {
         loop {
             match self.listener.accept().await {
-                Ok((stream, address)) => {
-                    let (idle_max, slot) = (self.idle_max, Arc::new(self.slots.occupy()));
-                    let idle = Box::pin(tokio::time::sleep(idle_max));
-                    let own = Arc::clone(&slot);
-                    let evicted = Box::pin(async move { own.evicted().await });
+                Ok((socket, address)) => {
+                    let watched = self.watch(socket, address);
                     // Let earlier connections read their requests first: that protects them from eviction.
                     tokio::task::yield_now().await;
-                    return (Watched { stream, idle, idle_max, slot, evicted }, address);
+                    return (watched, address);
                 }
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept an HTTP connection; trying again");
@@ -70,52 +99,98 @@ impl axum::serve::Listener for Guarded {
     }
 }
 
-/// A connection that fails when no byte moves for `idle_max`, or when it is evicted.
+/// A connection that fails when no byte moves for `idle_max`, when it is evicted, or when its client's certificate is no
+/// longer valid.
 pub(super) struct Watched {
-    stream: TcpStream,
+    state: State,
     idle: Pin<Box<Sleep>>,
     idle_max: Duration,
-    slot: Arc<Slot>,
-    evicted: Pin<Box<dyn Future<Output = ()> + Send>>,
+    peer: HttpPeer,
+    revoked: BoxFuture<'static, ()>,
+}
+
+enum State {
+    /// Before the first byte, or in the handshake of TLS.
+    Opening(BoxFuture<'static, Option<(Stream, Channel)>>),
+    Open(Stream),
+    Failed,
 }
 
 impl Watched {
-    /// Returns what moved. Otherwise waits for the socket, the deadline or the eviction.
-    fn watch<T>(
+    /// Polls `transfer` once the stream is open, until the deadline or the revocation.
+    fn transfer<T>(
         &mut self,
-        moved: Poll<io::Result<T>>,
         task: &mut Context<'_>,
+        transfer: impl FnOnce(Pin<&mut Stream>, &mut Context<'_>) -> Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
+        if let State::Opening(opening) = &mut self.state
+            && let Poll::Ready(opened) = opening.as_mut().poll(task)
+        {
+            self.state =
+                opened.map_or(State::Failed, |(stream, channel)| self.open(stream, channel));
+        }
+        let moved = match &mut self.state {
+            State::Opening(_) => Poll::Pending,
+            State::Open(stream) => transfer(Pin::new(stream), task),
+            State::Failed => Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
+        };
         if moved.is_ready() {
-            let deadline = Instant::now() + self.idle_max;
-            self.idle.as_mut().reset(deadline);
             return moved;
         }
-        if self.evicted.as_mut().poll(task).is_ready() {
+        if self.revoked.as_mut().poll(task).is_ready() {
+            self.state = State::Failed;
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         ready!(self.idle.as_mut().poll(task));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }
+
+    fn open(&mut self, stream: Stream, channel: Channel) -> State {
+        let channel = self.peer.channel.get_or_init(|| channel).clone();
+        let slot = Arc::clone(&self.peer.slot);
+        self.revoked = Box::pin(async move {
+            tokio::select! {
+                () = slot.evicted() => {}
+                _ = channel.until_invalid() => {}
+            }
+        });
+        State::Open(stream)
+    }
+
+    /// Postpones the deadline after a read or a write.
+    fn moved<T>(&mut self, result: T) -> Poll<T> {
+        self.idle.as_mut().reset(Instant::now() + self.idle_max);
+        Poll::Ready(result)
+    }
 }
 
-/// The slot of a request's connection.
+/// The connection of a request.
 #[derive(Clone, Debug)]
-pub(super) struct RequestSlot(Arc<Slot>);
+pub(super) struct HttpPeer {
+    slot: Arc<Slot>,
+    /// Set before the first request is read.
+    channel: Arc<OnceLock<Channel>>,
+}
 
-impl Connected<IncomingStream<'_, Guarded>> for RequestSlot {
+impl HttpPeer {
+    pub(super) fn channel(&self) -> Channel {
+        self.channel.get().cloned().unwrap_or_default()
+    }
+}
+
+impl Connected<IncomingStream<'_, Guarded>> for HttpPeer {
     fn connect_info(stream: IncomingStream<'_, Guarded>) -> Self {
-        Self(Arc::clone(&stream.io().slot))
+        stream.io().peer.clone()
     }
 }
 
 /// Protects the connection from eviction while its request is handled.
 pub(super) async fn protect_slot(
-    ConnectInfo(RequestSlot(slot)): ConnectInfo<RequestSlot>,
+    ConnectInfo(peer): ConnectInfo<HttpPeer>,
     request: Request,
     next: Next,
 ) -> Response {
-    let _guard = slot.protect();
+    let _guard = peer.slot.protect();
     next.run(request).await
 }
 
@@ -125,8 +200,8 @@ impl AsyncRead for Watched {
         task: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let moved = Pin::new(&mut self.stream).poll_read(task, buffer);
-        self.watch(moved, task)
+        let result = ready!(self.transfer(task, |stream, task| stream.poll_read(task, buffer)));
+        self.moved(result)
     }
 }
 
@@ -136,15 +211,22 @@ impl AsyncWrite for Watched {
         task: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let moved = Pin::new(&mut self.stream).poll_write(task, bytes);
-        self.watch(moved, task)
+        let result = ready!(self.transfer(task, |stream, task| stream.poll_write(task, bytes)));
+        self.moved(result)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(task)
+        // Nothing is written before the first request. Only a read may end the opening, or nothing would wake that read.
+        if !matches!(self.state, State::Open(_)) {
+            return Poll::Ready(Ok(()));
+        }
+        self.transfer(task, |stream, task| stream.poll_flush(task))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(task)
+        if !matches!(self.state, State::Open(_)) {
+            return Poll::Ready(Ok(()));
+        }
+        self.transfer(task, |stream, task| stream.poll_shutdown(task))
     }
 }

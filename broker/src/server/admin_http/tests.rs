@@ -6,6 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::*;
+use crate::base::SystemClock;
 use crate::config::BrokerConfig;
 
 struct Server {
@@ -28,7 +29,8 @@ impl Server {
         let metrics = Metrics::new(&BrokerConfig::default());
         let stop = CancellationToken::new();
         let sources = Sources::new(readiness.clone(), Arc::clone(&metrics), Arc::default());
-        let serving = tokio::spawn(serve_within(listener, sources, stop.clone(), idle_max));
+        let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
+        let serving = tokio::spawn(serve_within(listener, tls, sources, stop.clone(), idle_max));
         Self { address, readiness, metrics, stop, serving }
     }
 

@@ -9,10 +9,11 @@ use thalweg_protocol::ErrorCode;
 use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::frame::{decode_request_header, response_frame};
 use thalweg_protocol::native::{ProbeResponse, Purpose, RequestHeader, ResponseHeader, Wire};
-use tokio::net::TcpStream;
+use thalweg_tls::Stream;
 
 use super::access::{Accepted, BrokerAccess};
 use super::authentication::{Acceptor, Distrust};
+use super::hello::Binding;
 use super::socket::FrameSocket;
 use crate::api::{Failure, Service};
 use crate::frontend::native::{Decoded, decode, encode_failure};
@@ -24,7 +25,7 @@ use crate::server::handshake::{Greeting, Opened};
 
 /// Responds to probes until the caller has proved that it belongs to this cluster. The connection sends the last response.
 pub(in crate::server) async fn accept_broker(
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     greeting: Greeting,
     access: &BrokerAccess,
 ) -> Result<(Opened, Service), Closed> {
@@ -34,15 +35,16 @@ pub(in crate::server) async fn accept_broker(
 }
 
 async fn authenticate(
-    stream: &mut TcpStream,
+    stream: &mut Stream,
     greeting: Greeting,
     access: &BrokerAccess,
 ) -> Result<(Opened, Service), Closed> {
-    let mechanisms = vec![access.secret.mechanism().to_owned()];
+    let secrets = access.security().secrets();
+    let binding = Binding::of(greeting.purpose, stream.channel_binding());
+    let acceptor = Acceptor::new(&secrets, greeting.peer.address.ip(), binding);
     let limits = access.limits(greeting.purpose);
-    let response = greeting.response(&BrokerIdentity::UNKNOWN, limits, mechanisms);
-    let Greeting { mut frames, purpose, peer, .. } = greeting;
-    let acceptor = Acceptor::new(&access.secret, peer.address.ip());
+    let response = greeting.response(&BrokerIdentity::UNKNOWN, limits, acceptor.mechanisms());
+    let Greeting { mut frames, purpose, peer, channel, .. } = greeting;
     let mut caller =
         Unproved { acceptor, address: peer.address.ip(), purpose, access, accepted: None };
     let mut socket = FrameSocket { stream, frames: &mut frames };
@@ -56,7 +58,7 @@ async fn authenticate(
             Ok((response, Some((admitted, service)))) => {
                 let codec = ConnectionCodec::Native;
                 return Ok((
-                    Opened { codec, frames, response, peer, admitted, usage: None },
+                    Opened { codec, frames, response, peer, channel, admitted, usage: None },
                     service,
                 ));
             }
@@ -117,6 +119,11 @@ impl Unproved<'_> {
     }
 
     fn refuse(&self, distrust: &Distrust) -> Failure {
+        if let Distrust::OtherBroker { caller, .. } = distrust {
+            self.access.note_caller(*caller);
+            // Another code, so that the caller goes on looking for its broker instead of doubting the settings.
+            return Failure::new(ErrorCode::NotAuthorized, distrust.to_string());
+        }
         // A wrong `join` list also leads here, but does not show that this address belonged to the other cluster.
         if let Distrust::Cluster { caller, .. } = distrust
             && self.acceptor.is_expected()

@@ -7,7 +7,7 @@ use thalweg_protocol::{BrokerId, ClusterId};
 use tokio::sync::{SetOnce, watch};
 
 use super::hello::PeerIdentity;
-use super::secret::ClusterSecret;
+use super::security::PeerSecurity;
 use crate::api::Service;
 use crate::api::peers::{CallServer, ReplicaServer, Session};
 use crate::cluster::Image;
@@ -15,7 +15,7 @@ use crate::metrics::ConnectionMetrics;
 use crate::server::limits::Limits;
 
 pub(in crate::server) struct BrokerAccess {
-    pub(super) secret: ClusterSecret,
+    security: PeerSecurity,
     /// A random number for each start of the broker.
     pub(super) incarnation: u64,
     calls: Lane,
@@ -59,7 +59,7 @@ enum PeerServer {
 impl BrokerAccess {
     /// Responds to probes with `incarnation`. Accepts no caller before [`Self::serve_calls`] and [`Self::serve_replicas`].
     pub(in crate::server) fn new(
-        secret: ClusterSecret,
+        security: PeerSecurity,
         incarnation: u64,
         metrics: &ConnectionMetrics,
     ) -> Self {
@@ -68,7 +68,7 @@ impl BrokerAccess {
         let other_cluster = watch::Sender::new(None);
         let (images, recovered) = (SetOnce::new(), watch::Sender::new(None));
         let (calls, replicas, blank) = (lane(), lane(), SetOnce::new());
-        Self { secret, incarnation, calls, replicas, blank, other_cluster, images, recovered }
+        Self { security, incarnation, calls, replicas, blank, other_cluster, images, recovered }
     }
 
     /// A random number for each start of the broker.
@@ -76,8 +76,8 @@ impl BrokerAccess {
         self.incarnation
     }
 
-    pub(in crate::server) const fn secret(&self) -> &ClusterSecret {
-        &self.secret
+    pub(in crate::server) const fn security(&self) -> &PeerSecurity {
+        &self.security
     }
 
     /// Notes a caller that has the secret, and whose cluster `cluster` has a broker at this address.

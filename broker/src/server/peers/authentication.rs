@@ -9,7 +9,7 @@ use bytes::Bytes;
 use thalweg_protocol::native::{AuthenticateRequest, AuthenticateResponse};
 use thalweg_protocol::{BrokerId, ClusterId};
 
-use super::hello::{Hello, Hellos, PeerIdentity};
+use super::hello::{Binding, Hello, Hellos, PeerIdentity};
 use super::secret::{ClusterSecret, LOOPBACK_MECHANISM, SECRET_MECHANISM, Side};
 
 /// Why one of the two brokers does not accept the other.
@@ -50,6 +50,10 @@ pub(super) enum Distrust {
         /// The caller's cluster.
         caller: ClusterId,
     },
+    /// The caller has the secret, but its proof is meant for another broker: the address has changed hands, or somebody at
+    /// that broker's address has passed the proof on.
+    #[error("broker {found} answers there, not broker {expected}")]
+    OtherBroker { caller: PeerIdentity, expected: BrokerId, found: BrokerId },
 }
 
 /// Which of the two has a secret.
@@ -69,8 +73,10 @@ fn one_secret(offered: &str, wanted: &str) -> String {
 ///
 /// Silent -> greeted: the first token of the caller arrives. Greeted -> done: its second token is a valid proof.
 pub(super) struct Acceptor<'a> {
-    secret: &'a ClusterSecret,
+    /// The current secret, and then the previous one.
+    secrets: &'a [ClusterSecret],
     address: IpAddr,
+    binding: Option<Binding>,
     hellos: Option<Hellos>,
 }
 
@@ -82,21 +88,36 @@ pub(super) struct Answer {
 }
 
 impl<'a> Acceptor<'a> {
-    pub(super) const fn new(secret: &'a ClusterSecret, address: IpAddr) -> Self {
-        Self { secret, address, hellos: None }
+    pub(super) const fn new(
+        secrets: &'a [ClusterSecret],
+        address: IpAddr,
+        binding: Option<Binding>,
+    ) -> Self {
+        Self { secrets, address, binding, hellos: None }
+    }
+
+    /// The mechanisms that callers may use.
+    pub(super) fn mechanisms(&self) -> Vec<String> {
+        let mut names: Vec<_> = self.secrets.iter().map(|it| it.mechanism().to_owned()).collect();
+        names.dedup();
+        names
     }
 
     /// Refuses callers that cannot be accepted whatever they prove.
     pub(super) fn check(&self, request: &AuthenticateRequest) -> Result<(), Distrust> {
-        if request.mechanism != self.secret.mechanism() {
-            let offered = request.mechanism.chars().take(64).collect();
-            let wanted = self.secret.mechanism().to_owned();
-            return Err(Distrust::Mechanism { offered, wanted });
+        match self.secrets_of(request).next() {
+            Some(secret) if secret.covers(&self.address) => Ok(()),
+            Some(_) => Err(Distrust::NoSecret(self.address)),
+            None => {
+                let offered = request.mechanism.chars().take(64).collect();
+                Err(Distrust::Mechanism { offered, wanted: self.mechanisms().join(" or ") })
+            }
         }
-        if !self.secret.covers(&self.address) {
-            return Err(Distrust::NoSecret(self.address));
-        }
-        Ok(())
+    }
+
+    /// The secrets with the mechanism of `request`.
+    fn secrets_of(&self, request: &AuthenticateRequest) -> impl Iterator<Item = &ClusterSecret> {
+        self.secrets.iter().filter(move |secret| secret.mechanism() == request.mechanism)
     }
 
     /// Whether the caller's metadata has a broker of its cluster at this address.
@@ -113,25 +134,29 @@ impl<'a> Acceptor<'a> {
         self.check(request)?;
         match &self.hellos {
             None => self.greet(&request.token, identity),
-            Some(hellos) => self.accept(&request.token, hellos),
+            Some(hellos) => self.accept(request, hellos),
         }
     }
 
     fn greet(&mut self, token: &Bytes, identity: PeerIdentity) -> Result<Answer, Distrust> {
         let caller = hello(token)?;
         let broker = Hello::new(identity);
-        self.hellos = Some(Hellos { caller, broker });
+        self.hellos = Some(Hellos { caller, broker, binding: self.binding });
         let response = AuthenticateResponse { done: false, token: broker.encode() };
         Ok(Answer { response, caller: None })
     }
 
-    fn accept(&self, proof: &[u8], hellos: &Hellos) -> Result<Answer, Distrust> {
-        if !self.secret.verify(Side::Caller, hellos, proof) {
-            return Err(Distrust::Secret);
-        }
-        // The cluster id is only reliable after the proof.
+    fn accept(&self, request: &AuthenticateRequest, hellos: &Hellos) -> Result<Answer, Distrust> {
+        let is_proved =
+            |secret: &&ClusterSecret| secret.verify(Side::Caller, hellos, &request.token);
+        let secret = self.secrets_of(request).find(is_proved).ok_or(Distrust::Secret)?;
+        // The ids are only reliable after the proof.
         hellos.check_clusters()?;
-        let proof = self.secret.prove(Side::Broker, hellos);
+        let (expected, found) = (hellos.caller.expected, hellos.broker.identity.broker);
+        if expected != BrokerId::NONE && expected != found {
+            return Err(Distrust::OtherBroker { caller: hellos.caller.identity, expected, found });
+        }
+        let proof = secret.prove(Side::Broker, hellos);
         let response = AuthenticateResponse { done: true, token: Bytes::copy_from_slice(&proof) };
         Ok(Answer { response, caller: Some(hellos.caller.identity) })
     }

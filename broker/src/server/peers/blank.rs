@@ -14,12 +14,11 @@ use tokio::time::Instant;
 use super::greeting::call_once;
 use super::hello::PeerIdentity;
 use super::links::{PeerLinks, at};
-use super::open::Credentials;
-use super::probe::probe;
+use super::open::{Candidate, Credentials};
+use super::probe::probe_address;
 use super::resolver::resolve;
 use crate::cluster::{
-    BlankBroker, CallHandler, ClusterCall, ClusterReply, Endpoint, ListedBroker, Probed,
-    listed_brokers,
+    BlankBroker, CallHandler, ClusterCall, ClusterReply, ListedBroker, Probed, listed_brokers,
 };
 use crate::config::Address;
 use crate::transport::PeerError;
@@ -41,53 +40,62 @@ impl PeerLinks {
         join_all(entries).await
     }
 
-    /// Asks for the broker at each address of `join`, at all of them at the same time.
+    /// Asks for the broker at each address of `join`, at all of them at the same time. `entries` are those of [`Self::resolve_join`].
     pub(in crate::server) async fn listed_brokers(
         &self,
-        entries: Vec<ResolvedEntry>,
+        entries: &[ResolvedEntry],
     ) -> Vec<(String, ListedBroker)> {
-        let Credentials { secret, identity } = self.credentials();
+        let Credentials { security, identity } = self.credentials();
         let (cluster, broker, recovery) = (ClusterId::NONE, BrokerId::NONE, 0);
         let identity = PeerIdentity { cluster, broker, recovery, ..identity };
-        let credentials = &Credentials { secret, identity };
-        let ask =
-            |socket: SocketAddr| async move { (socket, broker_at(socket, credentials).await) };
-        let entries = entries.into_iter().map(|(entry, addresses)| async move {
-            match addresses {
-                Ok(addresses) => (entry, Ok(join_all(addresses.into_iter().map(ask)).await)),
-                Err(reason) => (entry, Err(reason)),
-            }
-        });
+        let credentials = &Credentials { security, identity };
+        let entries =
+            entries.iter().zip(&self.options.join).map(|((entry, found), name)| async move {
+                let host = name.host.as_str();
+                let ask =
+                    |socket| async move { (socket, broker_at(host, socket, credentials).await) };
+                let brokers = match found {
+                    Ok(addresses) => Ok(join_all(addresses.iter().copied().map(ask)).await),
+                    Err(reason) => Err(reason.clone()),
+                };
+                (entry.clone(), brokers)
+            });
         listed_brokers(join_all(entries).await)
     }
 
-    /// Looks for the cluster at this address first.
-    pub(in crate::server) fn join_at(&self, address: &Address) {
-        *self.referral.locked() = vec![at(address)];
+    /// Looks for the cluster at this address first, which is one of `entries` or belongs to one.
+    pub(in crate::server) fn join_at(&self, address: &Address, entries: &[ResolvedEntry]) {
+        let mut named = entries.iter().zip(&self.options.join);
+        let resolved = named.find_map(|((_, found), name)| {
+            let socket = found.iter().flatten().find(|it| it.to_string() == address.to_string())?;
+            Some(Candidate::resolved(&name.host, *socket))
+        });
+        *self.referral.locked() = vec![resolved.unwrap_or_else(|| at(address))];
     }
 }
 
-async fn broker_at(socket: SocketAddr, credentials: &Credentials) -> ListedBroker {
-    let address = Address::new(socket.ip().to_string(), socket.port());
-    let (host, port) = (address.host.clone(), address.port);
-    let endpoint = Endpoint { listener: String::new(), host, port };
+async fn broker_at(host: &str, socket: SocketAddr, credentials: &Credentials) -> ListedBroker {
     // A probe needs no secret, and a broker answers it from the moment when it listens.
-    match probe(&endpoint, BrokerId::NONE, Instant::now() + ANSWER_MAX).await {
+    match probe_address(host, socket, credentials, Instant::now() + ANSWER_MAX).await {
         Probed::Incarnation(found) if found == credentials.identity.incarnation => {
             ListedBroker::Itself
         }
         // After a silent probe, the call only finds the reason, such as an unreachable network.
-        Probed::Silent => ask(&address, credentials, ANSWER_MAX / 6).await,
-        _ => ask(&address, credentials, ANSWER_MAX).await,
+        Probed::Silent => ask(host, socket, credentials, ANSWER_MAX / 6).await,
+        _ => ask(host, socket, credentials, ANSWER_MAX).await,
     }
 }
 
-async fn ask(address: &Address, credentials: &Credentials, within: Duration) -> ListedBroker {
+async fn ask(
+    host: &str,
+    socket: SocketAddr,
+    credentials: &Credentials,
+    within: Duration,
+) -> ListedBroker {
     let deadline = Instant::now() + within;
-    let peer = address.to_string();
+    let (peer, at) = (socket.to_string(), [Candidate::resolved(host, socket)]);
     let call = ClusterCall::DescribeController;
-    let asked =
-        call_once(&peer, &[at(address)], Purpose::Joining, call, credentials, deadline).await;
+    let asked = call_once(&peer, &at, Purpose::Joining, call, credentials, deadline).await;
     match asked {
         Ok((PeerIdentity { incarnation, .. }, ClusterReply::WithoutCluster(plan))) => {
             ListedBroker::Blank { incarnation, plan }

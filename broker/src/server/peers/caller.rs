@@ -7,29 +7,30 @@ use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::AuthenticateRequest;
 
 use super::authentication::{Distrust, hello};
-use super::hello::{Hello, Hellos, PeerIdentity};
+use super::hello::{Binding, Hello, Hellos, PeerIdentity};
 use super::secret::{ClusterSecret, Side};
 
 pub(super) struct Caller<'a> {
     secret: &'a ClusterSecret,
     hello: Hello,
+    binding: Option<Binding>,
 }
 
 impl<'a> Caller<'a> {
-    /// Begins to authenticate this broker to the one at `address`, which is `expected` according to the metadata. If the
-    /// mechanisms differ, the other broker responds with the reason and logs it, too.
+    /// Begins to authenticate this broker to the one at `address`, which is `expected` according to the metadata.
     pub(super) fn new(
         secret: &'a ClusterSecret,
         address: IpAddr,
         identity: PeerIdentity,
         expected: Option<BrokerId>,
+        binding: Option<Binding>,
     ) -> Result<Self, Distrust> {
         if !secret.covers(&address) {
             return Err(Distrust::NoSecret(address));
         }
         let mut hello = Hello::new(identity);
         hello.expected = expected.unwrap_or(BrokerId::NONE);
-        Ok(Self { secret, hello })
+        Ok(Self { secret, hello, binding })
     }
 
     pub(super) fn greet(&self) -> AuthenticateRequest {
@@ -38,7 +39,7 @@ impl<'a> Caller<'a> {
 
     /// The second token, which responds to the broker's first one.
     pub(super) fn prove(&self, token: &Bytes) -> Result<(Hellos, AuthenticateRequest), Distrust> {
-        let hellos = Hellos { caller: self.hello, broker: hello(token)? };
+        let hellos = Hellos { caller: self.hello, broker: hello(token)?, binding: self.binding };
         // Send the proof even to a broker of another cluster, so that it learns that its address belonged to a broker of this
         // cluster.
         let proof = self.secret.prove(Side::Caller, &hellos);

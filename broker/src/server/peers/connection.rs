@@ -12,9 +12,8 @@ use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::frame::{FrameReader, decode_body, decode_response_header, request_frame};
 use thalweg_protocol::native::{ClusterCallRequest, Request, RequestHeader, ResponseHeader, Tags};
 use thalweg_storage::MutexExt;
+use thalweg_tls::{ReadHalf, Stream, WriteHalf};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{ReadHalf, WriteHalf};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
@@ -42,6 +41,8 @@ const STALLED_MAX: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub(super) struct Peer {
     pub(super) identity: PeerIdentity,
+    /// The name under which it was called.
+    pub(super) host: String,
     pub(super) address: SocketAddr,
     pub(super) versions: Versions,
     /// The time that the handshake took.
@@ -62,7 +63,7 @@ pub(super) struct PeerConnection {
 
 /// The task that owns the socket.
 pub(super) struct Driver {
-    stream: TcpStream,
+    stream: Stream,
     frames: FrameReader,
     requests: mpsc::UnboundedReceiver<Chunks>,
     calls: Arc<Calls>,
@@ -107,7 +108,7 @@ struct Sent {
 
 impl PeerConnection {
     /// Creates a connection whose two sides have accepted each other, and the driver that the caller must spawn.
-    pub(super) fn new(peer: Peer, stream: TcpStream, frames: FrameReader) -> (Self, Driver) {
+    pub(super) fn new(peer: Peer, stream: Stream, frames: FrameReader) -> (Self, Driver) {
         let name = format!("broker {} at {}", peer.identity.broker, peer.address);
         let (sender, requests) = mpsc::unbounded_channel();
         let (state, abandon) = Default::default();
@@ -119,6 +120,10 @@ impl PeerConnection {
 
     pub(super) fn identity(&self) -> PeerIdentity {
         self.calls.peer.identity
+    }
+
+    pub(super) fn host(&self) -> &str {
+        &self.calls.peer.host
     }
 
     pub(super) fn address(&self) -> SocketAddr {
@@ -352,6 +357,9 @@ async fn send(mut writer: WriteHalf<'_>, mut requests: mpsc::UnboundedReceiver<C
             if let Err(error) = writer.write_all(&chunk).await {
                 return error.to_string();
             }
+        }
+        if let Err(error) = writer.flush().await {
+            return error.to_string();
         }
     }
     "it is not used any more".to_owned()

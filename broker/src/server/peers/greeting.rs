@@ -13,14 +13,14 @@ use super::hello::PeerIdentity;
 use super::links::{PeerLinks, of};
 use super::open::{Candidate, Credentials, open};
 use super::probe::probe;
-use super::secret::ClusterSecret;
+use super::security::PeerSecurity;
 use crate::cluster::{Broker, ClusterCall, ClusterReply, ControllerView, Image, Probed};
 use crate::transport::PeerError;
 
 /// The time for a broker to accept a greeting.
 const GREETING_MAX: Duration = Duration::from_secs(2);
 
-/// The time for the three round trips of a probe, when a broker starts.
+/// The time for the round trips of a probe, three without TLS, when a broker starts.
 pub(in crate::server) const REACH_MAX: Duration = Duration::from_millis(1_500);
 
 impl PeerLinks {
@@ -36,12 +36,12 @@ impl PeerLinks {
 /// Asks each other broker what it knows of the controller, on behalf of broker `caller`, which has not started and has the
 /// metadata `image`. `within` does not include the round trips.
 pub(in crate::server) async fn ask_others(
-    secret: &ClusterSecret,
+    security: &PeerSecurity,
     image: &Image,
     caller: BrokerId,
     within: Duration,
 ) -> Vec<(BrokerId, Result<ControllerView, PeerError>)> {
-    let credentials = &credentials(secret, image, caller);
+    let credentials = &credentials(security, image, caller);
     let describe = async |other: &Broker| match ask(
         other,
         ClusterCall::DescribeController,
@@ -63,25 +63,25 @@ pub(in crate::server) async fn ask_others(
 
 /// Like [`ask_others`], but sends one broker any call.
 pub(in crate::server) async fn ask_one(
-    secret: &ClusterSecret,
+    security: &PeerSecurity,
     image: &Image,
     caller: BrokerId,
     other: &Broker,
     call: ClusterCall,
     within: Duration,
 ) -> Result<ClusterReply, PeerError> {
-    ask(other, call, &credentials(secret, image, caller), within).await
+    ask(other, call, &credentials(security, image, caller), within).await
 }
 
 /// The credentials of a broker that has not started.
-fn credentials(secret: &ClusterSecret, image: &Image, caller: BrokerId) -> Credentials {
+fn credentials(security: &PeerSecurity, image: &Image, caller: BrokerId) -> Credentials {
     let identity = PeerIdentity {
         cluster: image.cluster(),
         broker: caller,
         incarnation: uuid::Uuid::new_v4().as_u64_pair().0,
         recovery: image.recovery(),
     };
-    Credentials { secret: secret.clone(), identity }
+    Credentials { security: security.clone(), identity }
 }
 
 async fn ask(
@@ -91,7 +91,7 @@ async fn ask(
     within: Duration,
 ) -> Result<ClusterReply, PeerError> {
     // The call takes five round trips.
-    let round_trips = 2 * probe_time(broker, credentials.identity.broker).await;
+    let round_trips = 2 * probe_time(broker, credentials).await;
     let deadline = Instant::now() + round_trips + within;
     let peer = format!("broker {}", broker.id);
     let candidates: Vec<_> = of(Some(broker.id), &broker.endpoints).collect();
@@ -100,7 +100,7 @@ async fn ask(
 }
 
 /// The time in which the broker answers a probe, which it does even while it starts. Zero if it does not.
-async fn probe_time(broker: &Broker, caller: BrokerId) -> Duration {
+async fn probe_time(broker: &Broker, caller: &Credentials) -> Duration {
     let (began, mut probes) = (Instant::now(), FuturesUnordered::new());
     probes.extend(broker.endpoints.iter().map(|at| probe(at, caller, began + REACH_MAX)));
     while let Some(probed) = probes.next().await {

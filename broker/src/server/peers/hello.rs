@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_protocol::native::Wire;
+use thalweg_protocol::native::{Purpose, Wire};
 use thalweg_protocol::{BrokerId, ClusterId};
 use uuid::Uuid;
 
@@ -30,11 +30,34 @@ pub(super) struct Hello {
     nonce: Uuid,
 }
 
-/// The first tokens of both sides.
+/// Ties proofs to one TLS connection and its purpose, so that nobody can pass them on to another connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Binding {
+    purpose: Purpose,
+    /// The channel binding of TLS.
+    exported: [u8; 32],
+}
+
+/// The content of both proofs: the first tokens of both sides, and with TLS the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Hellos {
     pub(super) caller: Hello,
     pub(super) broker: Hello,
+    pub(super) binding: Option<Binding>,
+}
+
+impl Binding {
+    /// `None` without TLS.
+    pub(super) fn of(purpose: Purpose, exported: Option<[u8; 32]>) -> Option<Self> {
+        exported.map(|exported| Self { purpose, exported })
+    }
+
+    pub(super) fn encode(&self) -> Bytes {
+        let mut writer = Writer::new();
+        self.purpose.encode(&mut writer);
+        writer.put(&self.exported);
+        writer.into_bytes()
+    }
 }
 
 impl Hello {

@@ -20,7 +20,7 @@ use super::hello::PeerIdentity;
 use super::link::Link;
 use super::open::{Candidate, Credentials};
 use super::probe::probe;
-use super::secret::ClusterSecret;
+use super::security::PeerSecurity;
 use crate::base::Tasks;
 use crate::cluster::{ClusterCall, ClusterReply, ControllerLink, Endpoint, Image, Probe, Probed};
 use crate::config::Address;
@@ -30,7 +30,7 @@ use crate::transport::PeerError;
 const REFERRALS_MAX: usize = 3;
 
 pub(in crate::server) struct PeerOptions {
-    pub(in crate::server) secret: ClusterSecret,
+    pub(in crate::server) security: PeerSecurity,
     /// A random number for each start of the broker.
     pub(in crate::server) incarnation: u64,
     /// Addresses to ask while no broker of the cluster is known or responds.
@@ -102,7 +102,7 @@ impl PeerLinks {
         let identity = *self.identity.locked();
         let recovery = self.images.get().map_or(0, |images| images.borrow().recovery());
         let identity = PeerIdentity { recovery, ..identity };
-        Credentials { secret: self.options.secret.clone(), identity }
+        Credentials { security: self.options.security.clone(), identity }
     }
 
     /// The newest metadata, if this broker has any.
@@ -228,7 +228,7 @@ fn unreachable(controller: Option<BrokerId>, reason: String) -> PeerError {
 }
 
 pub(super) fn at(address: &Address) -> Candidate {
-    Candidate { host: address.host.clone(), port: address.port, broker: None }
+    Candidate { host: address.host.clone(), port: address.port, resolved: None, broker: None }
 }
 
 pub(super) fn of(
@@ -238,6 +238,7 @@ pub(super) fn of(
     let at = move |endpoint: &Endpoint| Candidate {
         host: endpoint.host.clone(),
         port: endpoint.port,
+        resolved: None,
         broker,
     };
     endpoints.iter().map(at)
@@ -261,7 +262,7 @@ impl ControllerLink for PeerLinks {
 
 impl Probe for PeerLinks {
     fn probe(&self, endpoint: Endpoint, timeout: Duration) -> BoxFuture<'_, Probed> {
-        let (caller, deadline) = (self.credentials().identity.broker, Instant::now() + timeout);
-        Box::pin(async move { probe(&endpoint, caller, deadline).await })
+        let (credentials, deadline) = (self.credentials(), Instant::now() + timeout);
+        Box::pin(async move { probe(&endpoint, &credentials, deadline).await })
     }
 }

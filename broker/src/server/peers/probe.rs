@@ -4,36 +4,42 @@ use std::io;
 use std::net::SocketAddr;
 
 use futures_util::future::join_all;
-use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{ProbeRequest, Purpose};
 use tokio::time::{Instant, timeout_at};
 
-use super::open::{Failed, FirstCalls};
+use super::failed::Failed;
+use super::first_calls::Dialing;
+use super::open::Credentials;
 use super::resolver::resolve;
 use crate::cluster::{Endpoint, Probed};
 
 /// Probes all addresses of `endpoint` at the same time.
-pub(super) async fn probe(endpoint: &Endpoint, caller: BrokerId, deadline: Instant) -> Probed {
+pub(super) async fn probe(endpoint: &Endpoint, caller: &Credentials, deadline: Instant) -> Probed {
     let Ok(addresses) = resolve(&endpoint.host, endpoint.port, deadline).await else {
         return Probed::Silent;
     };
-    let probes = addresses.into_iter().map(|address| async move {
-        match timeout_at(deadline, ask(address, caller)).await {
-            Ok(Ok(incarnation)) => Probed::Incarnation(incarnation),
-            // No process listens there. Any other failure may come from a broker that is too busy to respond.
-            Ok(Err(Failed::Io(error))) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                Probed::Refused
-            }
-            Ok(Err(_)) | Err(_) => Probed::Silent,
-        }
-    });
-    verdict(&join_all(probes).await)
+    let probe = |address| probe_address(&endpoint.host, address, caller, deadline);
+    verdict(&join_all(addresses.into_iter().map(probe)).await)
 }
 
-async fn ask(address: SocketAddr, caller: BrokerId) -> Result<u64, Failed> {
-    let mut call = FirstCalls::connect(address).await?;
-    call.handshake(Purpose::Broker, caller).await?;
-    Ok(call.send(&ProbeRequest {}).await?.incarnation)
+/// Probes one address of `host`.
+pub(super) async fn probe_address(
+    host: &str,
+    address: SocketAddr,
+    caller: &Credentials,
+    deadline: Instant,
+) -> Probed {
+    let (tls, caller) = (caller.security.tls.as_ref(), caller.identity.broker);
+    let dialing = Dialing { host, address, tls, purpose: Purpose::Broker, caller, deadline };
+    let ask = async { dialing.dial().await?.calls.send(&ProbeRequest {}).await };
+    match timeout_at(deadline, ask).await {
+        Ok(Ok(response)) => Probed::Incarnation(response.incarnation),
+        // No process listens there. Any other failure, also of TLS, may come from a broker that runs.
+        Ok(Err(Failed::Io(error))) if error.kind() == io::ErrorKind::ConnectionRefused => {
+            Probed::Refused
+        }
+        Ok(Err(_)) | Err(_) => Probed::Silent,
+    }
 }
 
 /// One response is enough. Without one, a single silent address may still be that of the broker.

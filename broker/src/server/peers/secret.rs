@@ -25,7 +25,7 @@ const SECRET_BYTES_MIN: usize = 16;
 
 /// The secret, or nothing if all brokers run on one machine.
 #[derive(Clone, Default)]
-pub(in crate::server) struct ClusterSecret {
+pub(super) struct ClusterSecret {
     key: Option<Arc<[u8]>>,
 }
 
@@ -38,39 +38,55 @@ impl fmt::Debug for ClusterSecret {
 
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    #[error("cannot read cluster_secret_file {path}: {source}", path = path.display())]
-    Read { path: PathBuf, source: io::Error },
+    #[error("cannot read {setting} {path}: {source}", path = path.display())]
+    Read { setting: &'static str, path: PathBuf, source: io::Error },
     #[error(
-        "the secret in cluster_secret_file {path} has {bytes} bytes, at least {SECRET_BYTES_MIN} are needed; \
+        "the secret in {setting} {path} has {bytes} bytes, at least {SECRET_BYTES_MIN} are needed; \
          `openssl rand -hex 32` makes a good one",
         path = path.display()
     )]
     Short {
+        setting: &'static str,
         path: PathBuf,
         /// The length without surrounding whitespace.
         bytes: usize,
     },
     /// Another broker may have the same text in another encoding.
-    #[error("cluster_secret_file {path} is UTF-16 text; save it as UTF-8", path = path.display())]
-    Utf16 { path: PathBuf },
+    #[error("{setting} {path} is UTF-16 text; save it as UTF-8", path = path.display())]
+    Utf16 { setting: &'static str, path: PathBuf },
 }
 
 impl ClusterSecret {
     /// Reads the secret from a file, without surrounding whitespace and a byte-order mark.
-    pub(in crate::server) fn read(path: &Path) -> Result<Self, SecretError> {
-        let content =
-            fs::read(path).map_err(|source| SecretError::Read { path: path.to_owned(), source })?;
+    pub(super) fn read(path: &Path) -> Result<Self, SecretError> {
+        Self::read_as("cluster_secret_file", path)
+    }
+
+    /// Like [`Self::read`], but an empty file stands for brokers that have had no secret so far.
+    pub(super) fn read_previous(path: &Path) -> Result<Self, SecretError> {
+        match Self::read_as("cluster_secret_previous_file", path) {
+            Err(SecretError::Short { bytes: 0, .. }) => Ok(Self::default()),
+            read => read,
+        }
+    }
+
+    fn read_as(setting: &'static str, file: &Path) -> Result<Self, SecretError> {
+        let path = file.to_owned();
+        let content = match fs::read(file) {
+            Ok(content) => content,
+            Err(source) => return Err(SecretError::Read { setting, path, source }),
+        };
         if content.starts_with(b"\xFF\xFE") || content.starts_with(b"\xFE\xFF") {
-            return Err(SecretError::Utf16 { path: path.to_owned() });
+            return Err(SecretError::Utf16 { setting, path });
         }
         let secret = content.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(&content).trim_ascii();
         if secret.len() < SECRET_BYTES_MIN {
-            return Err(SecretError::Short { path: path.to_owned(), bytes: secret.len() });
+            return Err(SecretError::Short { setting, path, bytes: secret.len() });
         }
         Ok(Self { key: Some(secret.into()) })
     }
 
-    pub(in crate::server) const fn is_set(&self) -> bool {
+    pub(super) const fn is_set(&self) -> bool {
         self.key.is_some()
     }
 
@@ -109,6 +125,9 @@ impl ClusterSecret {
         });
         mac.update(&hellos.caller.encode());
         mac.update(&hellos.broker.encode());
+        if let Some(binding) = &hellos.binding {
+            mac.update(&binding.encode());
+        }
         mac
     }
 }
@@ -152,7 +171,7 @@ mod tests {
     #[test]
     fn proof_needs_same_secret_hellos_and_side() {
         let ours = secret("0123456789abcdef");
-        let hellos = Hellos { caller: hello(1), broker: hello(2) };
+        let hellos = Hellos { caller: hello(1), broker: hello(2), binding: None };
         let proof = ours.prove(Side::Caller, &hellos);
         assert!(ours.verify(Side::Caller, &hellos, &proof));
         assert!(!ours.verify(Side::Broker, &hellos, &proof), "a proof sent back to its sender");

@@ -5,12 +5,12 @@ use std::io;
 use bytes::Bytes;
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::frame::FrameReader;
+use thalweg_tls::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 /// A socket and the bytes that have arrived on it.
 pub(super) struct FrameSocket<'a> {
-    pub(super) stream: &'a mut TcpStream,
+    pub(super) stream: &'a mut Stream,
     pub(super) frames: &'a mut FrameReader,
 }
 
@@ -33,6 +33,6 @@ impl FrameSocket<'_> {
         for chunk in frame {
             self.stream.write_all(&chunk).await?;
         }
-        Ok(())
+        self.stream.flush().await
     }
 }

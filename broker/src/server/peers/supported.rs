@@ -2,16 +2,17 @@
 //!
 //! A broker names its highest version as a feature in its response to the handshake. Earlier releases name none.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::Purpose;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
-use super::open::{Failed, FirstCalls};
+use super::failed::Failed;
+use super::first_calls::Dialing;
 use super::resolver::resolve;
+use super::security::PeerSecurity;
 use crate::cluster::{METADATA_VERSION, QUORUM_SINCE};
 use crate::config::Address;
 use crate::server::handshake::METADATA_VERSION_FEATURE;
@@ -21,9 +22,13 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 
 /// The highest version that this broker and all listed brokers support. A broker that does not answer counts as one of an
 /// earlier release, because the version can be raised later, but never lowered.
-pub(in crate::server) async fn metadata_version_of_all(listed: &[Address]) -> u16 {
+pub(in crate::server) async fn metadata_version_of_all(
+    listed: &[Address],
+    security: &PeerSecurity,
+) -> u16 {
     let deadline = Instant::now() + ANSWER_MAX;
-    let versions = join_all(listed.iter().map(|address| supported_at(address, deadline))).await;
+    let versions =
+        join_all(listed.iter().map(|address| supported_at(address, security, deadline))).await;
     for (address, _) in listed.iter().zip(&versions).filter(|(_, version)| version.is_none()) {
         tracing::warn!(
             %address,
@@ -35,15 +40,20 @@ pub(in crate::server) async fn metadata_version_of_all(listed: &[Address]) -> u1
 }
 
 /// The lowest version among the brokers that answer at the addresses of one name.
-async fn supported_at(address: &Address, deadline: Instant) -> Option<u16> {
+async fn supported_at(
+    address: &Address,
+    security: &PeerSecurity,
+    deadline: Instant,
+) -> Option<u16> {
     let addresses = resolve(&address.host, address.port, deadline).await.ok()?;
-    let answers = join_all(addresses.into_iter().map(|it| timeout_at(deadline, ask(it)))).await;
-    answers.into_iter().flatten().flatten().min()
+    let (host, tls) = (address.host.as_str(), security.tls.as_ref());
+    let (purpose, caller) = (Purpose::Joining, BrokerId::NONE);
+    let ask = |address| ask(Dialing { host, address, tls, purpose, caller, deadline });
+    join_all(addresses.into_iter().map(ask)).await.into_iter().flatten().min()
 }
 
-async fn ask(address: SocketAddr) -> Result<u16, Failed> {
-    let mut call = FirstCalls::connect(address).await?;
-    let features = call.handshake(Purpose::Joining, BrokerId::NONE).await?.features;
+async fn ask(dialing: Dialing<'_>) -> Result<u16, Failed> {
+    let features = dialing.dial().await?.response.features;
     let version = |feature: &String| feature.strip_prefix(METADATA_VERSION_FEATURE)?.parse().ok();
     Ok(features.iter().find_map(version).unwrap_or(QUORUM_SINCE))
 }

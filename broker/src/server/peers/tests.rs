@@ -17,8 +17,9 @@ use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, mpsc};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::open::ADDRESS_MAX;
-use super::{BrokerAccess, ClusterSecret, PeerLinks, PeerOptions};
+use super::first_calls::ADDRESS_MAX;
+use super::secret::ClusterSecret;
+use super::{BrokerAccess, PeerLinks, PeerOptions, PeerSecurity};
 use crate::api::peers::CallServer;
 use crate::auth::{Audit, Authorizer};
 use crate::base::{SystemClock, Tasks};
@@ -34,6 +35,7 @@ use crate::server::listener::accept;
 use crate::server::listener_context::ListenerContext;
 use crate::server::log_rate_limiter::LogRateLimiter;
 use crate::server::requests::RequestCounts;
+use crate::server::tls::TlsAcceptor;
 use crate::transport::{PeerError, bind};
 
 /// Longer than any step takes.
@@ -94,17 +96,14 @@ impl Called {
         let config = BrokerConfig::default();
         let metrics = Metrics::new(&config);
         let incarnation = 1_000 + u64::try_from(id).unwrap();
-        let access = BrokerAccess::new(secret.clone(), incarnation, &metrics.connections);
-        assert_eq!(
-            (access.incarnation(), access.secret().is_set()),
-            (incarnation, secret.is_set())
-        );
+        let access = BrokerAccess::new(PeerSecurity::of(secret), incarnation, &metrics.connections);
         let access = Arc::new(access);
         let socket = bind(SocketAddr::from(([127, 0, 0, 1], port))).unwrap();
         let address = socket.local_addr().unwrap();
         let listener = ListenerContext {
             name: "listener-0".into(),
             protocol: Protocol::Native,
+            tls: TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security)),
             clients: Arc::new(SetOnce::new()),
             brokers: Arc::clone(&access),
             authorizer: Arc::new(Authorizer::new(&config, Audit::capturing().0)),
@@ -152,7 +151,7 @@ fn caller(cluster: ClusterId, secret: &ClusterSecret, addresses: &[SocketAddr]) 
         .iter()
         .map(|address| Address { host: address.ip().to_string(), port: address.port() });
     let links = PeerLinks::new(PeerOptions {
-        secret: secret.clone(),
+        security: PeerSecurity::of(secret),
         incarnation: 7,
         join: join.collect(),
         control: Handle::current(),

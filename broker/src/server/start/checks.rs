@@ -66,8 +66,8 @@ impl Joining<'_> {
             return false;
         };
         let call = ClusterCall::CheckDirectory { broker, directory: RegisteredDirectory::of(dir) };
-        let secret = self.listening.brokers.secret();
-        let asked = ask_one(secret, image, broker, other, call, ANSWER_TIMEOUT);
+        let security = self.listening.brokers.security();
+        let asked = ask_one(security, image, broker, other, call, ANSWER_TIMEOUT);
         matches!(self.listening.control.block_on(asked), Ok(ClusterReply::OlderCopy(true)))
     }
 
@@ -77,7 +77,7 @@ impl Joining<'_> {
         image: &Image,
         broker: BrokerId,
     ) -> Result<Vec<(BrokerId, ControllerView)>, StartError> {
-        let asked = ask_others(self.listening.brokers.secret(), image, broker, ANSWER_TIMEOUT);
+        let asked = ask_others(self.listening.brokers.security(), image, broker, ANSWER_TIMEOUT);
         let answers = self.listening.control.block_on(asked).into_iter();
         let views: Vec<_> = answers.filter_map(|(by, view)| Some((by, view.ok()?))).collect();
         let recovery = views.iter().map(|(_, view)| view.recovery).max().unwrap_or_default();

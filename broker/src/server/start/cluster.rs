@@ -30,7 +30,7 @@ impl Listening {
     /// Links to other brokers, for a broker that belongs to no cluster yet.
     pub(super) fn links(&self) -> Arc<PeerLinks> {
         Arc::new(PeerLinks::new(PeerOptions {
-            secret: self.brokers.secret().clone(),
+            security: self.brokers.security().clone(),
             incarnation: self.brokers.incarnation(),
             join: self.config.join.clone(),
             control: self.control.handle().clone(),

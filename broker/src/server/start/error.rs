@@ -12,6 +12,7 @@ use crate::cluster::{
 };
 use crate::config::Address;
 use crate::server::peers::SecretError;
+use crate::server::tls::TlsError;
 
 /// Why a broker could not start. All parts that had started were stopped.
 #[derive(Debug, thiserror::Error)]
@@ -28,6 +29,8 @@ pub enum StartError {
     Unreachable { own: String, other: SocketAddr },
     #[error(transparent)]
     Secret(#[from] SecretError),
+    #[error(transparent)]
+    Tls(#[from] TlsError),
     /// The settings for security contradict each other.
     #[error("{0}")]
     Security(String),

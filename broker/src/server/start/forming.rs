@@ -45,7 +45,7 @@ impl Joining<'_> {
         let is_blank = self.directories.iter().all(|dir| dir.identity().cluster.is_none());
         let listed = || {
             control.block_on(async {
-                self.links.listed_brokers(self.links.resolve_join().await).await
+                self.links.listed_brokers(&self.links.resolve_join().await).await
             })
         };
         match role {
@@ -87,7 +87,7 @@ impl Joining<'_> {
             let addresses = entries.iter().flat_map(|(_, found)| found.iter().flatten().copied());
             check_reachable(sockets, addresses, is_local)?;
             let has_unresolved_name = entries.iter().any(|(_, found)| found.is_err());
-            let listed = self.links.listed_brokers(entries).await;
+            let listed = self.links.listed_brokers(&entries).await;
             let now = clock.now();
             let step = forming.step(&listed, now);
             // The others must know the decision before it has an effect.
@@ -95,7 +95,7 @@ impl Joining<'_> {
             let problem = match step {
                 FormingStep::Join(place) => {
                     if let Some(address) = listed.get(place).and_then(|(at, _)| at.parse().ok()) {
-                        self.links.join_at(&address);
+                        self.links.join_at(&address, &entries);
                     }
                     return Ok(join);
                 }

@@ -335,7 +335,8 @@ impl Joining<'_> {
     fn first_metadata_version(&self, image: &Image) -> u16 {
         let config = &self.listening.config;
         let listed = if image.is_empty() { config.join.as_slice() } else { &[] };
-        let supported = self.listening.control.block_on(metadata_version_of_all(listed));
+        let supported = metadata_version_of_all(listed, self.listening.brokers.security());
+        let supported = self.listening.control.block_on(supported);
         supported.min(Rules::of(config).metadata_version_first)
     }
 

@@ -26,8 +26,9 @@ use crate::server::limits::Limits;
 use crate::server::listener::{SURPLUS_MAX, accept};
 use crate::server::listener_context::{ClientService, ListenerContext};
 use crate::server::log_rate_limiter::LogRateLimiter;
-use crate::server::peers::{BrokerAccess, ClusterSecret};
+use crate::server::peers::{BrokerAccess, PeerSecurity};
 use crate::server::requests::RequestCounts;
+use crate::server::tls::TlsAcceptor;
 
 /// The reason in `/readyz` while partitions are recovered.
 pub(super) const RECOVERING: &str = "the broker is recovering its partitions";
@@ -66,10 +67,6 @@ pub(super) struct Listening {
 impl Listening {
     /// Binds all sockets and accepts connections.
     pub(super) fn start(config: BrokerConfig) -> Result<Self, StartError> {
-        let secret = match &config.cluster_secret_file {
-            Some(path) => ClusterSecret::read(path)?,
-            None => ClusterSecret::default(),
-        };
         let config = Arc::new(config);
         let metrics = Metrics::new(&config);
         let (data, control) = runtimes()?;
@@ -83,9 +80,10 @@ impl Listening {
             runtime: control.handle().clone(),
             stop: stop.clone(),
         })?);
+        let security = PeerSecurity::read::<StartError>(&config, Some(&auth.reloader))?;
         let (sockets, listeners) = bind_all(&config, &control)?;
         let incarnation = uuid::Uuid::new_v4().as_u64_pair().0;
-        let brokers = BrokerAccess::new(secret, incarnation, &metrics.connections);
+        let brokers = BrokerAccess::new(security, incarnation, &metrics.connections);
         let readiness = Readiness::new();
         readiness.not_ready("start", RECOVERING);
         let mut listening = Self {
@@ -107,7 +105,7 @@ impl Listening {
             config,
         };
         listening.serve_http(&tasks)?;
-        listening.accept(listeners, &tasks);
+        listening.accept(listeners, &tasks)?;
         Ok(listening)
     }
 
@@ -117,22 +115,26 @@ impl Listening {
         let (socket, at) = bind_one(address, &self.control)?;
         let (readiness, metrics) = (self.readiness.clone(), Arc::clone(&self.metrics));
         let (started, stop) = (Arc::clone(&self.clients), self.stop_http.clone());
-        let serving = admin_http::serve(socket, readiness, metrics, started, stop);
+        let (tls, reloader) = (self.config.tls.server(), &self.auth.reloader);
+        let tls = self.without_tls().with_optional_certificate(tls, &at, reloader)?;
+        let serving = admin_http::serve(socket, tls, readiness, metrics, started, stop);
         tasks.spawn("http", self.control.handle(), serving);
         self.http_address = Some(at);
         Ok(())
     }
 
-    fn accept(&self, listeners: Vec<TcpListener>, tasks: &Tasks) {
+    fn accept(&self, listeners: Vec<TcpListener>, tasks: &Tasks) -> Result<(), StartError> {
         let limits = Arc::new(self.limits());
         show_limits(&limits, &self.metrics);
         let surplus = ConnectionSlots::new(SURPLUS_MAX);
         let requests = Arc::new(RequestCounts::new(&self.metrics));
         let log_limiter = Arc::new(LogRateLimiter::default());
-        for (place, ((listener, _), socket)) in self.sockets.iter().zip(listeners).enumerate() {
+        for (place, ((listener, at), socket)) in self.sockets.iter().zip(listeners).enumerate() {
+            let tls = self.config.listener_tls(listener);
             let context = ListenerContext {
                 name: listener_name(place).into(),
                 protocol: listener.protocol,
+                tls: self.without_tls().with(tls, at, &self.auth.reloader)?,
                 clients: Arc::clone(&self.clients),
                 brokers: Arc::clone(&self.brokers),
                 authorizer: Arc::clone(&self.auth.authorizer),
@@ -149,6 +151,11 @@ impl Listening {
             };
             tasks.spawn("accept", self.control.handle(), accept(socket, Arc::new(context)));
         }
+        Ok(())
+    }
+
+    fn without_tls(&self) -> TlsAcceptor {
+        TlsAcceptor::off(Arc::clone(&self.clock), Arc::clone(&self.metrics.security))
     }
 
     /// The limits for clients, within the limits of the system for this process.

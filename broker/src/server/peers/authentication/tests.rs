@@ -1,3 +1,5 @@
+use std::slice::from_ref;
+
 use thalweg_protocol::BrokerId;
 
 use super::super::caller::Caller;
@@ -15,9 +17,9 @@ fn converse(
     broker: (&ClusterSecret, ClusterId),
     address: IpAddr,
 ) -> Result<(), Distrust> {
-    let mut acceptor = Acceptor::new(broker.0, address);
+    let mut acceptor = Acceptor::new(from_ref(broker.0), address, None);
     let (calls, called) = (identity(1, caller.1), identity(2, broker.1));
-    let caller = Caller::new(caller.0, address, calls, None)?;
+    let caller = Caller::new(caller.0, address, calls, None, None)?;
     let hello = acceptor.answer(&caller.greet(), called)?;
     assert!(!hello.response.done && hello.caller.is_none());
     let (hellos, proof) = caller.prove(&hello.response.token)?;
@@ -59,17 +61,17 @@ fn without_secret_other_machines_are_refused_by_both() {
     let (none, cluster) = (ClusterSecret::default(), ClusterId::random());
     let (far, own) = (IpAddr::from([10, 0, 0, 7]), identity(1, cluster));
     assert_eq!(converse((&none, cluster), (&none, cluster), HERE), Ok(()));
-    let calls = Caller::new(&none, far, own, None);
+    let calls = Caller::new(&none, far, own, None, None);
     assert_eq!(calls.err(), Some(Distrust::NoSecret(far)));
-    let near = Caller::new(&none, HERE, own, None).unwrap();
-    let accepts = Acceptor::new(&none, far).answer(&near.greet(), own);
+    let near = Caller::new(&none, HERE, own, None, None).unwrap();
+    let accepts = Acceptor::new(from_ref(&none), far, None).answer(&near.greet(), own);
     assert_eq!(accepts.err(), Some(Distrust::NoSecret(far)));
 }
 
 #[test]
 fn broker_that_cannot_prove_itself_is_refused() {
     let (ours, own) = (secret("0123456789abcdef"), identity(1, ClusterId::random()));
-    let caller = Caller::new(&ours, HERE, own, None).unwrap();
+    let caller = Caller::new(&ours, HERE, own, None, None).unwrap();
     let (hellos, proof) = caller.prove(&Hello::new(own).encode()).unwrap();
     assert_eq!(caller.accept(&hellos, &[0; 32]), Err(Distrust::Secret));
     assert_eq!(caller.accept(&hellos, &proof.token), Err(Distrust::Secret), "our own proof");
@@ -78,7 +80,7 @@ fn broker_that_cannot_prove_itself_is_refused() {
 #[test]
 fn tokens_of_other_lengths_are_refused() {
     let (ours, own) = (secret("0123456789abcdef"), identity(2, ClusterId::random()));
-    let mut acceptor = Acceptor::new(&ours, HERE);
+    let mut acceptor = Acceptor::new(from_ref(&ours), HERE, None);
     for length in [0, 43, 45, 4_000] {
         let token = Bytes::from(vec![7; length]);
         let request = AuthenticateRequest { mechanism: ours.mechanism().to_owned(), token };

@@ -59,8 +59,10 @@ impl Link {
         first: &PeerConnection,
         credentials: &Credentials,
     ) -> Result<PeerConnection, PeerError> {
-        let (host, port) = (first.address().ip().to_string(), first.address().port());
-        let same = [Candidate { host, port, broker: Some(first.identity().broker) }];
+        let same = [Candidate {
+            broker: Some(first.identity().broker),
+            ..Candidate::resolved(first.host(), first.address())
+        }];
         let deadline = Instant::now() + OPENING_MAX;
         let (second, driver) = open(&self.peer, &same, self.purpose, credentials, deadline).await?;
         self.tasks.spawn("transfers", &self.runtime, driver.run());

@@ -96,7 +96,7 @@ fn release(apis: Vec<ApiRange>) -> SocketAddr {
     let socket = bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = socket.local_addr().unwrap();
     tokio::spawn(async move {
-        let (mut stream, _) = socket.accept().await.unwrap();
+        let mut stream = thalweg_tls::Stream::plain(socket.accept().await.unwrap().0);
         let mut preface = [0; PREFACE.len()];
         stream.read_exact(&mut preface).await.unwrap();
         let mut frames = FrameReader::new(4_096);

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use thalweg_protocol::native::{ClusterCallRequest, Purpose};
 use thalweg_protocol::{BrokerId, ClusterId};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::{Called, caller};
 use crate::cluster::{BlankBroker, ClusterCall, ClusterReply};
+use crate::server::peers::BlankService;
 use crate::server::peers::caller::Caller;
-use crate::server::peers::open::FirstCalls;
-use crate::server::peers::{BlankService, ClusterSecret};
+use crate::server::peers::first_calls::{ADDRESS_MAX, Dialing};
+use crate::server::peers::secret::ClusterSecret;
 
 /// A member's reply under the identity of a blank broker would look like a second cluster, and the caller would not start.
 #[tokio::test]
@@ -21,9 +23,16 @@ async fn replies_fit_the_identity_that_the_caller_was_told() {
     called.access.serve_while_starting(ClusterId::NONE, BrokerId::NONE, blank);
 
     let identity = caller(ClusterId::NONE, &none, &[]).credentials().identity;
-    let caller = Caller::new(&none, called.address.ip(), identity, None).unwrap();
-    let mut calls = FirstCalls::connect(called.address).await.unwrap();
-    calls.handshake(Purpose::Joining, BrokerId::NONE).await.unwrap();
+    let caller = Caller::new(&none, called.address.ip(), identity, None, None).unwrap();
+    let dialing = Dialing {
+        host: "127.0.0.1",
+        address: called.address,
+        tls: None,
+        purpose: Purpose::Joining,
+        caller: BrokerId::NONE,
+        deadline: Instant::now() + 10 * ADDRESS_MAX,
+    };
+    let mut calls = dialing.dial().await.unwrap().calls;
     let (hellos, proof) = caller.prove(&calls.send(&caller.greet()).await.unwrap().token).unwrap();
     called.join(2, ClusterId::random());
     let told = caller.accept(&hellos, &calls.send(&proof).await.unwrap().token).unwrap();

@@ -139,7 +139,7 @@ async fn open_name(found: Option<Vec<SocketAddr>>, port: u16) -> Result<(), Peer
         // A silent address alone could use up this time.
         deadline: Instant::now() + ADDRESS_MAX,
     };
-    let name = Candidate { host: "two.test".to_owned(), port, broker: None };
+    let name = Candidate { host: "two.test".to_owned(), port, resolved: None, broker: None };
     opening.any("broker 2", &[name]).await.map(drop)
 }
 

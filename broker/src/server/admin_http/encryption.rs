@@ -1,0 +1,35 @@
+//! Refuses requests whose connection does not satisfy `tls.mode`.
+
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::StatusCode;
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+
+use super::guarded::HttpPeer;
+use crate::config::TlsMode;
+
+/// The health checks of load balancers and of Kubernetes have neither the CA nor a certificate.
+const ALWAYS_SERVED: [&str; 2] = ["/healthz", "/readyz"];
+
+pub(super) async fn require_tls(
+    State(mode): State<TlsMode>,
+    ConnectInfo(peer): ConnectInfo<HttpPeer>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let channel = peer.channel();
+    let refusal = match mode {
+        _ if ALWAYS_SERVED.contains(&request.uri().path()) => None,
+        TlsMode::Required | TlsMode::Mutual if !channel.is_encrypted => {
+            Some("this broker requires TLS: use https://\n")
+        }
+        TlsMode::Mutual if !channel.has_certificate() => {
+            Some("this broker requires a client certificate\n")
+        }
+        _ => None,
+    };
+    match refusal {
+        Some(reason) => (StatusCode::FORBIDDEN, reason).into_response(),
+        None => next.run(request).await,
+    }
+}

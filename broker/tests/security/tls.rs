@@ -1,0 +1,231 @@
+//! TLS on listeners and on HTTP: each mode with each kind of client, the bytes of large responses, and changes of the key files.
+
+use std::time::{Duration, UNIX_EPOCH};
+
+use thalweg_broker::base::{Clock, SystemClock};
+use thalweg_broker::config::{Address, BrokerConfig, TlsMode};
+use thalweg_client::NewTopic;
+use thalweg_harness::{Log, until, until_async, within};
+use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
+use thalweg_protocol::kafka::fetch::{FetchPartition, FetchRequest, FetchTopic};
+use thalweg_protocol::kafka::request_frame;
+use thalweg_protocol::native::{MetadataRequest, Purpose};
+use thalweg_protocol::{ErrorCode, Offset, PartitionIndex};
+use thalweg_tls::Cause;
+use thalweg_tls::issuing::{Authority, Pem, always};
+use tokio::io::AsyncReadExt;
+
+use crate::cluster::{Cluster, publish_value, start};
+use crate::sockets::{HOST, Keys, Raw};
+
+/// Starts one broker, and returns it with its address.
+fn broker(change: impl FnOnce(BrokerConfig) -> BrokerConfig) -> (Cluster, Address) {
+    let mut cluster = Cluster::start(0);
+    cluster.start_with(1, change(cluster.config(1)));
+    let address = cluster.address(1);
+    (cluster, address)
+}
+
+/// Opens a native connection with TLS, up to the response to its handshake.
+async fn open(at: &Address, ca: &Authority, own: Option<&Pem>) -> Result<Raw, Cause> {
+    let mut raw = Raw::tls(at, ca, own).await?;
+    raw.handshake(Purpose::Control).await?.unwrap();
+    Ok(raw)
+}
+
+async fn is_served(raw: &mut Raw) -> bool {
+    raw.call(&MetadataRequest { names: None, ids: Vec::new() })
+        .await
+        .is_ok_and(|response| response.is_ok())
+}
+
+async fn logged(log: &Log, parts: &[&str]) {
+    until(&format!("a line with {parts:?}"), || log.has_line(parts)).await;
+}
+
+#[tokio::test]
+async fn each_mode_admits_its_clients() {
+    use Cause::{CertificateRequired, NotTls, Rejected};
+    let (keys, other) = (Keys::new(), Authority::new("other CA", always()).unwrap());
+    let own = keys.ca.issue_client("alice", always()).unwrap();
+    let foreign = other.issue_client("alice", always()).unwrap();
+    let needs_tls = Some(ErrorCode::TlsRequired);
+    for (mode, plain, with_tls) in [
+        (TlsMode::Off, None, [Some(NotTls); 3]),
+        (TlsMode::Optional, None, [None, None, Some(Rejected)]),
+        (TlsMode::Required, needs_tls, [None, None, Some(Rejected)]),
+        (TlsMode::Mutual, needs_tls, [Some(CertificateRequired), None, Some(Rejected)]),
+    ] {
+        let (_broker, at) =
+            broker(|it| if mode == TlsMode::Off { it } else { keys.secure(it, mode) });
+        for purpose in [Purpose::Data, Purpose::Broker] {
+            let response = Raw::plain(&at).await.handshake(purpose).await.unwrap();
+            assert_eq!(response.err().map(|error| error.code), plain, "{mode}");
+        }
+        for (own, expected) in [None, Some(&own), Some(&foreign)].into_iter().zip(with_tls) {
+            assert_eq!(open(&at, &keys.ca, own).await.err(), expected, "{mode}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn log_names_the_setting_that_helps() {
+    let (log, keys) = (Log::of_process(), Keys::new());
+    let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Mutual));
+    let mut kafka = Raw::plain(&at).await;
+    let request = request_frame(0, 1, Some("plain"), &ApiVersionsRequest::default());
+    kafka.send(&request.concat()).await.unwrap();
+    assert!(kafka.receive().await.is_err());
+    logged(&log, &[&kafka.name(), "security.protocol=SSL"]).await;
+    let mut anonymous = Raw::tls(&at, &keys.ca, None).await.unwrap();
+    let name = anonymous.name();
+    anonymous.handshake(Purpose::Data).await.unwrap_err();
+    logged(&log, &[&name, "sent no certificate", "tls.mode"]).await;
+}
+
+#[tokio::test]
+async fn mode_of_a_listener_does_not_apply_to_brokers() {
+    let keys = Keys::new();
+    let (_broker, at) = broker(|config| {
+        let mut config = keys.secure(config, TlsMode::Required);
+        config.listeners[0].security.tls = Some(TlsMode::Optional);
+        config
+    });
+    Raw::plain(&at).await.handshake(Purpose::Data).await.unwrap().unwrap();
+    let refusal = Raw::plain(&at).await.handshake(Purpose::Replica).await.unwrap().unwrap_err();
+    assert_eq!(refusal.code, ErrorCode::TlsRequired);
+}
+
+/// The client sends all requests before it reads, so that both requests and responses wait within the broker's stream.
+#[tokio::test]
+async fn fetches_have_the_same_bytes_with_and_without_tls() {
+    const FETCHES: i32 = 40;
+    let keys = Keys::new();
+    let (cluster, at) = broker(|it| keys.secure(it, TlsMode::Optional));
+    let (client, mut random) = (cluster.client(), fastrand::Rng::with_seed(1));
+    let mut topics = Vec::new();
+    for bytes in [10, 2_000, 300_000, 17_000] {
+        let topic = format!("of-{bytes}");
+        within(client.admin().create_topic(NewTopic::new(&topic).partitions(1))).await.unwrap();
+        let value: String = (0..bytes).map(|_| random.alphanumeric()).collect();
+        publish_value(&client, &topic, &value).await;
+        let partition = FetchPartition {
+            partition: PartitionIndex::new(0),
+            fetch_offset: Offset::new(0),
+            partition_max_bytes: 1 << 20,
+            ..Default::default()
+        };
+        topics.push(FetchTopic { topic, partitions: vec![partition], ..Default::default() });
+    }
+    let (fetch, name) = (FetchRequest { topics, ..Default::default() }, "c".repeat(200));
+    let requests: Vec<_> =
+        (0..FETCHES).flat_map(|id| request_frame(4, id, Some(&name), &fetch)).collect();
+    let mut connections = [Raw::plain(&at).await, Raw::tls(&at, &keys.ca, None).await.unwrap()];
+    for connection in &mut connections {
+        connection.send(&requests.concat()).await.unwrap();
+    }
+    let [plain, tls] = &mut connections;
+    for _ in 0..FETCHES {
+        let (plain, tls) = (plain.receive().await.unwrap(), tls.receive().await.unwrap());
+        assert!(plain.len() > 200_000 && plain == tls, "{} and {} bytes", plain.len(), tls.len());
+    }
+}
+
+#[tokio::test]
+async fn new_certificate_leaves_connections_open() {
+    let (log, keys) = (Log::of_process(), Keys::new());
+    let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Required));
+    let mut early = open(&at, &keys.ca, None).await.unwrap();
+    let next = Authority::new("next CA", always()).unwrap();
+    let renewed = next.issue_broker(&[HOST], always()).unwrap();
+
+    keys.install(&Pem { key: next.pem().key.clone(), ..renewed.clone() });
+    logged(&log, &["cannot reload", &at.to_string(), "tls.cert_file"]).await;
+    open(&at, &keys.ca, None).await.unwrap();
+
+    keys.install(&renewed);
+    until_async("the new certificate", async || open(&at, &next, None).await.map(drop)).await;
+    assert_eq!(open(&at, &keys.ca, None).await.err(), Some(Cause::UnknownIssuer));
+    assert!(is_served(&mut early).await);
+}
+
+#[tokio::test]
+async fn revocation_closes_only_the_revoked_client() {
+    let keys = Keys::new();
+    let crl = keys.write("crl.pem", &keys.ca.revoke(&[], always()).unwrap());
+    let (_broker, at) = broker(|config| {
+        let mut config = keys.secure(config, TlsMode::Mutual);
+        config.tls.crl_file = Some(crl);
+        config
+    });
+    let [alice, bob] = ["alice", "bob"].map(|user| keys.ca.issue_client(user, always()).unwrap());
+    let mut of_alice = open(&at, &keys.ca, Some(&alice)).await.unwrap();
+    let mut of_bob = open(&at, &keys.ca, Some(&bob)).await.unwrap();
+    let revoked = keys.ca.revoke(&[bob.identity().unwrap().certificate()], always());
+    keys.write("crl.pem", &revoked.unwrap());
+    of_bob.receive().await.unwrap_err();
+    assert_eq!(open(&at, &keys.ca, Some(&bob)).await.err(), Some(Cause::Rejected));
+    assert!(is_served(&mut of_alice).await);
+}
+
+#[tokio::test]
+#[ignore = "slow: waits until a certificate has expired"]
+async fn connection_ends_with_its_certificate() {
+    let (log, keys) = (Log::of_process(), Keys::new());
+    let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Mutual));
+    // On a busy machine, the certificate may expire before the handshake.
+    let mut raw = until_async("a connection", async || {
+        let now = Duration::from_millis(SystemClock::new().wall().get().try_into().unwrap());
+        let valid = always().start..UNIX_EPOCH + now + Duration::from_secs(2);
+        open(&at, &keys.ca, Some(&keys.ca.issue_client("alice", valid).unwrap())).await
+    })
+    .await;
+    let name = raw.name();
+    raw.receive().await.unwrap_err();
+    logged(&log, &[&name, "expired"]).await;
+}
+
+#[test]
+fn unusable_key_files_fail_the_start() {
+    let (keys, cluster) = (Keys::new(), Cluster::start(0));
+    let error =
+        || start(keys.secure(cluster.config(1), TlsMode::Required)).err().unwrap().to_string();
+    let past = always().start..always().start + Duration::from_hours(24);
+    keys.install(&keys.ca.issue_broker(&[HOST], past).unwrap());
+    assert!(error().contains("tls.cert_file") && error().contains("expired"), "{}", error());
+    keys.write("ca.pem", "no certificate");
+    assert!(error().contains("ca_file") && error().contains("ca.pem"), "{}", error());
+}
+
+#[tokio::test]
+async fn http_follows_the_mode_except_for_health_checks() {
+    let keys = Keys::new();
+    let own = keys.ca.issue_client("prometheus", always()).unwrap();
+    for (mode, metrics) in [
+        (TlsMode::Optional, ["200", "200", "200"]),
+        (TlsMode::Required, ["403", "200", "200"]),
+        (TlsMode::Mutual, ["403", "403", "200"]),
+    ] {
+        let http_address = Some(Address::new(HOST, 0));
+        let (cluster, _) = broker(|it| BrokerConfig { http_address, ..keys.secure(it, mode) });
+        let at = cluster.http_address(1);
+        // A client that stalls in its handshake delays nobody.
+        let mut stalled = Raw::plain(&at).await;
+        stalled.send(&[0x16, 3]).await.unwrap();
+        for (path, expected) in [("/metrics", metrics), ("/healthz", ["200"; 3])] {
+            let connections = [
+                Raw::plain(&at).await,
+                Raw::tls(&at, &keys.ca, None).await.unwrap(),
+                Raw::tls(&at, &keys.ca, Some(&own)).await.unwrap(),
+            ];
+            for (mut raw, status) in connections.into_iter().zip(expected) {
+                let request =
+                    format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
+                raw.send(request.as_bytes()).await.unwrap();
+                let mut response = String::new();
+                within(raw.stream.read_to_string(&mut response)).await.unwrap();
+                assert_eq!(response.split(' ').nth(1), Some(status), "{mode}, {path}");
+            }
+        }
+    }
+}
