@@ -5,14 +5,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 use serde::Serialize;
+use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
 use thalweg_client::TimestampMs;
 
 use crate::confirm::ask_people;
 use crate::console::Console;
 use crate::failure::Failure;
-use crate::timestamp;
 use crate::values::{self, count, grouped};
+use crate::{serve, timestamp};
 
 const KEEPS_ID: &str = "warning: --unsafe-alone keeps the cluster's id. If the other brokers still run anywhere, they stop as soon \
     as this broker reaches them, and do not start again. For a backup, or another copy of a cluster that still exists, use \
@@ -48,6 +49,9 @@ pub(crate) struct RecoverArgs {
     /// A file with the secret that the brokers share, to ask the other brokers whether they still reach the controller
     #[arg(long, value_name = "FILE")]
     cluster_secret_file: Option<PathBuf>,
+    /// The broker's configuration file, to ask the other brokers with its secret and its settings for TLS
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
 }
 
 #[derive(Serialize)]
@@ -78,8 +82,7 @@ impl RecoverArgs {
         if !further.is_empty() && !self.new_cluster {
             return Err(Failure::usage("only --new-cluster takes several folders: name the first"));
         }
-        let secret = self.cluster_secret_file.as_deref();
-        let mut stopped = StoppedBroker::open(first, secret)?;
+        let mut stopped = StoppedBroker::open_with(first, &self.broker_config()?)?;
         if self.new_cluster {
             self.confirm(console, LEAVES_CLUSTER)?;
             return form_new_cluster(&mut stopped, further, console);
@@ -101,6 +104,19 @@ impl RecoverArgs {
             return console.json(&shown);
         }
         Ok(console.line(&text(&found, &shown, &losses))?)
+    }
+
+    fn broker_config(&self) -> Result<BrokerConfig, Failure> {
+        let secret = self.cluster_secret_file.clone();
+        let Some(file) = &self.config else {
+            return Ok(BrokerConfig { cluster_secret_file: secret, ..BrokerConfig::default() });
+        };
+        let mut sources = serve::sources_of(Some(file))?;
+        if let Some(secret) = secret {
+            let secret = secret.display().to_string();
+            sources = sources.flag("--cluster-secret-file", "cluster_secret_file", secret);
+        }
+        BrokerConfig::load(&sources).map_err(|errors| Failure::usage(errors.to_string()))
     }
 
     fn confirm(&self, console: &Console, question: &str) -> Result<(), Failure> {
@@ -174,8 +190,10 @@ fn losses(found: &CopiedMetadata) -> String {
         0 => String::new(),
         only => format!("\n- partitions without a replica elsewhere: {}", grouped(only)),
     };
+    let access =
+        if found.has_access_rules { ", so removed users and rights may return" } else { "" };
     format!(
-        "If the disks of the other voters are lost, so are:\n- changes of the metadata after entry {entry}\n\
+        "If the disks of the other voters are lost, so are:\n- changes of the metadata after entry {entry}{access}\n\
          - records that only they had{only}"
     )
 }
