@@ -1,5 +1,10 @@
-//! Requests about users, ACLs and quotas.
+//! Requests about users, ACLs and quotas, and about the security of this broker.
+//!
+//! Each is allowed or denied as a whole. All but [`status`] need a login in every mode.
 
-mod disabled;
-
-pub(crate) use disabled::Disabled;
+pub(crate) mod alter;
+mod audit;
+pub(crate) mod describe;
+pub(crate) mod explain;
+mod password;
+pub(crate) mod status;

@@ -49,6 +49,10 @@ fn from_code(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
         ApiKey::DeleteRecords if code == ErrorCode::InvalidRequest => {
             Some(kafka::ErrorCode::OFFSET_OUT_OF_RANGE)
         }
+        // The request names a mechanism that the broker does not have.
+        ApiKey::AlterUserScramCredentials if code == ErrorCode::AuthenticationFailed => {
+            Some(kafka::ErrorCode::UNSUPPORTED_SASL_MECHANISM)
+        }
         ApiKey::OffsetCommit
         | ApiKey::OffsetFetch
         | ApiKey::FindCoordinator

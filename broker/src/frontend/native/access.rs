@@ -1,30 +1,145 @@
 //! Users, ACLs, quotas and the security status.
 
-use thalweg_protocol::native;
+use std::collections::BTreeMap;
+
+use thalweg_protocol::native::{self, AccessChange};
 
 use super::request::{Decoded, RequestContext, Translate};
-use crate::api::access::Disabled;
+use crate::api::access::alter::{self, Change};
+use crate::api::access::{describe, explain, status};
+use crate::auth::{ClientKey, DenialKey, Sightings};
+use crate::cluster::AccessEdit;
+use crate::config::{Listener, TlsMode};
+use crate::frontend::Reply;
 
 impl Translate for native::DescribeAccessRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(Disabled, |never| match never {})
+        let Self { users, acls, quotas } = self;
+        context.read(describe::Request { users, acls, quotas }, |response| {
+            let describe::Response { users, acls, quotas } = response;
+            let users = users.into_iter().map(described_user).collect();
+            Reply::new(Vec::new(), native::DescribeAccessResponse { users, acls, quotas })
+        })
     }
+}
+
+fn described_user(user: describe::User) -> native::DescribedUser {
+    let credential = |(hash, iterations)| native::DescribedCredential { hash, iterations };
+    let credentials = user.credentials.into_iter().map(credential).collect();
+    native::DescribedUser { name: user.name, credentials }
 }
 
 impl Translate for native::AlterAccessRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(Disabled, |never| match never {})
+        let lists = vec![self.changes.into_iter().map(change).collect()];
+        let request =
+            alter::Request { lists, validate_only: self.validate_only, fails_as_a_whole: true };
+        context.change(request, |alter::Response { lists, metadata_index }| {
+            let removed_acls = lists.into_iter().flatten().flatten().collect();
+            Reply::new(Vec::new(), native::AlterAccessResponse { removed_acls, metadata_index })
+        })
     }
+}
+
+fn change(change: AccessChange) -> Change {
+    Change::Edit(match change {
+        AccessChange::AddUser { user, password } => {
+            return Change::Password { user, password, is_new_user: true };
+        }
+        AccessChange::SetPassword { user, password } => {
+            return Change::Password { user, password, is_new_user: false };
+        }
+        AccessChange::RemoveUser { user } => AccessEdit::RemoveUser { user },
+        AccessChange::AddAcl(acl) => AccessEdit::AddAcl { acl },
+        AccessChange::RemoveAcls(filter) => AccessEdit::RemoveAcls { filter },
+        AccessChange::SetQuota(quota) => AccessEdit::SetQuota { quota },
+        AccessChange::RemoveQuota { entity, key } => AccessEdit::RemoveQuota { entity, key },
+    })
 }
 
 impl Translate for native::ExplainAccessRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(Disabled, |never| match never {})
+        let Self { user, host, operation, resource, name } = self;
+        context.read(explain::Request { user, host, operation, resource, name }, |response| {
+            let explain::Response { is_allowed: allowed, is_super_user: super_user, acl } =
+                response;
+            Reply::new(Vec::new(), native::ExplainAccessResponse { allowed, super_user, acl })
+        })
     }
 }
 
 impl Translate for native::SecurityStatusRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(Disabled, |never| match never {})
+        context.read(status::Request, security_status)
     }
+}
+
+fn security_status(status: status::Response) -> Reply<native::SecurityStatusResponse> {
+    let config = &status.config;
+    let listener = |(index, listener)| listener_security(&status, index, listener);
+    let message = native::SecurityStatusResponse {
+        broker: status.broker,
+        caller: status.caller.name().to_owned(),
+        metadata_index: status.metadata_index,
+        access_mode: config.access.mode().to_string(),
+        tls_mode: config.tls.mode().to_string(),
+        has_secret: config.cluster_secret_file.is_some(),
+        has_previous_secret: config.cluster_secret_previous_file.is_some(),
+        listeners: config.listeners.iter().enumerate().map(listener).collect(),
+        clients: status.report.clients.iter().map(seen_client).collect(),
+        denials: seen_denials(&status.report.denials),
+        is_incomplete: status.report.omitted > 0,
+    };
+    Reply::new(Vec::new(), message)
+}
+
+fn listener_security(
+    status: &status::Response,
+    index: usize,
+    listener: &Listener,
+) -> native::ListenerSecurity {
+    let tls = status.config.listener_tls(listener);
+    let certificate = tls.as_ref().and_then(|tls| {
+        status.report.certificates.iter().find(|(file, _)| *file == tls.keys.cert_file)
+    });
+    native::ListenerSecurity {
+        name: format!("listener-{index}"),
+        address: listener.address.to_string(),
+        tls_mode: tls.map_or(TlsMode::Off, |tls| tls.mode).to_string(),
+        logins: status.config.logins(listener).iter().map(|it| it.name().to_owned()).collect(),
+        certificate_expires: certificate.map(|(_, expires)| *expires),
+    }
+}
+
+fn seen_client((client, sightings): &(ClientKey, Sightings)) -> native::SeenClient {
+    native::SeenClient {
+        user: user_of(&client.principal),
+        host: client.address.to_string(),
+        client_name: client.client_id.clone(),
+        tls: !client.is_plain,
+        connections: sightings.open.into(),
+        last_seen: sightings.last,
+    }
+}
+
+/// Adds up the denials of all addresses: one grant ends them all.
+fn seen_denials(denials: &[(DenialKey, Sightings)]) -> Vec<native::SeenDenial> {
+    let mut sums = BTreeMap::new();
+    for (DenialKey { principal, operation, resource, .. }, sightings) in denials {
+        let sum =
+            sums.entry((principal, resource, operation)).or_insert_with(|| native::SeenDenial {
+                user: user_of(principal),
+                operation: operation.clone(),
+                resource: resource.clone(),
+                count: 0,
+                last_seen: sightings.last,
+            });
+        sum.count += sightings.count;
+        sum.last_seen = sum.last_seen.max(sightings.last);
+    }
+    sums.into_values().collect()
+}
+
+fn user_of(principal: &str) -> String {
+    principal.strip_prefix("User:").unwrap_or(principal).to_owned()
 }

@@ -1,5 +1,4 @@
-//! Topics, settings and log directories for Kafka's admin clients and tools, and errors for the security that this broker
-//! does not have.
+//! Topics, settings, log directories and access control for Kafka's admin clients and tools.
 
 mod access;
 mod configs;

@@ -1,0 +1,151 @@
+//! Changes users, ACLs and quotas.
+//!
+//! This broker checks the caller's rights and derives the keys of passwords, so no password travels between brokers. The
+//! controller checks the values.
+
+use std::sync::Arc;
+
+use thalweg_protocol::ErrorCode;
+use thalweg_protocol::access::{Acl, Operation, Secret};
+
+use super::audit::AuditedEdits;
+use super::password::derive_credentials;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Permit, Services, Started, Verdict, Wait,
+};
+use crate::cluster::{AccessEdit, MetadataError};
+
+/// Each password takes milliseconds of processor time.
+const PASSWORDS_MAX: usize = 1_000;
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    /// The changes of one list take effect together or not at all.
+    pub(crate) lists: Vec<Vec<Change>>,
+    pub(crate) validate_only: bool,
+    /// Whether the failure of a list is the failure of the request, for a request with a single list.
+    pub(crate) fails_as_a_whole: bool,
+}
+
+#[derive(Debug)]
+pub(crate) enum Change {
+    /// Adds a user, or replaces the password of a user that exists.
+    Password {
+        user: String,
+        password: Secret,
+        is_new_user: bool,
+    },
+    Edit(AccessEdit),
+}
+
+#[derive(Debug)]
+pub(crate) struct Response {
+    /// For each list, the ACLs that it has removed.
+    pub(crate) lists: Vec<Result<Vec<Acl>, Failure>>,
+    /// A broker has the changes once it has applied the metadata up to this index.
+    pub(crate) metadata_index: u64,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        let has_quotas = self.changes().any(Change::is_of_quota);
+        if has_quotas {
+            guard.require_for_access(Operation::AlterConfigs)?;
+        }
+        if !has_quotas || !self.changes().all(Change::is_of_quota) {
+            guard.require_for_access(Operation::Alter)?;
+        }
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
+        Started::pending(async move {
+            self.check_secrets(services.config.access.allow_cleartext)?;
+            let Self { validate_only, fails_as_a_whole, .. } = self;
+            let lists = self.into_edits(&services).await?;
+            let audited = AuditedEdits::new(&context, if validate_only { &[] } else { &lists });
+            match services.metadata.alter_access(lists, validate_only, context.timeout).await {
+                Ok(results) => {
+                    audited.conclude(&results);
+                    let lists: Vec<_> =
+                        results.into_iter().map(|it| it.map_err(Failure::from)).collect();
+                    if fails_as_a_whole && let Some(Err(failure)) = lists.first() {
+                        return Err(failure.clone());
+                    }
+                    Ok(Response { lists, metadata_index: services.metadata.image().index().get() })
+                }
+                Err(MetadataError::Refused(refusal)) => {
+                    audited.discard();
+                    Err(refusal.into())
+                }
+                Err(error) => Err(error.into()),
+            }
+        })
+    }
+}
+
+impl Request {
+    fn changes(&self) -> impl Iterator<Item = &Change> {
+        self.lists.iter().flatten()
+    }
+
+    /// Refuses secrets that others may have read on their way, and too many passwords.
+    fn check_secrets(&self, is_confidential: bool) -> Result<(), Failure> {
+        if !is_confidential && self.changes().any(Change::has_secret) {
+            let message = "a password cannot be set over a connection without TLS; \
+                connect with TLS, or set access.allow_cleartext on the broker";
+            return Err(Failure::new(ErrorCode::TlsRequired, message));
+        }
+        let count = self.changes().filter(|it| matches!(it, Change::Password { .. })).count();
+        if count > PASSWORDS_MAX {
+            let message = format!("a request sets at most {PASSWORDS_MAX} passwords, not {count}");
+            return Err(Failure::new(ErrorCode::InvalidRequest, message));
+        }
+        Ok(())
+    }
+
+    async fn into_edits(self, services: &Services) -> Result<Vec<Vec<AccessEdit>>, Failure> {
+        let mut lists = Vec::with_capacity(self.lists.len());
+        for changes in self.lists {
+            let mut edits = Vec::with_capacity(changes.len());
+            for change in changes {
+                edits.push(change.into_edit(services).await?);
+            }
+            lists.push(edits);
+        }
+        Ok(lists)
+    }
+}
+
+impl Change {
+    const fn is_of_quota(&self) -> bool {
+        matches!(self, Self::Edit(AccessEdit::SetQuota { .. } | AccessEdit::RemoveQuota { .. }))
+    }
+
+    /// Kafka's clients send a salted password instead of the password, but that suffices to log in with SCRAM.
+    const fn has_secret(&self) -> bool {
+        matches!(self, Self::Password { .. } | Self::Edit(AccessEdit::SetCredential { .. }))
+    }
+
+    async fn into_edit(self, services: &Services) -> Result<AccessEdit, Failure> {
+        match self {
+            Self::Edit(edit) => Ok(edit),
+            Self::Password { user, password, is_new_user } => {
+                let credentials = derive_credentials(&services.reads, &password).await?;
+                Ok(if is_new_user {
+                    AccessEdit::AddUser { user, credentials }
+                } else {
+                    AccessEdit::ReplaceCredentials { user, credentials }
+                })
+            }
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Lists users, ACLs and quotas, as this broker knows them.
+
+use std::sync::Arc;
+
+use thalweg_protocol::access::{Acl, AclFilter, Operation, Quota, ScramHash};
+
+use crate::api::in_pool::answer_all;
+use crate::api::{Call, Checked, Context, Guard, Permit, Services, Started, Verdict, Wait};
+use crate::cluster::Access;
+
+/// The lists that the response is to have.
+#[derive(Debug, Default)]
+pub(crate) struct Request {
+    pub(crate) users: bool,
+    pub(crate) acls: Option<AclFilter>,
+    pub(crate) quotas: bool,
+}
+
+/// Each list is sorted, and empty unless it was requested.
+#[derive(Debug, Default)]
+pub(crate) struct Response {
+    pub(crate) users: Vec<User>,
+    pub(crate) acls: Vec<Acl>,
+    pub(crate) quotas: Vec<Quota>,
+}
+
+/// A user that has a password. Salts and keys never leave the broker.
+#[derive(Debug)]
+pub(crate) struct User {
+    pub(crate) name: String,
+    /// The hash and the iterations of each credential.
+    pub(crate) credentials: Vec<(ScramHash, u32)>,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        if self.quotas {
+            guard.require_for_access(Operation::DescribeConfigs)?;
+        }
+        if !self.quotas || self.users || self.acls.is_some() {
+            guard.require_for_access(Operation::Describe)?;
+        }
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+        let access = services.metadata.image().access().clone();
+        let item_count = access.user_count() + access.acls().len() + access.quotas().len();
+        answer_all(services, item_count, move |_| Ok(self.describe(&access)))
+    }
+}
+
+impl Request {
+    fn describe(&self, access: &Access) -> Response {
+        let mut response = Response::default();
+        if self.users {
+            response.users.extend(access.users().map(|(name, user)| User {
+                name: name.to_owned(),
+                credentials: user.credentials().iter().map(|it| (it.hash, it.iterations)).collect(),
+            }));
+        }
+        if let Some(filter) = &self.acls {
+            response.acls.extend(access.acls().matching(filter).cloned());
+            response.acls.sort_unstable();
+        }
+        if self.quotas {
+            response.quotas.extend(access.quotas().iter());
+        }
+        response
+    }
+}

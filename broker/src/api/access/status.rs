@@ -1,0 +1,51 @@
+//! The security settings of this broker, and the clients that stricter settings would lock out.
+
+use std::sync::Arc;
+
+use thalweg_protocol::access::Operation;
+use thalweg_protocol::{BrokerId, ErrorCode};
+
+use crate::api::{Call, Checked, Context, Guard, Permit, Services, Started, Verdict, Wait};
+use crate::auth::{Principal, StatusReport};
+use crate::config::BrokerConfig;
+
+#[derive(Debug)]
+pub(crate) struct Request;
+
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) broker: BrokerId,
+    pub(crate) caller: Principal,
+    /// The last entry that this broker has applied.
+    pub(crate) metadata_index: u64,
+    pub(crate) config: Arc<BrokerConfig>,
+    pub(crate) report: StatusReport,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        match guard.require_for_access(Operation::Describe) {
+            // An operator must be able to find the broker that is still open.
+            Err(failure) if failure.code != ErrorCode::SecurityDisabled => Err(failure),
+            _ => Ok(Permit::whole()),
+        }
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
+        Started::Ready(Ok(Response {
+            broker: services.config.broker_id(),
+            caller: context.rights.identity().principal.clone(),
+            metadata_index: services.metadata.image().index().get(),
+            config: Arc::clone(&services.config),
+            report: services.auth.status.report(),
+        }))
+    }
+}
