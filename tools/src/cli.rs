@@ -3,6 +3,7 @@
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::CompleteEnv;
 
+use crate::access::{AclCommand, QuotaCommand, UserCommand};
 use crate::bench::BenchCommand;
 use crate::cluster::ClusterCommand;
 use crate::complete::{self, Shell};
@@ -73,6 +74,15 @@ enum Command {
     /// Set up TLS and logins for a cluster, and renew its certificates
     #[command(subcommand)]
     Security(SecurityCommand),
+    /// Add users, and give them roles
+    #[command(subcommand)]
+    User(Box<UserCommand>),
+    /// List, add and remove single ACLs
+    #[command(subcommand)]
+    Acl(Box<AclCommand>),
+    /// Limit the throughput and connections of users and clients
+    #[command(subcommand)]
+    Quota(Box<QuotaCommand>),
     /// Watch a live cluster: topics by rate, groups by lag, the slowest partitions, brokers
     Top(TopArgs),
     /// Inspect log files without a running broker
@@ -107,6 +117,9 @@ impl Cli {
             Command::Group(command) => command.run(console),
             Command::Cluster(command) => command.run(console),
             Command::Security(command) => command.run(console),
+            Command::User(command) => command.run(console),
+            Command::Acl(command) => command.run(console),
+            Command::Quota(command) => command.run(console),
             Command::Top(args) => args.run(self.verbose, console),
             Command::Log(command) => command.run(console),
             Command::Bench(command) => command.run(console),

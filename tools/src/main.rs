@@ -4,6 +4,7 @@
 //! commands except `log` and `completions` use the client library.
 //! Exit codes: 0 success, 1 a failed operation, 2 bad usage.
 
+mod access;
 mod advertised;
 mod bench;
 mod broker;

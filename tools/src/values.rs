@@ -45,6 +45,15 @@ pub(crate) fn exact(bytes: Option<&[u8]>) -> Option<String> {
     bytes.filter(|bytes| str::from_utf8(bytes).is_err()).map(|bytes| STANDARD.encode(bytes))
 }
 
+/// Escapes the control characters in a name from a client, so that it cannot command a terminal or break a table.
+pub(crate) fn printable(text: &str) -> String {
+    let mut printable = String::new();
+    for char in text.chars() {
+        if char.is_control() { printable.extend(char.escape_debug()) } else { printable.push(char) }
+    }
+    printable
+}
+
 /// Parses a whole number.
 pub(crate) fn whole<T: FromStr>(text: &str) -> Result<T, String> {
     text.parse().map_err(|_| "expected a whole number, such as 10".to_owned())

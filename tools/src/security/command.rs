@@ -4,8 +4,10 @@ use clap::Subcommand;
 
 use super::cert::CertArgs;
 use super::init::InitArgs;
+use super::status::StatusArgs;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::runtime::runtime;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SecurityCommand {
@@ -13,6 +15,8 @@ pub(crate) enum SecurityCommand {
     Init(InitArgs),
     /// Renew the brokers' certificates, or issue a certificate for a further broker or a user
     Cert(CertArgs),
+    /// Show the modes of each broker, and the clients that stricter modes would lock out
+    Status(StatusArgs),
 }
 
 impl SecurityCommand {
@@ -20,6 +24,7 @@ impl SecurityCommand {
         match self {
             Self::Init(args) => args.run(console),
             Self::Cert(args) => args.run(console),
+            Self::Status(args) => runtime()?.block_on(args.run(console)),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `thalweg security`: creates and renews the files that secure a cluster.
+//! `thalweg security`: creates and renews the files that secure a cluster, and shows how secure it is.
 //!
 //! Owns the layout of the folder with CA, certificates, cluster secret and admin password, which
 //! `thalweg serve --secure` uses, too.
@@ -7,6 +7,7 @@ mod cert;
 mod command;
 mod folder;
 mod init;
+mod status;
 
 pub(crate) use command::SecurityCommand;
 pub(crate) use folder::{CERTIFICATE_DAYS, Folder};

@@ -8,7 +8,7 @@ fn usage(args: &[&str], texts: &[&str]) {
 
 #[test]
 fn help_and_version_are_no_errors() {
-    let commands: [&[&str]; 24] = [
+    let commands: [&[&str]; 30] = [
         &[],
         &["serve"],
         &["topic"],
@@ -27,6 +27,12 @@ fn help_and_version_are_no_errors() {
         &["group", "delete"],
         &["group", "delete-offsets"],
         &["cluster", "status"],
+        &["user", "add"],
+        &["user", "can"],
+        &["acl", "add"],
+        &["acl", "list"],
+        &["quota", "set"],
+        &["security", "status"],
         &["log", "dump"],
         &["log", "verify"],
         &["demo"],

@@ -1,0 +1,176 @@
+//! `thalweg acl`: lists, adds and removes single ACLs.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use clap::{Args, Subcommand};
+use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, ResourceKind, WILDCARD};
+
+use super::change::{additions, alter, print_acls, removals, shown};
+use super::resources::{self, Resources, pattern, typed};
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::runtime::runtime;
+use crate::table::Table;
+use crate::values;
+
+/// The subcommands of `thalweg acl`.
+#[derive(Debug, Subcommand)]
+#[command(
+    after_help = "A denial wins, and so does the lack of an ACL. `thalweg user grant` adds the ACLs of common \
+    roles.\n\n\
+    Examples:\n  \
+    thalweg acl add billing create,delete --topic 'billing.*'\n  \
+    thalweg acl add '*' write --topic audit --deny\n  \
+    thalweg acl list --topic orders"
+)]
+pub(crate) enum AclCommand {
+    /// List ACLs: all, those of a user, or those that apply to a resource
+    List(ListArgs),
+    /// Add an ACL for each operation and resource
+    Add(AclArgs),
+    /// Remove the ACLs that `add` adds with the same arguments
+    Remove(AclArgs),
+}
+
+/// Options of `thalweg acl list`.
+#[derive(Debug, Args)]
+pub(crate) struct ListArgs {
+    /// Only the ACLs that name this user; '*' names those for every user
+    #[arg(value_name = "USER", value_parser = resources::user)]
+    name: Option<String>,
+    #[command(flatten)]
+    resources: Resources,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// Options of `thalweg acl add` and `remove`.
+#[derive(Debug, Args)]
+pub(crate) struct AclArgs {
+    /// The user, or '*' for every user
+    #[arg(value_name = "USER", value_parser = resources::user)]
+    name: String,
+    /// Operations, separated by commas: all, read, write, create, delete, alter, describe, describe-configs, alter-configs
+    #[arg(required = true, value_name = "OPERATION", value_delimiter = ',', value_parser = resources::operation)]
+    operations: Vec<Operation>,
+    #[command(flatten)]
+    resources: Resources,
+    /// Deny instead of allow
+    #[arg(long)]
+    deny: bool,
+    /// Only for clients with this address (default: every host)
+    #[arg(long, value_name = "IP")]
+    host: Option<IpAddr>,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl AclCommand {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        runtime()?.block_on(async {
+            match self {
+                Self::List(args) => args.run(console).await,
+                Self::Add(args) => args.add(console).await,
+                Self::Remove(args) => args.remove(console).await,
+            }
+        })
+    }
+}
+
+impl AclArgs {
+    fn acls(&self) -> Result<Vec<Acl>, Failure> {
+        let host = self.host.map_or_else(|| WILDCARD.to_owned(), |host| host.to_string());
+        let mut acls = Vec::new();
+        for (resource, name) in self.resources.names() {
+            for &operation in &self.operations {
+                let acl = if self.deny { Acl::deny } else { Acl::allow };
+                let acl = acl(self.name.as_str(), operation, pattern(resource, &name));
+                acls.push(Acl { host: host.clone(), ..acl });
+            }
+        }
+        if acls.is_empty() {
+            return Err(Failure::usage(
+                "name a resource: --topic NAME, --group NAME, --transactional-id NAME or --cluster",
+            ));
+        }
+        Ok(acls)
+    }
+
+    async fn add(self, console: &mut Console) -> Result<(), Failure> {
+        let acls = self.acls()?;
+        alter(&self.connect.client()?.admin(), additions(&acls), console).await?;
+        print_acls(console, &self.name, "added", &acls)
+    }
+
+    async fn remove(self, console: &mut Console) -> Result<(), Failure> {
+        let (named, admin) = (self.acls()?, self.connect.client()?.admin());
+        let has = admin.list_acls(AclFilter::of_user(&self.name)).await?;
+        let mut acls = Vec::new();
+        for acl in named {
+            // Kafka's tools may have stored another spelling of the address.
+            let is_same = |it: &&Acl| {
+                it.address() == acl.address()
+                    && **it == Acl { host: it.host.clone(), ..acl.clone() }
+            };
+            let stored: Vec<Acl> = has.iter().filter(is_same).cloned().collect();
+            if stored.is_empty() {
+                return Err(Failure::failed(format!(
+                    "there is no ACL to {acl}, so nothing was changed\n  hint: `thalweg acl list` shows what there is"
+                )));
+            }
+            acls.extend(stored);
+        }
+        alter(&admin, removals(&acls), console).await?;
+        print_acls(console, &self.name, "removed", &acls)
+    }
+}
+
+impl ListArgs {
+    fn filters(&self) -> Vec<AclFilter> {
+        let of_user = AclFilter { user: self.name.clone(), ..AclFilter::default() };
+        let filters = self.resources.names().into_iter().map(|(resource, name)| {
+            // A prefix selects the ACLs that apply to all names with it.
+            let name = Some(pattern(resource, &name).name);
+            AclFilter {
+                resource: Some(resource),
+                name,
+                pattern: PatternFilter::Match,
+                ..of_user.clone()
+            }
+        });
+        let filters: Vec<AclFilter> = filters.collect();
+        if filters.is_empty() { vec![of_user] } else { filters }
+    }
+
+    async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let (admin, mut acls) = (self.connect.client()?.admin(), BTreeSet::new());
+        for filter in self.filters() {
+            acls.extend(admin.list_acls(filter).await?);
+        }
+        let acls: Vec<Acl> = acls.into_iter().collect();
+        if console.is_json() {
+            return console.json(&shown(&acls));
+        }
+        if acls.is_empty() {
+            console.note(
+                "there are no such ACLs; `thalweg user grant` and `thalweg acl add` add some",
+            );
+            return Ok(());
+        }
+        let mut table =
+            Table::new(&["user", "permission", "operation", "resource", "name", "host"]);
+        for Acl { user, host, pattern, operation, permission } in &acls {
+            let name = if pattern.resource == ResourceKind::Cluster {
+                String::new()
+            } else {
+                typed(pattern)
+            };
+            let cells: [&str; 6] =
+                [user, permission.name(), operation.name(), pattern.resource.name(), &name, host];
+            table.row(cells.map(values::printable));
+        }
+        Ok(console.table(&table)?)
+    }
+}

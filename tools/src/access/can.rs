@@ -1,0 +1,74 @@
+//! `thalweg user can`: whether a user may do something, and the ACL that decides.
+
+use std::net::IpAddr;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use serde::Serialize;
+use thalweg_client::access::{Operation, Pattern, ResourceKind};
+
+use super::change::ShownAcl;
+use super::resources::{self, Resources};
+use crate::complete;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+
+/// Options of `thalweg user can`.
+#[derive(Debug, Args)]
+pub(crate) struct CanArgs {
+    /// The user's name
+    #[arg(value_parser = resources::user)]
+    name: String,
+    /// The operation, such as read, write, create, delete, alter or describe
+    #[arg(value_parser = resources::operation)]
+    operation: Operation,
+    /// The topic, unless an option names another resource
+    #[arg(value_name = "TOPIC", add = ArgValueCandidates::new(complete::topics))]
+    plain_topic: Option<String>,
+    #[command(flatten)]
+    resources: Resources,
+    /// The client's address (default: consider only ACLs for every host)
+    #[arg(long, value_name = "IP")]
+    host: Option<IpAddr>,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// The decision in JSON.
+#[derive(Serialize)]
+struct Decision<'a> {
+    allowed: bool,
+    super_user: bool,
+    acl: Option<ShownAcl<'a>>,
+}
+
+impl CanArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let mut named = self.resources.names();
+        named.extend(self.plain_topic.map(|topic| (ResourceKind::Topic, topic)));
+        let [(kind, resource)] = named.as_slice() else {
+            return Err(Failure::usage(
+                "name one resource: a topic, --group NAME, --transactional-id NAME or --cluster",
+            ));
+        };
+        let (user, operation, admin) = (&self.name, self.operation, self.connect.client()?.admin());
+        let decision = admin.explain_access(user, operation, *kind, resource, self.host).await?;
+        let (allowed, super_user) = (decision.allowed, decision.super_user);
+        if console.is_json() {
+            let acl = decision.acl.as_ref().map(ShownAcl::from);
+            console.json(&Decision { allowed, super_user, acl })?;
+        } else {
+            let reason = match &decision.acl {
+                _ if super_user => format!("user {user:?} is a super user"),
+                Some(acl) => format!("an ACL says: {acl}"),
+                None => {
+                    let resource = Pattern::literal(*kind, resource);
+                    format!("no ACL allows user {user:?} to {operation} {resource}")
+                }
+            };
+            console.line(&format!("{}, {reason}", if allowed { "yes" } else { "no" }))?;
+        }
+        if allowed { Ok(()) } else { Err(Failure::Logged(1)) }
+    }
+}

@@ -1,0 +1,17 @@
+//! `thalweg user`, `acl` and `quota`: users, their rights and their limits.
+//!
+//! Owns the roles, which exist only here: the brokers store the plain ACLs that roles expand to.
+
+mod acl;
+mod can;
+mod change;
+mod password;
+mod quota;
+mod resources;
+mod roles;
+mod user;
+mod user_list;
+
+pub(crate) use acl::AclCommand;
+pub(crate) use quota::QuotaCommand;
+pub(crate) use user::UserCommand;

@@ -1,0 +1,288 @@
+//! `thalweg security status`: the modes of each broker, and the clients that stricter modes would lock out.
+
+use clap::Args;
+use serde::Serialize;
+use thalweg_client::{BrokerSecurity, SecurityStatus, TimestampMs};
+
+use crate::clock::wall_clock;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::{self, Failure};
+use crate::table::Table;
+use crate::timestamp;
+use crate::values::printable;
+
+/// A certificate that ends within this time is worth advice: 30 days, as for the alert.
+const EXPIRY_WARNING_MS: i64 = 30 * 24 * 3600 * 1000;
+
+/// Options of `thalweg security status`.
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    #[command(flatten)]
+    connect: Connect,
+}
+
+#[derive(Serialize)]
+struct Report<'a> {
+    brokers: Vec<BrokerReport<'a>>,
+    advice: &'a [String],
+}
+
+#[derive(Serialize)]
+struct BrokerReport<'a> {
+    broker: i32,
+    address: &'a str,
+    error: Option<String>,
+    status: Option<Modes<'a>>,
+}
+
+#[derive(Serialize)]
+struct Modes<'a> {
+    caller: &'a str,
+    access_mode: &'a str,
+    tls_mode: &'a str,
+    has_secret: bool,
+    has_previous_secret: bool,
+    incomplete: bool,
+    listeners: Vec<Listener<'a>>,
+    clients: Vec<LaxClient<'a>>,
+    denials: Vec<Denial<'a>>,
+}
+
+#[derive(Serialize)]
+struct Listener<'a> {
+    #[serde(rename = "listener")]
+    name: &'a str,
+    address: &'a str,
+    tls_mode: &'a str,
+    logins: &'a [String],
+    certificate_expires_at: Option<i64>,
+}
+
+/// A client without TLS or without a login.
+#[derive(Serialize)]
+struct LaxClient<'a> {
+    user: &'a str,
+    host: &'a str,
+    client: &'a str,
+    tls: bool,
+    connections: u64,
+    last_seen_at: i64,
+}
+
+#[derive(Serialize)]
+struct Denial<'a> {
+    user: &'a str,
+    operation: &'a str,
+    resource: &'a str,
+    count: u64,
+    last_seen_at: i64,
+}
+
+impl<'a> From<&'a SecurityStatus> for Modes<'a> {
+    fn from(status: &'a SecurityStatus) -> Self {
+        let listeners = status.listeners.iter().map(|it| Listener {
+            name: &it.name,
+            address: &it.address,
+            tls_mode: &it.tls_mode,
+            logins: &it.logins,
+            certificate_expires_at: it.certificate_expires.map(TimestampMs::get),
+        });
+        let clients = status.clients.iter().map(|it| LaxClient {
+            user: &it.user,
+            host: &it.host,
+            client: &it.client_name,
+            tls: it.tls,
+            connections: it.connections,
+            last_seen_at: it.last_seen.get(),
+        });
+        let denials = status.denials.iter().map(|it| Denial {
+            user: &it.user,
+            operation: &it.operation,
+            resource: &it.resource,
+            count: it.count,
+            last_seen_at: it.last_seen.get(),
+        });
+        Self {
+            caller: &status.caller,
+            access_mode: &status.access_mode,
+            tls_mode: &status.tls_mode,
+            has_secret: status.has_secret,
+            has_previous_secret: status.has_previous_secret,
+            incomplete: status.is_incomplete,
+            listeners: listeners.collect(),
+            clients: clients.collect(),
+            denials: denials.collect(),
+        }
+    }
+}
+
+impl StatusArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let brokers = self.connect.client()?.admin().security_status().await?;
+        let statuses: Vec<&SecurityStatus> = brokers.iter().flat_map(|it| &it.status).collect();
+        let first_error = brokers.iter().find_map(|it| it.status.as_ref().err());
+        if let Some(error) = first_error.filter(|_| statuses.is_empty()) {
+            return Err(Failure::failed(failure::reason(error)));
+        }
+        let advice = advice(&statuses, first_error.is_none(), wall_clock());
+        if console.is_json() {
+            let brokers = brokers.iter().map(|it| BrokerReport {
+                broker: it.broker.get(),
+                address: &it.address,
+                error: it.status.as_ref().err().map(failure::reason),
+                status: it.status.as_ref().ok().map(Modes::from),
+            });
+            return console.json(&Report { brokers: brokers.collect(), advice: &advice });
+        }
+        console.table(&broker_table(&brokers))?;
+        console.line("")?;
+        console.table(&listener_table(&statuses))?;
+        if statuses.iter().any(|it| !it.clients.is_empty()) {
+            console.line("\nClients without TLS or without a login:")?;
+            console.table(&client_table(&statuses))?;
+        }
+        if statuses.iter().any(|it| !it.denials.is_empty()) {
+            console.line("\nRequests that `enforce` would have denied:")?;
+            console.table(&denial_table(&statuses))?;
+        }
+        console.line("")?;
+        Ok(advice.iter().try_for_each(|line| console.line(line))?)
+    }
+}
+
+fn broker_table(brokers: &[BrokerSecurity]) -> Table {
+    let mut table = Table::new(&["#broker", "address", "access", "TLS", "~cluster secret"]);
+    for it in brokers {
+        let cells = match &it.status {
+            Ok(status) => {
+                let secret = match (status.has_secret, status.has_previous_secret) {
+                    (false, _) => "none",
+                    (true, false) => "set",
+                    (true, true) => "set, with a previous one",
+                };
+                [status.access_mode.clone(), status.tls_mode.clone(), secret.to_owned()]
+            }
+            Err(error) => {
+                ["?".to_owned(), "?".to_owned(), format!("? ({})", failure::reason(error))]
+            }
+        };
+        table.row([it.broker.to_string(), it.address.clone()].into_iter().chain(cells));
+    }
+    table
+}
+
+fn listener_table(statuses: &[&SecurityStatus]) -> Table {
+    let mut table =
+        Table::new(&["#broker", "?listener", "address", "TLS", "certificate until", "~logins"]);
+    for status in statuses {
+        for it in &status.listeners {
+            let until = it.certificate_expires.map(timestamp::print).unwrap_or_default();
+            let day = until.split(['T', ' ']).next().unwrap_or_default();
+            let cells: [&str; 6] = [
+                &status.broker.to_string(),
+                &it.name,
+                &it.address,
+                &it.tls_mode,
+                day,
+                &it.logins.join(", "),
+            ];
+            table.row(cells.map(printable));
+        }
+    }
+    table
+}
+
+fn client_table(statuses: &[&SecurityStatus]) -> Table {
+    let mut table =
+        Table::new(&["#broker", "host", "client", "user", "TLS", "#connections", "?last seen"]);
+    for status in statuses {
+        for it in &status.clients {
+            table.row([
+                status.broker.to_string(),
+                printable(&it.host),
+                printable(&it.client_name),
+                printable(&it.user),
+                if it.tls { "yes" } else { "no" }.to_owned(),
+                it.connections.to_string(),
+                timestamp::print(it.last_seen),
+            ]);
+        }
+    }
+    table
+}
+
+fn denial_table(statuses: &[&SecurityStatus]) -> Table {
+    let mut table =
+        Table::new(&["#broker", "user", "operation", "resource", "#times", "?last seen"]);
+    for status in statuses {
+        for it in &status.denials {
+            table.row([
+                status.broker.to_string(),
+                printable(&it.user),
+                printable(&it.operation),
+                printable(&it.resource),
+                it.count.to_string(),
+                timestamp::print(it.last_seen),
+            ]);
+        }
+    }
+    table
+}
+
+/// The steps that remain until the cluster is secure, in their order.
+fn advice(statuses: &[&SecurityStatus], is_complete: bool, now: TimestampMs) -> Vec<String> {
+    let any = |test: &dyn Fn(&SecurityStatus) -> bool| statuses.iter().any(|it| test(it));
+    let allows_plain = |mode: &str| !matches!(mode, "required" | "mutual");
+    let is_lax = |it: &SecurityStatus| {
+        allows_plain(&it.tls_mode) || it.listeners.iter().any(|it| allows_plain(&it.tls_mode))
+    };
+    let ends_soon = |it: &SecurityStatus| {
+        let mut ends = it.listeners.iter().filter_map(|it| it.certificate_expires);
+        ends.any(|end| end.get().saturating_sub(now.get()) < EXPIRY_WARNING_MS)
+    };
+    let is_open = any(&|it| it.access_mode == "open");
+    let is_reporting = any(&|it| it.access_mode == "report");
+    let steps = [
+        (!is_complete, "Some brokers do not answer, so their modes and clients are unknown."),
+        (
+            any(&|it| it.is_incomplete),
+            "The lists are incomplete: a broker has seen more than it keeps.",
+        ),
+        (
+            any(&ends_soon),
+            "A certificate ends within 30 days: renew it with `thalweg security cert`.",
+        ),
+        (
+            is_open,
+            "Everybody who reaches an open broker may do everything. `thalweg security init --migrate` begins the move to \
+             TLS and logins.",
+        ),
+        (
+            is_reporting && any(&|it| it.clients.iter().any(|it| it.connections > 0)),
+            "Give the connected clients above TLS and a user: `thalweg user add` prints their settings.",
+        ),
+        (
+            any(&|it| !it.denials.is_empty()),
+            "Grant the rights above that are needed: `thalweg user grant`. `thalweg user can` checks one.",
+        ),
+        (
+            is_reporting,
+            "Rights are not enforced yet: when the clients are ready, restart each broker with access.mode=enforce.",
+        ),
+        (
+            !is_open && any(&is_lax),
+            "Connections without TLS are accepted: tls.mode=required refuses them.",
+        ),
+        (
+            any(&|it| it.has_previous_secret),
+            "A previous cluster secret is still accepted: remove `cluster_secret_previous_file` once all brokers have the new one.",
+        ),
+    ];
+    let steps: Vec<String> = steps.iter().filter(|it| it.0).map(|it| it.1.to_owned()).collect();
+    if steps.is_empty() {
+        vec!["All brokers require TLS and enforce rights.".to_owned()]
+    } else {
+        steps
+    }
+}
