@@ -22,6 +22,8 @@ pub(crate) struct Request {
     pub(crate) wait_max: Duration,
     pub(crate) bytes_min: usize,
     pub(crate) bytes_max: usize,
+    /// Whether to return a first batch that is larger than the limits. Otherwise a reader could never get past it.
+    pub(crate) at_least_one: bool,
     pub(crate) items: Vec<Item>,
 }
 
@@ -79,6 +81,9 @@ impl Call for Request {
         let bytes_max = services.config.limits.fetch_bytes_max.bytes();
         self.bytes_max = self.bytes_max.min(usize::try_from(bytes_max).unwrap_or(usize::MAX));
         self.wait_max = self.wait_max.min(context.timeout);
+        if let Some(allowance) = context.fetch_allowance {
+            self.limit_to(allowance);
+        }
         let attempt = self.is_short().then(|| now(&services.table, &self)).flatten();
         if let Some(attempt) = attempt {
             if attempt.is_enough(&self) || self.wait_max.is_zero() {
@@ -101,6 +106,13 @@ impl Call for Request {
 }
 
 impl Request {
+    /// Applies a quota. The fetch must not wait for more bytes than it may read, and batches rarely fill a limit exactly.
+    fn limit_to(&mut self, allowance: usize) {
+        self.bytes_max = self.bytes_max.min(allowance);
+        self.bytes_min = self.bytes_min.min(allowance.div_ceil(2));
+        self.at_least_one = allowance > 0;
+    }
+
     /// Whether a worker thread may read all partitions while other connections wait.
     fn is_short(&self) -> bool {
         self.items.len() <= ITEMS_AT_ONCE
@@ -118,8 +130,7 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
         Attempt { items: Vec::with_capacity(request.items.len()), bytes: 0, failed: false };
     for item in &request.items {
         let left = request.bytes_max.saturating_sub(attempt.bytes);
-        // Return a first batch even if it is larger than the limit. Otherwise a reader could never get past it.
-        let at_least_one = attempt.bytes == 0;
+        let at_least_one = request.at_least_one && attempt.bytes == 0;
         let wanted = ReadRequest {
             from: request.from,
             leader_epoch: item.leader_epoch,

@@ -40,14 +40,20 @@ pub(crate) struct Reply<M> {
     slices: LogSlices,
 }
 
+/// Gets the bytes of the records in a response, and returns the response's throttle time in milliseconds.
+pub(crate) type ThrottleTime<'a> = &'a mut dyn FnMut(usize) -> u32;
+
 /// Encodes the result of a handler whose response is `T`.
 pub(crate) trait Encode<T>: Send + 'static {
-    fn encode(self, result: Result<T, Failure>) -> EncodedResponse;
+    fn encode(self, result: Result<T, Failure>, throttle: ThrottleTime<'_>) -> EncodedResponse;
 }
 
-impl<T, F: FnOnce(Result<T, Failure>) -> EncodedResponse + Send + 'static> Encode<T> for F {
-    fn encode(self, result: Result<T, Failure>) -> EncodedResponse {
-        self(result)
+impl<T, F> Encode<T> for F
+where
+    F: FnOnce(Result<T, Failure>, ThrottleTime<'_>) -> EncodedResponse + Send + 'static,
+{
+    fn encode(self, result: Result<T, Failure>, throttle: ThrottleTime<'_>) -> EncodedResponse {
+        self(result, throttle)
     }
 }
 
@@ -82,8 +88,12 @@ impl<M> Reply<M> {
         Self { slices, ..self }
     }
 
-    pub(super) fn encode(self, frame: impl FnOnce(&M) -> Chunks) -> EncodedResponse {
-        EncodedResponse::new(self.error_codes, frame(&self.message)).with_slices(self.slices)
+    pub(super) const fn record_bytes(&self) -> usize {
+        self.slices.bytes
+    }
+
+    pub(super) fn encode(mut self, frame: impl FnOnce(&mut M) -> Chunks) -> EncodedResponse {
+        EncodedResponse::new(self.error_codes, frame(&mut self.message)).with_slices(self.slices)
     }
 }
 

@@ -8,7 +8,7 @@ use std::task::{self, Poll, ready};
 use thalweg_protocol::native::{FetchResponse, ProduceResponse};
 
 use super::native::Encoder;
-use super::{Encode, EncodedResponse};
+use super::{Encode, EncodedResponse, ThrottleTime};
 use crate::api::{Call, Context, Failure, Service, Started, Wait, fetch, produce};
 
 /// A call with the encoder of its response. The most frequent native requests are held in place, which saves an allocation.
@@ -51,7 +51,7 @@ pub(crate) trait Steps: Send {
     fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<Progress>;
 
     /// Encodes the response after [`Progress::Ready`].
-    fn encode(&mut self) -> EncodedResponse;
+    fn encode(&mut self, throttle: ThrottleTime<'_>) -> EncodedResponse;
 }
 
 /// An exchange with its types. Each step takes the field that it consumes.
@@ -95,9 +95,9 @@ impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
         Poll::Ready(self.reach(started))
     }
 
-    fn encode(&mut self) -> EncodedResponse {
+    fn encode(&mut self, throttle: ThrottleTime<'_>) -> EncodedResponse {
         match (self.encoder.take(), self.started.take()) {
-            (Some(encoder), Some(Started::Ready(result))) => encoder.encode(result),
+            (Some(encoder), Some(Started::Ready(result))) => encoder.encode(result, throttle),
             _ => unreachable!("a response is encoded once, when it is ready"),
         }
     }

@@ -5,6 +5,7 @@
 //! requests that have begun are still carried out, but get no response.
 
 mod request_path;
+mod throttling;
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -18,6 +19,7 @@ use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use self::throttling::Throttling;
 use super::admission::Admitted;
 use super::closed::Closed;
 use super::handshake::{ClientUsage, Opened, Peer};
@@ -59,6 +61,7 @@ pub(super) struct Connection {
     early_end: Option<CancellationToken>,
     unsent: SendQueue,
     inactivity: Inactivity,
+    throttling: Throttling,
     peer: Peer,
     client: Arc<ClientInfo>,
     rights: Arc<Rights>,
@@ -101,6 +104,7 @@ impl Connection {
             codec,
             unsent: SendQueue::new(response),
             inactivity,
+            throttling: Throttling::new(&service, &identity),
             peer,
             client: Arc::new(client),
             rights: Arc::new(listener.authorizer.rights(identity)),
@@ -233,6 +237,7 @@ impl Connection {
             copied_bytes += held.response.copied_bytes;
         }
         self.blocking.is_none()
+            && self.throttling.paused_until().is_none()
             && self.pending.has_room()
             && self.pending.count() + count < limits.requests_in_flight_max
             && self.pending.bytes() + bytes < limits.bytes_in_flight_max
@@ -261,7 +266,10 @@ impl Connection {
     fn deadline(&self) -> Instant {
         let inactive = self.inactivity.deadline(self.awaited());
         let memory = (!self.pending.has_room()).then(|| Instant::now() + MEMORY_CHECK_PERIOD);
-        [memory, self.unsent.pin_check_at()].into_iter().flatten().fold(inactive, Instant::min)
+        [memory, self.throttling.paused_until(), self.unsent.pin_check_at()]
+            .into_iter()
+            .flatten()
+            .fold(inactive, Instant::min)
     }
 
     fn check_deadlines(&mut self) -> Result<(), Closed> {
@@ -269,6 +277,11 @@ impl Connection {
         self.frames.release();
         if self.unsent.pins_needed_space() {
             return Err(Closed::PinsDeleted(PINNED_MAX));
+        }
+        if self.throttling.paused_until().is_some() {
+            // The client is not to blame for a pause.
+            self.inactivity.reset();
+            self.throttling.resume_if_due();
         }
         self.inactivity.check(self.awaited())
     }

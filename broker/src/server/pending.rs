@@ -8,13 +8,14 @@ use super::future_set::FutureSet;
 use super::request_timer::RequestTimer;
 use super::response_order::RequestSequence;
 use crate::frontend::native::ErrorEncoder;
-use crate::frontend::{Exchange, Progress};
+use crate::frontend::{Exchange, Progress, RequestKind};
 
 /// The least that a pending request counts for: its state, and its entries among the waiters of its partitions.
 const REQUEST_BYTES_MIN: usize = 1024;
 
 /// A request without a response.
 pub(super) struct OpenRequest {
+    pub(super) kind: Option<RequestKind>,
     pub(super) exchange: Exchange,
     pub(super) errors: Option<ErrorEncoder>,
     pub(super) timer: RequestTimer,

@@ -3,6 +3,7 @@
 //! Reads no clock: the connection passes the time in.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use thalweg_protocol::ErrorCode;
 
@@ -40,6 +41,11 @@ impl RequestTimer {
         };
         timer.enter(Phase::Handling, now);
         timer
+    }
+
+    /// The time for which the request has been handled; zero once that phase has ended.
+    pub(super) fn handling(&self, now: Monotonic) -> Duration {
+        if self.phase == Phase::Handling { now.since(self.phase_began) } else { Duration::ZERO }
     }
 
     /// Ends the current phase.

@@ -70,6 +70,7 @@ fn translate_begun(
     let request = Request {
         from,
         accepts_gaps: true,
+        at_least_one: true,
         wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
         bytes_min: size(message.min_bytes),
         bytes_max: size(message.max_bytes),

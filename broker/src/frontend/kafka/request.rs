@@ -4,13 +4,15 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_protocol::kafka::{Request, response_frame};
+use thalweg_protocol::kafka::{Request, Wire, response_frame};
 
 use super::damage_log::DamageLog;
 use super::error::report_internal;
 use super::session::FetchSession;
 use crate::api::{Call, Failure, View};
-use crate::frontend::{EncodedResponse, Exchange, IncomingRequest, Reply, RequestKind, Work};
+use crate::frontend::{
+    EncodedResponse, Exchange, IncomingRequest, Reply, RequestKind, ThrottleTime, Work,
+};
 
 /// A message that this broker serves.
 pub(super) trait Translate: Request + Sized {
@@ -59,15 +61,16 @@ impl<R: Request> RequestContext<'_, R> {
         respond: impl FnOnce(Result<C::Response, Failure>) -> Reply<R::Response> + Send + 'static,
     ) -> IncomingRequest {
         let (version, correlation_id) = (self.version, self.correlation_id);
-        let encode = move |result: Result<C::Response, Failure>| {
-            encode::<R>(version, correlation_id, respond(result.map_err(report_internal)))
+        let encode = move |result: Result<C::Response, Failure>, throttle: ThrottleTime<'_>| {
+            let reply = respond(result.map_err(report_internal));
+            encode::<R>(version, correlation_id, throttle(reply.record_bytes()), reply)
         };
         incoming::<R>(version, Work::Begin(Exchange::new(call, encode), None))
     }
 
     /// Responds without a handler, and so without a rule. The response must have no effect, and show no more than the view.
     pub(super) fn respond(&self, reply: Reply<R::Response>) -> IncomingRequest {
-        let response = encode::<R>(self.version, self.correlation_id, reply);
+        let response = encode::<R>(self.version, self.correlation_id, 0, reply);
         incoming::<R>(self.version, Work::Respond(response))
     }
 }
@@ -86,9 +89,16 @@ fn incoming<R: Request>(version: i16, work: Work) -> IncomingRequest {
 fn encode<R: Request>(
     version: i16,
     correlation_id: i32,
+    throttle_ms: u32,
     reply: Reply<R::Response>,
 ) -> EncodedResponse {
-    reply.encode(|message| response_frame::<R>(version, correlation_id, message))
+    reply.encode(|message| {
+        // An overloaded fetch has a throttle time of its own.
+        if let Some(time_ms) = message.throttle_time_ms() {
+            *time_ms = i32::try_from(throttle_ms).unwrap_or(i32::MAX).max(*time_ms);
+        }
+        response_frame::<R>(version, correlation_id, message)
+    })
 }
 
 impl IncomingRequest {

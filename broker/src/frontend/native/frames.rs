@@ -6,7 +6,7 @@ use thalweg_protocol::native::{self, ResponseHeader, Wire};
 
 use super::fields::error;
 use crate::api::Failure;
-use crate::frontend::{Encode, EncodedResponse, Reply};
+use crate::frontend::{Encode, EncodedResponse, Reply, ThrottleTime};
 
 /// Whether a request may change something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,14 +24,15 @@ pub(crate) struct Encoder<T, M> {
 }
 
 impl<T: 'static, M: Wire + 'static> Encode<T> for Encoder<T, M> {
-    fn encode(self, result: Result<T, Failure>) -> EncodedResponse {
+    fn encode(self, result: Result<T, Failure>, throttle: ThrottleTime<'_>) -> EncodedResponse {
         let Self { version, correlation, effect, respond } = self;
         let reply = match result {
             Ok(response) => respond(response),
-            Err(failure) => return ErrorEncoder { correlation }.encode(failure),
+            Err(failure) => return ErrorEncoder { correlation }.throttled(failure, throttle(0)),
         };
-        let header = ResponseHeader::ok(correlation);
-        let encoded = reply.encode(|message| response_frame_in(version, &header, Some(message)));
+        let throttle_ms = throttle(reply.record_bytes());
+        let header = ResponseHeader { throttle_ms, ..ResponseHeader::ok(correlation) };
+        let encoded = reply.encode(|message| response_frame_in(version, &header, Some(&*message)));
         EncodedResponse { may_report_change: effect == Effect::Change, ..encoded }
     }
 }
@@ -44,7 +45,13 @@ pub(crate) struct ErrorEncoder {
 
 impl ErrorEncoder {
     pub(crate) fn encode(self, failure: Failure) -> EncodedResponse {
-        EncodedResponse::new(vec![failure.code], encode_failure(self.correlation, failure))
+        self.throttled(failure, 0)
+    }
+
+    fn throttled(self, failure: Failure, throttle_ms: u32) -> EncodedResponse {
+        let codes = vec![failure.code];
+        let header = ResponseHeader::failed(self.correlation, error(failure));
+        EncodedResponse::new(codes, error_frame(&ResponseHeader { throttle_ms, ..header }))
     }
 }
 

@@ -13,7 +13,7 @@ use crate::coordinator::{
     DescribedMember, DescribedOffset, FetchOffsets, GroupKind, GroupState, Heartbeat, ListedGroup,
     Subscription, Viewer,
 };
-use crate::frontend::{Encode, Exchange, Reply, error_codes};
+use crate::frontend::{Encode, Exchange, Reply, ThrottleTime, error_codes};
 
 impl Translate for native::FindCoordinatorRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
@@ -87,9 +87,9 @@ impl Translate for native::FetchOffsetsRequest {
             Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })
         });
         // The request names one group, whose failure is that of the whole request.
-        let encode = move |groups: Result<Vec<_>, Failure>| {
+        let encode = move |groups: Result<Vec<_>, Failure>, throttle: ThrottleTime<'_>| {
             let items = groups.and_then(|mut groups| groups.pop().unwrap_or(Ok(Vec::new())));
-            encoder.encode(items.map(|items| without_negative(items, wants_all)))
+            encoder.encode(items.map(|items| without_negative(items, wants_all)), throttle)
         };
         Decoded::Request(Exchange::new(groups::FetchAllOffsets(vec![fetch]), encode))
     }

@@ -87,6 +87,7 @@ impl Translate for native::FetchRequest {
         let call = fetch::Request {
             from: ReadFrom::Leader,
             accepts_gaps: false,
+            at_least_one: true,
             wait_max: Duration::from_millis(u64::from(self.wait_ms_max)),
             bytes_min: size(self.bytes_min),
             bytes_max: size(self.bytes_max),

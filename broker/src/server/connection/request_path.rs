@@ -10,6 +10,7 @@ use thalweg_protocol::ErrorCode;
 
 use super::Connection;
 use crate::api::Context;
+use crate::base::Monotonic;
 use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{EncodedResponse, Progress, RequestKind, Work};
 use crate::metrics::Phase;
@@ -28,10 +29,11 @@ impl Connection {
         if let Some(usage) = &mut self.usage {
             usage.received(&incoming);
         }
-        let kind = incoming.kind.map(|kind| self.requests.of(kind));
+        let kind = incoming.kind;
+        self.throttling.begun(kind, bytes);
+        let metrics = kind.map(|kind| Arc::clone(self.requests.of(kind)));
         let in_flight = self.metrics.request();
-        let mut timer =
-            RequestTimer::new(kind.map(Arc::clone), in_flight, self.arrived, self.clock.now());
+        let mut timer = RequestTimer::new(metrics, in_flight, self.arrived, self.clock.now());
         let is_exclusive = incoming.is_exclusive;
         match incoming.work {
             Work::Begin(mut exchange, errors) => {
@@ -42,11 +44,19 @@ impl Connection {
                     client: Arc::clone(&self.client),
                     rights: Arc::clone(&self.rights),
                     early_end: self.early_end.clone(),
+                    fetch_allowance: self.throttling.fetch_allowance(kind),
                 };
                 let awaits_rebalance = exchange.steps().awaits_rebalance();
                 let progress = exchange.steps().begin(&self.service, context);
-                let request =
-                    OpenRequest { exchange, errors, timer, bytes, is_exclusive, awaits_rebalance };
+                let request = OpenRequest {
+                    kind,
+                    exchange,
+                    errors,
+                    timer,
+                    bytes,
+                    is_exclusive,
+                    awaits_rebalance,
+                };
                 self.proceed(request, progress)
             }
             Work::Refuse(failure, errors) => {
@@ -79,7 +89,8 @@ impl Connection {
                 self.respond(sequence, request)?;
             }
             Progress::Pending => {
-                request.timer.enter(Phase::Waiting, self.clock.now());
+                let now = self.end_handling(&request);
+                request.timer.enter(Phase::Waiting, now);
                 if request.is_exclusive {
                     self.blocking = Some(request);
                 } else {
@@ -90,7 +101,8 @@ impl Connection {
             Progress::NoResponse(result) => {
                 let code = result.as_ref().err().map(|failure| failure.code);
                 request.timer.responded(code.as_slice());
-                request.timer.end(self.clock.now());
+                let now = self.end_handling(&request);
+                request.timer.end(now);
                 result.map_err(|failure| Closed::Unanswerable(failure.message))?;
             }
         }
@@ -102,9 +114,19 @@ impl Connection {
         sequence: RequestSequence,
         request: OpenRequest,
     ) -> Result<(), Closed> {
-        let OpenRequest { mut exchange, errors, mut timer, .. } = request;
-        timer.enter(Phase::Sending, self.clock.now());
-        self.send(sequence, exchange.steps().encode(), errors, timer)
+        let now = self.end_handling(&request);
+        let OpenRequest { kind, mut exchange, errors, mut timer, .. } = request;
+        timer.enter(Phase::Sending, now);
+        let response =
+            exchange.steps().encode(&mut |bytes| self.throttling.responding(kind, bytes));
+        self.send(sequence, response, errors, timer)
+    }
+
+    /// Charges the time for which a request has been handled, and returns the current time.
+    fn end_handling(&mut self, request: &OpenRequest) -> Monotonic {
+        let now = self.clock.now();
+        self.throttling.handled(request.kind, request.timer.handling(now));
+        now
     }
 
     /// Takes the memory for a response, and queues it once the protocol allows that.
