@@ -75,7 +75,7 @@ impl Call for Request {
     fn begin(
         mut self,
         services: Arc<Services>,
-        context: Context,
+        mut context: Context,
         _: Checked<Self>,
     ) -> Started<Response> {
         let bytes_max = services.config.limits.fetch_bytes_max.bytes();
@@ -85,12 +85,13 @@ impl Call for Request {
             self.limit_to(allowance);
         }
         let attempt = self.is_short().then(|| now(&services.table, &self)).flatten();
+        let early_end = context.early_end.take();
         if let Some(attempt) = attempt {
             if attempt.is_enough(&self) || self.wait_max.is_zero() {
                 return Started::Ready(Ok(attempt.into_response()));
             }
             return Started::pending(async move {
-                let attempt = wait(&services, &Arc::new(self), context.early_end.clone()).await;
+                let attempt = wait(&services, &Arc::new(self), early_end).await;
                 Ok(attempt.into_late_response(&services, &context))
             });
         }
@@ -98,7 +99,6 @@ impl Call for Request {
             let request = Arc::new(self);
             let attempt = read(&services, &request).await;
             let enough = attempt.is_enough(&request) || request.wait_max.is_zero();
-            let early_end = context.early_end.clone();
             let attempt = if enough { attempt } else { wait(&services, &request, early_end).await };
             Ok(attempt.into_late_response(&services, &context))
         })
