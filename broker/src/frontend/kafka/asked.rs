@@ -85,7 +85,7 @@ impl RequestedPartitions {
                 Some(Failure::new(ErrorCode::NotAuthorized, "the topic is internal")),
             ),
             Ok(topic) => (topic.map_or(id, |topic| topic.id), None),
-            Err(denied) => (TopicId::NONE, Some(denied)),
+            Err(denied) => (TopicId::NONE, Some(shortened(denied))),
         };
         // Some clients repeat the topic for each partition. As in Kafka, the response has it once.
         if self.topics.last().is_none_or(|last| (&last.name, last.id) != (&name, id)) {
@@ -113,9 +113,8 @@ impl RequestedPartitions {
         topic: impl Fn(AskedTopic, Vec<P>) -> E,
     ) -> Entries<E> {
         let (api, version) = (self.api, self.version);
-        let all_failed = |mut failure: Failure| {
-            let end = failure.message.floor_char_boundary(REPEATED_MESSAGE_BYTES_MAX);
-            failure.message.truncate(end);
+        let all_failed = |failure: Failure| {
+            let failure = shortened(failure);
             self.partitions.iter().map(|at| (*at, Err(failure.clone()))).collect()
         };
         let has_failed = results.is_err();
@@ -148,4 +147,11 @@ impl AskedTopic {
         };
         Refused { code, failure }
     }
+}
+
+/// The same failure, with a message that each partition can repeat.
+fn shortened(mut failure: Failure) -> Failure {
+    let end = failure.message.floor_char_boundary(REPEATED_MESSAGE_BYTES_MAX);
+    failure.message.truncate(end);
+    failure
 }
