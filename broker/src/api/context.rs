@@ -19,6 +19,8 @@ pub(crate) struct Context {
     pub(crate) listener: Arc<str>,
     pub(crate) client: Arc<ClientInfo>,
     pub(crate) rights: Arc<Rights>,
+    /// Whether the request may contain passwords: with TLS, on a loopback listener, or by `access.allow_cleartext`.
+    pub(crate) is_confidential: bool,
     /// Cancelled when another response of the connection waits for this one. A long poll then ends with the data that it has.
     pub(crate) early_end: Option<CancellationToken>,
     /// The bytes that the client's quota allows a fetch to read, if it has a quota. 0 while the client is in debt.

@@ -6,6 +6,7 @@ mod encoded_response;
 mod exchange;
 mod incoming;
 pub(crate) mod kafka;
+mod login;
 pub(crate) mod native;
 
 pub(crate) use codec::ConnectionCodec;
@@ -14,3 +15,4 @@ use encoded_response::{Encode, Reply, ThrottleTime, all_failed, error_codes};
 use exchange::Typed;
 pub(crate) use exchange::{Exchange, Progress};
 pub(crate) use incoming::{Frontend, IncomingRequest, RequestKind, Work};
+pub(crate) use login::{LoginRequest, LoginResponder, LoginRole};

@@ -1,9 +1,10 @@
 //! Serves `/healthz`, `/readyz`, `/can-stop` and `/metrics` over HTTP.
 //!
-//! Owns one socket, by default on the loopback address. Changes nothing and requires no password: everybody who can reach
-//! the address may see the data. Limits connections, their idle time and concurrent renderings, so that clients cannot
-//! exhaust the broker.
+//! Owns one socket, by default on the loopback address. Changes nothing. Everybody who can reach the address may see the
+//! data, unless `access.mode` demands a login. Limits connections, their idle time and concurrent renderings, so that clients
+//! cannot exhaust the broker.
 
+mod access;
 mod can_stop;
 mod encryption;
 mod guarded;
@@ -18,12 +19,14 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use axum::{Json, Router, middleware};
+use axum::{Extension, Json, Router, middleware};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpListener;
 use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
+pub(super) use self::access::HttpAccess;
+use self::access::{WithoutReasons, check_access};
 use self::encryption::require_tls;
 use self::guarded::{Guarded, HttpPeer, protect_slot};
 use self::rendering::Rendering;
@@ -58,22 +61,25 @@ impl Sources {
 pub(super) async fn serve(
     listener: TcpListener,
     tls: TlsAcceptor,
+    access: HttpAccess,
     readiness: Readiness,
     metrics: Arc<Metrics>,
     started: Arc<SetOnce<ClientService>>,
     stop: CancellationToken,
 ) {
-    serve_within(listener, tls, Sources::new(readiness, metrics, started), stop, IDLE_MAX).await;
+    serve_within(listener, tls, access, Sources::new(readiness, metrics, started), stop, IDLE_MAX)
+        .await;
 }
 
 async fn serve_within(
     listener: TcpListener,
     tls: TlsAcceptor,
+    access: HttpAccess,
     sources: Sources,
     stop: CancellationToken,
     idle_max: Duration,
 ) {
-    let router = router(Arc::new(sources), tls.mode());
+    let router = router(Arc::new(sources), tls.mode(), access);
     let router = router.into_make_service_with_connect_info::<HttpPeer>();
     let guarded = Guarded::new(listener, tls, idle_max);
     let server = axum::serve(guarded, router).with_graceful_shutdown(stop.cancelled_owned());
@@ -82,13 +88,14 @@ async fn serve_within(
     }
 }
 
-fn router(sources: Arc<Sources>, tls: TlsMode) -> Router {
+fn router(sources: Arc<Sources>, tls: TlsMode, access: HttpAccess) -> Router {
     Router::new()
         .route("/healthz", get(alive))
         .route("/readyz", get(answer_ready))
         .route("/can-stop", get(answer_can_stop))
         .route("/metrics", get(render))
         .fallback(unknown)
+        .layer(middleware::from_fn_with_state(Arc::new(access), check_access))
         .layer(middleware::from_fn_with_state(tls, require_tls))
         .layer(middleware::from_fn(protect_slot))
         .with_state(sources)
@@ -130,19 +137,22 @@ async fn alive() -> &'static str {
 async fn answer_ready(
     State(sources): State<Arc<Sources>>,
     Query(wanted): Query<Format>,
+    without_reasons: Option<Extension<WithoutReasons>>,
     headers: HeaderMap,
 ) -> Response {
     let (reasons, problems) = (sources.readiness.reasons(), sources.readiness.problems());
-    let status = if reasons.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    let ready = reasons.is_empty();
+    let (reasons, problems) =
+        if without_reasons.is_some() { (Vec::new(), Vec::new()) } else { (reasons, problems) };
+    let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     if wanted.json(&headers) {
         let listed = |parts: Vec<(String, String)>| {
             parts.into_iter().map(|(part, reason)| Reason { part, reason }).collect()
         };
-        let ready = reasons.is_empty();
         let body = Answer { ready, reasons: listed(reasons), problems: listed(problems) };
         return (status, Json(body)).into_response();
     }
-    let mut text = if reasons.is_empty() { "ready\n" } else { "not ready\n" }.to_owned();
+    let mut text = if ready { "ready\n" } else { "not ready\n" }.to_owned();
     for (part, reason) in reasons.into_iter().chain(problems) {
         // Writing to a String cannot fail.
         let _ = writeln!(text, "{part}: {reason}");

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::auth::{LoginError, TooManyConnections};
 use crate::frontend::Frontend;
 
 #[derive(Debug, thiserror::Error)]
@@ -31,6 +32,15 @@ pub(super) enum Closed {
     /// The handshake of TLS failed, one side has no TLS, or the client's certificate is no longer valid.
     #[error("{0}")]
     Tls(String),
+    #[error("login refused: {0}")]
+    Login(#[from] LoginError),
+    #[error("no login within {0:?}")]
+    LoginLate(Duration),
+    /// The token has expired, or the password has changed.
+    #[error("{0}")]
+    SessionEnded(&'static str),
+    #[error(transparent)]
+    UserConnectionsMax(#[from] TooManyConnections),
     /// The other side could not prove that it is a broker of this cluster.
     #[error("not accepted as a broker of this cluster: {0}")]
     NotAccepted(String),
@@ -65,10 +75,14 @@ impl Closed {
             Self::Socket(_) => "socket",
             Self::Protocol(..) => "protocol",
             Self::Idle(_) => "idle",
-            Self::HandshakeLate(_) => "handshake_late",
+            Self::HandshakeLate(_) | Self::LoginLate(_) => "handshake_late",
             Self::SlowReader { .. } => "slow_reader",
             Self::SlowFrame(_) => "slow_frame",
             Self::Tls(_) => "tls",
+            Self::Login(LoginError::Required) => "login_required",
+            Self::Login(_) => "login_failed",
+            Self::SessionEnded(_) => "session_ended",
+            Self::UserConnectionsMax(_) => "user_connections_max",
             Self::NotAccepted(_) => "not_accepted",
             Self::MadeRoom => "handshakes_max",
             Self::NoMemory(_) => "answer_memory",

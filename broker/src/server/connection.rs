@@ -4,6 +4,7 @@
 //! One task does all of it, and reads nothing while too many requests or bytes are in flight. When the connection ends,
 //! requests that have begun are still carried out, but get no response.
 
+mod login_path;
 mod request_path;
 mod throttling;
 
@@ -19,6 +20,7 @@ use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use self::login_path::watch_login;
 use self::throttling::Throttling;
 use super::admission::Admitted;
 use super::closed::Closed;
@@ -26,6 +28,7 @@ use super::handshake::{ClientUsage, Opened, Peer};
 use super::inactivity::{Awaited, Inactivity};
 use super::limits::{COPIED_BYTES_MAX, Limits};
 use super::listener_context::ListenerContext;
+use super::login::Login;
 use super::memory::FrameMemory;
 use super::pending::{OpenRequest, PendingRequests, unblocked};
 use super::requests::RequestCounts;
@@ -64,7 +67,12 @@ pub(super) struct Connection {
     throttling: Throttling,
     peer: Peer,
     client: Arc<ClientInfo>,
+    /// `None` for another broker, and on a broker without security.
+    login: Option<Box<Login>>,
+    /// Those of an anonymous client until the login, which lets no request use them.
     rights: Arc<Rights>,
+    /// Whether the client may send passwords.
+    is_confidential: bool,
     listener: Arc<str>,
     service: Service,
     clock: Arc<dyn Clock>,
@@ -85,8 +93,16 @@ impl Connection {
         limits: Arc<Limits>,
         listener: &ListenerContext,
     ) -> Self {
-        let Opened { codec, mut frames, response, peer, admitted, usage, .. } = opened;
-        frames.set_bytes_max(limits.frame_bytes_max);
+        let Opened { codec, mut frames, response, peer, admitted, usage, applicant, .. } = opened;
+        let is_confidential = applicant.as_ref().is_some_and(|it| it.is_confidential);
+        let login = match (&service, applicant) {
+            (Service::Client(services), Some(applicant)) => {
+                Some(Box::new(Login::new(services, applicant, codec.frontend(), &limits)))
+            }
+            _ => None,
+        };
+        let before_login = login.as_deref().and_then(Login::frame_bytes_max);
+        frames.set_bytes_max(before_login.unwrap_or(limits.frame_bytes_max));
         // A listener on `[::]` sees IPv4 clients at mapped addresses.
         let host = peer.address.ip().to_canonical().to_string();
         let client = ClientInfo { name: peer.name.clone(), host };
@@ -107,6 +123,8 @@ impl Connection {
             throttling: Throttling::new(&service, &identity),
             peer,
             client: Arc::new(client),
+            login,
+            is_confidential,
             rights: Arc::new(listener.authorizer.rights(identity)),
             listener: Arc::clone(&listener.name),
             service,
@@ -138,8 +156,11 @@ impl Connection {
         loop {
             self.begin_received().await?;
             let writes = !self.unsent.is_empty() || self.stream.split().1.needs_flush();
-            if stop.is_cancelled() && !self.is_busy() && !writes {
-                return Err(Closed::Stopping);
+            if !self.is_busy()
+                && !writes
+                && let Some(closed) = self.reason_to_close(stop)
+            {
+                return Err(closed);
             }
             let reads = self.may_begin() && !stop.is_cancelled();
             let has_memory = self.memory.covers(self.frames.announced_bytes());
@@ -153,7 +174,9 @@ impl Connection {
             tokio::select! {
                 // Earlier branches free what later ones take: slots and memory for requests.
                 biased;
-                // First, so that one write can take many responses.
+                // First, so that no request begins after a revocation.
+                watched = watch_login(self.login.as_deref_mut()) => watched?,
+                // Before writing, so that one write can take many responses.
                 Some(finished) = self.pending.next(), if !self.pending.is_empty() => {
                     if finished.request.awaits_rebalance {
                         // Otherwise the wait would count as time in which the client has not read the response.
@@ -185,6 +208,12 @@ impl Connection {
         }
     }
 
+    /// The reason to close a connection that has sent all its responses.
+    fn reason_to_close(&mut self, stop: &CancellationToken) -> Option<Closed> {
+        let by_login = self.login.as_deref_mut().and_then(Login::take_closing);
+        by_login.or_else(|| stop.is_cancelled().then_some(Closed::Stopping))
+    }
+
     /// Receives what the socket has. The buffer exists only while something is in it.
     fn receive(&mut self) -> Result<(), Closed> {
         // `try_read_buf` would ask the socket once more after a read that did not fill the buffer. This one knows that such a
@@ -206,11 +235,16 @@ impl Connection {
     async fn begin_received(&mut self) -> Result<(), Closed> {
         let mut begun_bytes = 0;
         while self.may_begin() {
-            let frame = self.frames.next_frame().map_err(|error| self.violated(error.to_string()));
+            let frame = self.frames.next_frame().map_err(|error| self.refuse_frame(error));
             let Some(frame) = frame? else { break };
             self.inactivity.frame_ended();
             begun_bytes += frame.len();
-            self.begin(frame)?;
+            if self.login.as_ref().is_none_or(|login| login.lets_pass(&frame, self.arrived)) {
+                self.begin(frame)?;
+            } else {
+                // Boxed, so that the task of every connection does not grow by the state of a login.
+                Box::pin(self.screen(frame)).await?;
+            }
             if self.blocking.is_none() {
                 self.memory.release();
             }
@@ -237,6 +271,7 @@ impl Connection {
             copied_bytes += held.response.copied_bytes;
         }
         self.blocking.is_none()
+            && !self.login.as_deref().is_some_and(Login::is_closing)
             && self.throttling.paused_until().is_none()
             && self.pending.has_room()
             && self.pending.count() + count < limits.requests_in_flight_max

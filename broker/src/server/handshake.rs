@@ -25,6 +25,7 @@ use super::limits::Limits;
 use super::listener_context::{ClientService, ListenerContext};
 use super::tls::Channel;
 use crate::api::Failure;
+use crate::auth::Applicant;
 use crate::cluster::METADATA_VERSION;
 use crate::config::{Protocol, TlsMode};
 use crate::frontend::kafka::first_client_id;
@@ -74,6 +75,8 @@ pub(super) struct Opened {
     pub(super) admitted: Admitted,
     /// `None` for another broker.
     pub(super) usage: Option<ClientUsage>,
+    /// `None` for another broker, and on a broker without security.
+    pub(super) applicant: Option<Applicant>,
 }
 
 /// Counts what one client does.
@@ -190,41 +193,48 @@ impl Greeting {
         listener: &ListenerContext,
         admitted: Admitted,
     ) -> Opened {
-        let response = self.response(identity, &listener.limits, Vec::new());
+        let (policy, Peer { address, name }) = (listener.logins, &self.peer);
+        let applicant = policy.is_active.then(|| policy.applicant(*address, name, &self.channel));
+        let (mechanisms, is_required) =
+            applicant.as_ref().map(|it| (it.mechanisms(), it.must_log_in())).unwrap_or_default();
+        let response = self.response(identity, &listener.limits, &mechanisms, is_required);
         let codec = match self.handshake {
             Some(_) => ConnectionCodec::Native,
             None => ConnectionCodec::kafka(services.metadata.clone(), Arc::clone(&listener.name)),
         };
         let usage = Some(ClientUsage::new(&listener.metrics.clients, codec.frontend()));
         let Self { frames, peer, channel, .. } = self;
-        Opened { codec, frames, response, peer, channel, admitted, usage }
+        Opened { codec, frames, response, peer, channel, admitted, usage, applicant }
     }
 
-    /// The response to the handshake, if there is one. It demands authentication if there are `mechanisms`.
+    /// The response to the handshake, if there is one. It offers a login with `mechanisms`, or demands it.
     pub(super) fn response(
         &self,
         identity: &BrokerIdentity,
         limits: &Limits,
-        mechanisms: Vec<String>,
+        mechanisms: &[impl AsRef<str>],
+        is_login_required: bool,
     ) -> Chunks {
         let Some(correlation) = self.handshake else { return Chunks::new() };
         let wire = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let is_broker = self.purpose.is_between_brokers();
         let metadata_version = || format!("{METADATA_VERSION_FEATURE}{METADATA_VERSION}");
         let served = Api::ALL.iter().filter(|api| api.is_between_brokers() == is_broker);
-        let response = HandshakeResponse {
+        let mut response = HandshakeResponse {
             cluster: identity.cluster,
             broker: identity.broker,
             broker_epoch: identity.broker_epoch,
             broker_version: env!("CARGO_PKG_VERSION").to_owned(),
             apis: served.map(|api| api.range()).collect(),
             features: is_broker.then(metadata_version).into_iter().collect(),
-            mechanisms,
+            mechanisms: Vec::new(),
             frame_bytes_max: wire(limits.frame_bytes_max),
             requests_in_flight_max: wire(limits.requests_in_flight_max),
             bytes_in_flight_max: wire(limits.bytes_in_flight_max),
             idle_timeout_ms: u32::try_from(limits.idle_max.as_millis()).unwrap_or(u32::MAX),
         };
+        let mechanisms: Vec<&str> = mechanisms.iter().map(AsRef::as_ref).collect();
+        response.offer_login(&mechanisms, is_login_required);
         encode_handshake(correlation, &response)
     }
 }

@@ -270,6 +270,7 @@ fn report(
         | Closed::Stopping
         | Closed::TurnedAway
         | Closed::Idle(_)
+        | Closed::SessionEnded(_)
         | Closed::Socket(_) => {
             tracing::debug!(%peer, reason = %closed, "connection closed");
         }

@@ -11,6 +11,7 @@ use super::client_gate::ClientGate;
 use super::connection_slots::ConnectionSlots;
 use super::limits::Limits;
 use super::log_rate_limiter::LogRateLimiter;
+use super::login_policy::LoginPolicy;
 use super::peers::BrokerAccess;
 use super::requests::RequestCounts;
 use super::tls::TlsAcceptor;
@@ -26,6 +27,7 @@ pub(super) struct ListenerContext {
     pub(super) name: Arc<str>,
     pub(super) protocol: Protocol,
     pub(super) tls: TlsAcceptor,
+    pub(super) logins: LoginPolicy,
     /// Set when the broker has started and serves clients.
     pub(super) clients: Arc<SetOnce<ClientService>>,
     pub(super) brokers: Arc<BrokerAccess>,

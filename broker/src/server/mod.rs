@@ -20,6 +20,8 @@ mod limits;
 mod listener;
 mod listener_context;
 mod log_rate_limiter;
+mod login;
+mod login_policy;
 mod memory;
 mod peers;
 mod pending;

@@ -15,6 +15,7 @@ mod brokers;
 #[expect(dead_code, reason = "the tests of clusters use the rest")]
 #[path = "../cluster/support.rs"]
 mod cluster;
+mod login;
 mod sockets;
 mod start;
 mod support;

@@ -68,7 +68,7 @@ impl Call for Request {
         _: Checked<Self>,
     ) -> Started<Response> {
         Started::pending(async move {
-            self.check_secrets(services.config.access.allow_cleartext)?;
+            self.check_secrets(context.is_confidential)?;
             let Self { validate_only, fails_as_a_whole, .. } = self;
             let lists = self.into_edits(&services).await?;
             let audited = AuditedEdits::new(&context, if validate_only { &[] } else { &lists });

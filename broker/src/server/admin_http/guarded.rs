@@ -67,7 +67,7 @@ impl Guarded {
             state: State::Opening(Box::pin(opening)),
             idle: Box::pin(tokio::time::sleep(self.idle_max)),
             idle_max: self.idle_max,
-            peer: HttpPeer { slot, channel: Arc::default() },
+            peer: HttpPeer { address, slot, channel: Arc::default() },
             revoked: Box::pin(async move { own.evicted().await }),
         }
     }
@@ -167,6 +167,7 @@ impl Watched {
 /// The connection of a request.
 #[derive(Clone, Debug)]
 pub(super) struct HttpPeer {
+    pub(super) address: SocketAddr,
     slot: Arc<Slot>,
     /// Set before the first request is read.
     channel: Arc<OnceLock<Channel>>,

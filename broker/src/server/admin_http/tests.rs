@@ -30,7 +30,10 @@ impl Server {
         let stop = CancellationToken::new();
         let sources = Sources::new(readiness.clone(), Arc::clone(&metrics), Arc::default());
         let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
-        let serving = tokio::spawn(serve_within(listener, tls, sources, stop.clone(), idle_max));
+        let access =
+            HttpAccess::new(&BrokerConfig::default(), [127, 0, 0, 1].into(), Arc::default());
+        let serving =
+            tokio::spawn(serve_within(listener, tls, access, sources, stop.clone(), idle_max));
         Self { address, readiness, metrics, stop, serving }
     }
 

@@ -12,7 +12,7 @@ use super::Connection;
 use crate::api::Context;
 use crate::base::Monotonic;
 use crate::frontend::native::ErrorEncoder;
-use crate::frontend::{EncodedResponse, Progress, RequestKind, Work};
+use crate::frontend::{EncodedResponse, IncomingRequest, Progress, RequestKind, Work};
 use crate::metrics::Phase;
 use crate::server::closed::Closed;
 use crate::server::pending::OpenRequest;
@@ -26,6 +26,14 @@ impl Connection {
         let bytes = frame.len();
         let incoming = self.codec.decode(frame, self.limits.request_elements_max, &self.rights);
         let incoming = incoming.map_err(|error| self.violated(error))?;
+        self.begin_decoded(incoming, bytes)
+    }
+
+    pub(super) fn begin_decoded(
+        &mut self,
+        incoming: IncomingRequest,
+        bytes: usize,
+    ) -> Result<(), Closed> {
         if let Some(usage) = &mut self.usage {
             usage.received(&incoming);
         }
@@ -43,6 +51,7 @@ impl Connection {
                     listener: Arc::clone(&self.listener),
                     client: Arc::clone(&self.client),
                     rights: Arc::clone(&self.rights),
+                    is_confidential: self.is_confidential,
                     early_end: self.early_end.clone(),
                     fetch_allowance: self.throttling.fetch_allowance(kind),
                 };

@@ -43,7 +43,8 @@ async fn authenticate(
     let binding = Binding::of(greeting.purpose, stream.channel_binding());
     let acceptor = Acceptor::new(&secrets, greeting.peer.address.ip(), binding);
     let limits = access.limits(greeting.purpose);
-    let response = greeting.response(&BrokerIdentity::UNKNOWN, limits, acceptor.mechanisms());
+    let response =
+        greeting.response(&BrokerIdentity::UNKNOWN, limits, &acceptor.mechanisms(), true);
     let Greeting { mut frames, purpose, peer, channel, .. } = greeting;
     let mut caller =
         Unproved { acceptor, address: peer.address.ip(), purpose, access, accepted: None };
@@ -58,7 +59,16 @@ async fn authenticate(
             Ok((response, Some((admitted, service)))) => {
                 let codec = ConnectionCodec::Native;
                 return Ok((
-                    Opened { codec, frames, response, peer, channel, admitted, usage: None },
+                    Opened {
+                        codec,
+                        frames,
+                        response,
+                        peer,
+                        channel,
+                        admitted,
+                        usage: None,
+                        applicant: None,
+                    },
                     service,
                 ));
             }

@@ -19,13 +19,14 @@ use crate::auth::{Auth, AuthOptions};
 use crate::base::{Clock, Readiness, SystemClock, Tasks};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
-use crate::server::admin_http;
+use crate::server::admin_http::{self, HttpAccess};
 use crate::server::client_gate::ClientGate;
 use crate::server::connection_slots::ConnectionSlots;
 use crate::server::limits::Limits;
 use crate::server::listener::{SURPLUS_MAX, accept};
 use crate::server::listener_context::{ClientService, ListenerContext};
 use crate::server::log_rate_limiter::LogRateLimiter;
+use crate::server::login_policy::LoginPolicy;
 use crate::server::peers::{BrokerAccess, PeerSecurity};
 use crate::server::requests::RequestCounts;
 use crate::server::tls::TlsAcceptor;
@@ -117,7 +118,8 @@ impl Listening {
         let (started, stop) = (Arc::clone(&self.clients), self.stop_http.clone());
         let (tls, reloader) = (self.config.tls.server(), &self.auth.reloader);
         let tls = self.without_tls().with_optional_certificate(tls, &at, reloader)?;
-        let serving = admin_http::serve(socket, tls, readiness, metrics, started, stop);
+        let access = HttpAccess::new(&self.config, at.ip(), Arc::clone(&started));
+        let serving = admin_http::serve(socket, tls, access, readiness, metrics, started, stop);
         tasks.spawn("http", self.control.handle(), serving);
         self.http_address = Some(at);
         Ok(())
@@ -135,6 +137,7 @@ impl Listening {
                 name: listener_name(place).into(),
                 protocol: listener.protocol,
                 tls: self.without_tls().with(tls, at, &self.auth.reloader)?,
+                logins: LoginPolicy::new(&self.config, self.config.logins(listener), at.ip()),
                 clients: Arc::clone(&self.clients),
                 brokers: Arc::clone(&self.brokers),
                 authorizer: Arc::clone(&self.auth.authorizer),

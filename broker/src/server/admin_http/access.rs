@@ -1,0 +1,170 @@
+//! Decides which callers get an answer. Every path needs the right to describe the cluster, unless it is exempted here.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
+use axum::http::{HeaderValue, StatusCode};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use thalweg_protocol::access::Operation;
+use tokio::sync::SetOnce;
+
+use super::guarded::HttpPeer;
+use crate::api::Services;
+use crate::auth::{Applicant, LoginError, Resource, Session, log_in_over_http};
+use crate::config::{AccessMode, BrokerConfig};
+use crate::server::listener_context::ClientService;
+use crate::server::login_policy::LoginPolicy;
+
+/// Stands for the client id in the audit log.
+const CLIENT_ID: &str = "http";
+
+const LOGIN_MAX: Duration = Duration::from_secs(10);
+
+/// The rules of the HTTP port.
+pub(in crate::server) struct HttpAccess {
+    mode: AccessMode,
+    has_open_metrics: bool,
+    policy: LoginPolicy,
+    /// Set when the broker has started, and with that knows its users and ACLs.
+    started: Arc<SetOnce<ClientService>>,
+}
+
+/// Marks a request for `/readyz` that gets only the state: the reasons name directories, topics and brokers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct WithoutReasons;
+
+pub(super) async fn check_access(
+    State(access): State<Arc<HttpAccess>>,
+    ConnectInfo(peer): ConnectInfo<HttpPeer>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let authorization = request.headers().get(AUTHORIZATION).cloned();
+    let applicant = access.policy.applicant(peer.address, CLIENT_ID, &peer.channel());
+    let caller = Caller { applicant, authorization };
+    let name = match request.uri().path() {
+        _ if access.mode == AccessMode::Open => None,
+        "/healthz" => None,
+        "/readyz" => {
+            if !access.shows_reasons(&caller).await {
+                request.extensions_mut().insert(WithoutReasons);
+            }
+            None
+        }
+        "/metrics" => (!access.has_open_metrics).then_some("GET /metrics"),
+        "/can-stop" => Some("GET /can-stop"),
+        _ => Some("HTTP"),
+    };
+    if let Some(name) = name
+        && let Err(refusal) = access.require(&caller, name).await
+    {
+        return refusal.into_response();
+    }
+    next.run(request).await
+}
+
+impl HttpAccess {
+    pub(in crate::server) fn new(
+        config: &BrokerConfig,
+        bound: IpAddr,
+        started: Arc<SetOnce<ClientService>>,
+    ) -> Self {
+        Self {
+            mode: config.access.mode(),
+            has_open_metrics: config.access.open_metrics,
+            policy: LoginPolicy::new(config, config.http_logins(), bound),
+            started,
+        }
+    }
+
+    async fn require(&self, caller: &Caller, request: &'static str) -> Result<(), Refusal> {
+        let Some(ClientService { services, .. }) = self.started.get() else {
+            let starting = "the broker is starting, and cannot check logins yet";
+            let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, starting);
+            return if self.mode == AccessMode::Enforce { Err(refusal) } else { Ok(()) };
+        };
+        let session = caller.log_in(services).await?;
+        let _listed = services.auth.status.connected(caller.applicant.key(&session));
+        let rights = services.auth.authorizer.rights(caller.applicant.identity(&session));
+        let image = services.metadata.image();
+        let allowed = rights.require(&image, request, Operation::Describe, Resource::Cluster);
+        allowed.map_err(|denied| Refusal::new(StatusCode::FORBIDDEN, denied))
+    }
+
+    /// Probes come without a login every few seconds. That is neither a failed login nor a denial.
+    async fn shows_reasons(&self, caller: &Caller) -> bool {
+        if self.mode != AccessMode::Enforce {
+            return true;
+        }
+        let Some(ClientService { services, .. }) = self.started.get() else { return false };
+        if caller.authorization.is_none() && caller.applicant.must_log_in() {
+            return false;
+        }
+        caller.log_in(services).await.is_ok_and(|session| {
+            let rights = services.auth.authorizer.rights(caller.applicant.identity(&session));
+            rights.allows(&services.metadata.image(), Operation::Describe, Resource::Cluster)
+        })
+    }
+}
+
+struct Caller {
+    applicant: Applicant,
+    authorization: Option<HeaderValue>,
+}
+
+impl Caller {
+    async fn log_in(&self, services: &Services) -> Result<Session, Refusal> {
+        let (authenticator, images) = (&services.auth.authenticator, services.metadata.subscribe());
+        let header = self.authorization.as_ref().map(HeaderValue::as_bytes);
+        let login = log_in_over_http(authenticator, &self.applicant, images, header);
+        let late = "too many logins are waiting; try again";
+        let login = tokio::time::timeout(LOGIN_MAX, login).await;
+        Ok(login.map_err(|_elapsed| Refusal::new(StatusCode::TOO_MANY_REQUESTS, late))??)
+    }
+}
+
+struct Refusal {
+    status: StatusCode,
+    text: String,
+}
+
+impl Refusal {
+    fn new(status: StatusCode, cause: impl std::fmt::Display) -> Self {
+        Self { status, text: format!("{cause}\n") }
+    }
+}
+
+/// Replaces the texts that name the settings of Kafka's clients.
+impl From<LoginError> for Refusal {
+    fn from(error: LoginError) -> Self {
+        match error {
+            _ if error.is_temporary() => Self::new(StatusCode::SERVICE_UNAVAILABLE, error),
+            LoginError::Required => Self::new(
+                StatusCode::UNAUTHORIZED,
+                "this broker requires a login: Basic, Bearer or a client certificate; access.open_metrics exempts /metrics",
+            ),
+            LoginError::Mechanism { .. } => Self::new(
+                StatusCode::UNAUTHORIZED,
+                "this broker has no oidc.issuer and takes no tokens; use Basic",
+            ),
+            // Without a challenge, which would make a browser ask for the password again.
+            LoginError::Cleartext(_) => Self::new(
+                StatusCode::FORBIDDEN,
+                "a password or token needs HTTPS, or access.allow_cleartext on the broker",
+            ),
+            _ => Self::new(StatusCode::UNAUTHORIZED, error),
+        }
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        let challenge = [(WWW_AUTHENTICATE, r#"Basic realm="thalweg", charset="UTF-8""#)];
+        let challenge = (self.status == StatusCode::UNAUTHORIZED).then_some(challenge);
+        (self.status, challenge, self.text).into_response()
+    }
+}

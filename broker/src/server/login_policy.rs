@@ -1,0 +1,46 @@
+//! The ways in which the clients of one port may log in.
+
+use std::net::{IpAddr, SocketAddr};
+
+use thalweg_auth::Applicant;
+
+use super::tls::Channel;
+use crate::config::{AccessMode, BrokerConfig, Logins, TlsMode};
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LoginPolicy {
+    logins: Logins,
+    allows_cleartext: bool,
+    /// Whether connections need a [`Login`](super::login::Login). A broker without security spends nothing on them.
+    pub(super) is_active: bool,
+}
+
+impl LoginPolicy {
+    /// `bound` is the address of the port. A client's loopback address would prove less: a proxy on this machine may relay the
+    /// network.
+    pub(super) fn new(config: &BrokerConfig, logins: Logins, bound: IpAddr) -> Self {
+        Self {
+            logins,
+            allows_cleartext: bound.is_loopback() || config.access.allow_cleartext,
+            // With TLS alone, the status still lists the clients that do not use it yet.
+            is_active: config.access.mode() != AccessMode::Open
+                || config.tls.mode() != TlsMode::Off,
+        }
+    }
+
+    pub(super) fn applicant(
+        self,
+        address: SocketAddr,
+        client_id: &str,
+        channel: &Channel,
+    ) -> Applicant {
+        Applicant {
+            address: address.ip().to_canonical(),
+            client_id: client_id.into(),
+            logins: self.logins,
+            is_encrypted: channel.is_encrypted,
+            is_confidential: channel.is_encrypted || self.allows_cleartext,
+            certificate_user: channel.certificate_user.clone(),
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Logins and rights on the HTTP port.
+
+use std::time::Duration;
+
+use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_harness::within;
+use thalweg_protocol::access::{Acl, Operation, Pattern};
+use thalweg_protocol::native::AccessChange;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use super::wire::{admin_client, connect_tls, token, with_issuer};
+use crate::support::Secured;
+
+/// `admin:the password of the admin`
+const ADMIN: &str = "Basic YWRtaW46dGhlIHBhc3N3b3JkIG9mIHRoZSBhZG1pbg==";
+/// `admin:wrong`
+const WRONG: &str = "Basic YWRtaW46d3Jvbmc=";
+
+/// The whole response.
+async fn get(broker: &Secured, path: &str, header: Option<&str>, user: Option<&str>) -> String {
+    let address = broker.broker().http_address().unwrap().to_string();
+    let mut stream = connect_tls(broker, &address, user).await;
+    let header = header.map(|value| format!("authorization: {value}\r\n")).unwrap_or_default();
+    let request = format!("GET {path} HTTP/1.1\r\nhost: test\r\nconnection: close\r\n{header}\r\n");
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.flush().await.unwrap();
+    let mut response = String::new();
+    within(stream.read_to_string(&mut response)).await.unwrap();
+    response
+}
+
+async fn status(broker: &Secured, path: &str, header: Option<&str>, user: Option<&str>) -> u16 {
+    get(broker, path, header, user).await.split(' ').nth(1).unwrap().parse().unwrap()
+}
+
+#[tokio::test]
+async fn only_health_is_answered_without_a_login() {
+    let broker = Secured::started(TlsMode::Required, AccessMode::Enforce);
+    for header in [None, Some(WRONG), Some("Basic !"), Some("Bearer a"), Some("Digest a")] {
+        for path in ["/metrics", "/can-stop", "/other", "/healthz/../metrics"] {
+            assert_eq!(status(&broker, path, header, None).await, 401, "{path} {header:?}");
+        }
+        assert_eq!(status(&broker, "/healthz", header, None).await, 200);
+        assert!(get(&broker, "/readyz", header, None).await.ends_with("ready\n"));
+    }
+    assert!(get(&broker, "/metrics", None, None).await.contains("www-authenticate: Basic"));
+    assert!(get(&broker, "/metrics", Some(ADMIN), None).await.contains("thalweg_logins_total"));
+}
+
+#[tokio::test]
+async fn metrics_need_the_right_to_describe_the_cluster() {
+    let (broker, signer) = with_issuer(AccessMode::Enforce);
+    let bearer = format!("Bearer {}", token(&signer, "alice", Duration::from_hours(1)));
+    let both = async || {
+        let by_token = status(&broker, "/metrics", Some(&bearer), None).await;
+        [by_token, status(&broker, "/metrics", None, Some("alice")).await]
+    };
+    assert_eq!(both().await, [403, 403]);
+    let acl = Acl::allow("alice", Operation::Describe, Pattern::cluster());
+    admin_client(&broker).admin().alter_access(vec![AccessChange::AddAcl(acl)]).await.unwrap();
+    assert_eq!(both().await, [200, 200]);
+}
+
+#[tokio::test]
+async fn open_metrics_exempts_only_the_metrics() {
+    let mut broker = Secured::new(TlsMode::Required, AccessMode::Enforce);
+    broker.config.access.open_metrics = true;
+    broker.start().unwrap();
+    assert_eq!(status(&broker, "/metrics", None, None).await, 200);
+    assert_eq!(status(&broker, "/can-stop", None, None).await, 401);
+}
+
+#[tokio::test]
+async fn report_mode_records_an_anonymous_scrape() {
+    let broker = Secured::started(TlsMode::Required, AccessMode::Report);
+    assert_eq!(status(&broker, "/metrics", None, None).await, 200);
+    broker.audited(&[("outcome", "would_deny"), ("request", "GET /metrics")]).await;
+    assert_eq!(status(&broker, "/metrics", Some(WRONG), None).await, 401);
+}

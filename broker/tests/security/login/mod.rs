@@ -1,0 +1,9 @@
+//! Logins and sessions, as each kind of client performs them.
+
+mod http;
+mod kafka;
+mod kcat;
+mod limits;
+mod native;
+mod sessions;
+mod wire;

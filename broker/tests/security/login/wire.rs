@@ -1,0 +1,158 @@
+//! A client that sends single frames, and a broker that takes tokens.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde_json::json;
+use thalweg_broker::base::{Clock, Millis, SystemClock};
+use thalweg_broker::config::{AccessMode, Text, TlsMode};
+use thalweg_client::{Client, Tls};
+use thalweg_harness::{TokenSigner, within};
+use thalweg_protocol::frame::FrameReader;
+use thalweg_protocol::kafka::describe_acls::DescribeAclsRequest;
+use thalweg_protocol::kafka::metadata::MetadataRequest;
+use thalweg_protocol::kafka::sasl_authenticate::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse,
+};
+use thalweg_protocol::kafka::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+use thalweg_protocol::kafka::{ErrorCode, Request, decode_response, request_frame};
+use thalweg_sasl::ClientLogin;
+use thalweg_tls::issuing::always;
+use thalweg_tls::{Stream, client_config, server_name};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::support::{ADMIN_PASSWORD, Secured};
+
+const ISSUER: &str = "https://issuer.test";
+
+/// The state of a login and its first token.
+pub type Login = (ClientLogin, Vec<u8>);
+
+pub fn admin_login() -> Login {
+    ClientLogin::plain("admin", ADMIN_PASSWORD)
+}
+
+pub fn admin_client(broker: &Secured) -> Client {
+    let tls = Tls::new().ca_file(broker.path("ca.pem"));
+    let builder = Client::builder().bootstrap(broker.address()).tls(tls);
+    builder.password("admin", ADMIN_PASSWORD).build().unwrap()
+}
+
+/// Starts a broker that takes the tokens of the returned key.
+pub fn with_issuer(access: AccessMode) -> (Secured, TokenSigner) {
+    let (mut broker, signer) = (Secured::new(TlsMode::Optional, access), TokenSigner::new("a"));
+    broker.config.oidc.jwks_file = Some(broker.write("keys.json", &signer.key_set()));
+    broker.config.oidc.issuer = Some(Text(ISSUER.into()));
+    broker.config.oidc.audience = vec![Text("thalweg".into())];
+    broker.config.oidc.clock_skew_ms = Millis::new(0);
+    broker.start().unwrap();
+    (broker, signer)
+}
+
+pub fn token(signer: &TokenSigner, user: &str, lifetime: Duration) -> String {
+    let now = Duration::from_millis(SystemClock::new().wall().get().try_into().unwrap());
+    let end = (now + lifetime).as_secs_f64();
+    signer.sign(&json!({"iss": ISSUER, "aud": "thalweg", "sub": user, "exp": end}))
+}
+
+pub struct Wire {
+    stream: Stream,
+    frames: FrameReader,
+}
+
+impl Wire {
+    fn new(stream: Stream) -> Self {
+        Self { stream, frames: FrameReader::new(1 << 20) }
+    }
+
+    pub async fn plain(broker: &Secured) -> Self {
+        let port = broker.broker().addresses()[0].port();
+        Self::new(Stream::plain(TcpStream::connect(("127.0.0.1", port)).await.unwrap()))
+    }
+
+    pub async fn tls(broker: &Secured, certificate_user: Option<&str>) -> Self {
+        Self::new(connect_tls(broker, &broker.address(), certificate_user).await)
+    }
+
+    /// Ignores a closed connection, which the next read shows.
+    pub async fn write(&mut self, bytes: &[u8]) {
+        let _ = self.stream.write_all(bytes).await;
+        let _ = self.stream.flush().await;
+    }
+
+    /// `None` if the broker has closed the connection.
+    pub async fn frame(&mut self) -> Option<Bytes> {
+        loop {
+            if let Some(frame) = self.frames.next_frame().unwrap() {
+                return Some(frame);
+            }
+            within(self.stream.read_buf(self.frames.buffer())).await.ok().filter(|n| *n > 0)?;
+        }
+    }
+
+    pub async fn send<R: Request>(&mut self, version: i16, request: &R) {
+        let correlation = i32::from(R::API.number());
+        self.write(&request_frame(version, correlation, Some("test"), request).concat()).await;
+    }
+
+    pub async fn receive<R: Request>(&mut self, version: i16) -> Option<R::Response> {
+        let (correlation, response) = decode_response::<R>(version, self.frame().await?).unwrap();
+        assert_eq!(correlation, i32::from(R::API.number()), "a response to another request");
+        Some(response)
+    }
+
+    pub async fn call<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
+        self.send(version, request).await;
+        self.receive::<R>(version).await
+    }
+
+    pub async fn choose(&mut self, version: i16, mechanism: &str) -> SaslHandshakeResponse {
+        self.call(version, &SaslHandshakeRequest { mechanism: mechanism.into() }).await.unwrap()
+    }
+
+    /// Logs in with Kafka's requests, and returns the last response.
+    pub async fn log_in(&mut self, login: Login) -> Option<SaslAuthenticateResponse> {
+        let (mut client, mut token) = login;
+        assert_eq!(self.choose(1, client.mechanism().name()).await.error_code, ErrorCode::NONE);
+        loop {
+            let request = SaslAuthenticateRequest { auth_bytes: token.into() };
+            let response = self.call(2, &request).await?;
+            if response.error_code != ErrorCode::NONE {
+                return Some(response);
+            }
+            match client.step(response.auth_bytes.expose()).unwrap() {
+                Some(next) => token = next,
+                None => return Some(response),
+            }
+        }
+    }
+
+    pub async fn logs_in(&mut self, login: Login) -> bool {
+        self.log_in(login).await.is_some_and(|response| response.error_code == ErrorCode::NONE)
+    }
+
+    pub async fn is_served(&mut self) -> bool {
+        self.call(1, &MetadataRequest::default()).await.is_some()
+    }
+
+    /// Whether the connection may do something that no user of these tests but the admin may.
+    pub async fn is_admin(&mut self) -> bool {
+        const ANY: i8 = 1;
+        let request = DescribeAclsRequest {
+            resource_type_filter: ANY,
+            pattern_type_filter: ANY,
+            operation: ANY,
+            permission_type: ANY,
+            ..Default::default()
+        };
+        self.call(1, &request).await.unwrap().error_code == ErrorCode::NONE
+    }
+}
+
+pub async fn connect_tls(broker: &Secured, address: &str, user: Option<&str>) -> Stream {
+    let issue = |user| broker.authority.issue_client(user, always()).unwrap().identity().unwrap();
+    let config = client_config(&broker.authority.trust(), user.map(issue).as_ref());
+    let socket = TcpStream::connect(address).await.unwrap();
+    Stream::connect(socket, config, server_name("127.0.0.1").unwrap()).await.unwrap()
+}
