@@ -89,7 +89,7 @@ async fn replicate(cluster: &Cluster) {
     assert!(read_values(&client, "events", 2).await == [value.clone(), value]);
 }
 
-/// Whoever has the address of the stopped broker 2 could pass its callers on to broker 1, and then speak in their name.
+/// A process at the address of the stopped broker 2 could pass its callers on to broker 1, and then act in their name.
 #[tokio::test]
 async fn proof_for_another_broker_is_refused() {
     let (keys, mut cluster) = (Keys::new(), Cluster::start(0));

@@ -39,6 +39,16 @@ async fn is_served(raw: &mut Raw) -> bool {
         .is_ok_and(|response| response.is_ok())
 }
 
+fn from_start(topic: String) -> FetchTopic {
+    let partition = FetchPartition {
+        partition: PartitionIndex::new(0),
+        fetch_offset: Offset::new(0),
+        partition_max_bytes: i32::MAX,
+        ..Default::default()
+    };
+    FetchTopic { topic, partitions: vec![partition], ..Default::default() }
+}
+
 async fn logged(log: &Log, parts: &[&str]) {
     until(&format!("a line with {parts:?}"), || log.has_line(parts)).await;
 }
@@ -109,13 +119,7 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
         within(client.admin().create_topic(NewTopic::new(&topic).partitions(1))).await.unwrap();
         let value: String = (0..bytes).map(|_| random.alphanumeric()).collect();
         publish_value(&client, &topic, &value).await;
-        let partition = FetchPartition {
-            partition: PartitionIndex::new(0),
-            fetch_offset: Offset::new(0),
-            partition_max_bytes: 1 << 20,
-            ..Default::default()
-        };
-        topics.push(FetchTopic { topic, partitions: vec![partition], ..Default::default() });
+        topics.push(from_start(topic));
     }
     let (fetch, name) = (FetchRequest { topics, ..Default::default() }, "c".repeat(200));
     let requests: Vec<_> =
@@ -129,6 +133,33 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
         let (plain, tls) = (plain.receive().await.unwrap(), tls.receive().await.unwrap());
         assert!(plain.len() > 200_000 && plain == tls, "{} and {} bytes", plain.len(), tls.len());
     }
+}
+
+/// A truncated file stands in for a failing disk: encrypting from its map would end this process with `SIGBUS`.
+#[tokio::test]
+async fn lost_pages_of_a_response_end_only_its_connection() {
+    let keys = Keys::new();
+    let (cluster, at) = broker(|it| keys.secure(it, TlsMode::Optional));
+    let (client, value) = (cluster.client(), "7".repeat(900_000));
+    within(client.admin().create_topic(NewTopic::new("events").partitions(1))).await.unwrap();
+    // More than the sockets can buffer.
+    for _ in 0..16 {
+        publish_value(&client, "events", &value).await;
+    }
+    let fetch = FetchRequest { topics: vec![from_start("events".into())], ..Default::default() };
+    let mut raw = Raw::tls(&at, &keys.ca, None).await.unwrap();
+    raw.send(&request_frame(4, 1, None, &fetch).concat()).await.unwrap();
+    let length = within(raw.stream.read_u32()).await.unwrap() as usize;
+    assert!(length > 16 * value.len(), "{length}");
+
+    for folder in std::fs::read_dir(&cluster.config(1).data_dirs[0]).unwrap() {
+        let segment = folder.unwrap().path().join(format!("{:020}.log", 0));
+        if segment.metadata().is_ok_and(|it| it.len() > 10_000_000) {
+            std::fs::File::options().write(true).open(segment).unwrap().set_len(0).unwrap();
+        }
+    }
+    assert!(within(raw.stream.read_exact(&mut vec![0; length])).await.is_err());
+    assert!(is_served(&mut open(&at, &keys.ca, None).await.unwrap()).await);
 }
 
 #[tokio::test]

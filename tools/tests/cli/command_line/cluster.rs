@@ -97,6 +97,9 @@ fn recover_requires_a_stopped_broker() {
     assert!(shown["last_entry"].as_u64().unwrap() > 1, "{shown}");
     recover(&["--unsafe-alone"]).failed(1, &["is the controller itself"]);
     recover(&["--forget-metadata"]).failed(1, &["nothing was changed"]);
+    let config = folder.path().join("broker.toml");
+    std::fs::write(&config, "[tls]\ncert_file = \"/missing/broker.pem\"\n").unwrap();
+    recover(&["--config", config.to_str().unwrap()]).failed(1, &["tls.cert_file", "broker.pem"]);
     recover(&["--forget-metadata", "--unsafe-alone"]).failed(2, &["cannot be used with"]);
     let broker = broker.restart();
     broker.run(&["topic", "describe", "events"]).good();
