@@ -34,6 +34,7 @@ impl Caller {
 
     pub async fn of_native(address: &str, user: &str, password: &str) -> Self {
         let mut caller = Self::connect(address).await;
+        caller.stream.write_all(&native::PREFACE).await.unwrap();
         let handshake = native::HandshakeRequest {
             client_name: "test".to_owned(),
             client_version: "1".to_owned(),
