@@ -97,6 +97,7 @@ impl Broker {
         security::restrict_folders(&listening.config);
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
         let (membership, stored) = joining.join()?;
+        // A new broker has not seen the metadata before.
         security::check_mode(&listening.config, &membership.metadata.image())?;
         // The cluster may have assigned the id just now.
         let node_id = Some(membership.broker);

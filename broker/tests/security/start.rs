@@ -3,10 +3,13 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
-use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_broker::StartError;
+use thalweg_broker::config::{AccessMode, BrokerConfig, Sources, TlsMode};
+use thalweg_client::{AccessChange, Client, ClientBuilder, Tls};
 use thalweg_harness::Log;
+use thalweg_tls::issuing::always;
 
-use crate::support::Secured;
+use crate::support::{ADMIN_PASSWORD, Secured};
 
 #[test]
 fn secret_that_others_can_read_gets_a_warning() {
@@ -48,4 +51,71 @@ fn contradiction_stops_the_start_before_any_change() {
     secured.config.audit.file = Some(secured.path("missing/audit.log"));
     assert!(secured.start().unwrap_err().to_string().contains("cannot write audit.file"));
     assert!(!secured.path("data").exists());
+}
+
+fn client_of(secured: &Secured, listener: usize) -> ClientBuilder {
+    Client::builder().bootstrap(secured.broker().addresses()[listener].to_string())
+}
+
+#[tokio::test]
+async fn cluster_with_users_needs_a_mode() {
+    let mut secured = Secured::started(TlsMode::Off, AccessMode::Enforce);
+    let admin = client_of(&secured, 0).password("admin", ADMIN_PASSWORD).build().unwrap().admin();
+    let user = AccessChange::AddUser { user: "billing".into(), password: "its password".into() };
+    admin.alter_access(vec![user]).await.unwrap();
+    secured.stop();
+
+    (secured.config.access.mode, secured.config.access.admin_password_file) = (None, None);
+    assert!(matches!(secured.start(), Err(StartError::AccessModeMissing)));
+    secured.config.access.mode = Some(AccessMode::Open);
+    secured.start().unwrap();
+}
+
+#[tokio::test]
+async fn stop_writes_the_repeats_of_the_audit_log() {
+    let mut secured = Secured::started(TlsMode::Off, AccessMode::Report);
+    let admin = client_of(&secured, 0).build().unwrap().admin();
+    for _ in 0..3 {
+        admin.list_users().await.unwrap_err();
+    }
+    secured.stop();
+    let denials = secured.audit().into_iter().filter(|line| line["outcome"] == "denied");
+    assert_eq!(denials.map(|line| line["repeats"].as_u64()).collect::<Vec<_>>(), [None, Some(2)]);
+}
+
+#[tokio::test]
+async fn listeners_of_kafka_accept_only_their_logins() {
+    let mut secured = Secured::new(TlsMode::Required, AccessMode::Enforce);
+    let folder = secured.path("").display().to_string();
+    let properties = format!(
+        "listeners=SSL://127.0.0.1:0,SASL_SSL://127.0.0.1:0
+        security.inter.broker.protocol=SSL
+        ssl.keystore.location={folder}broker.pem
+        ssl.truststore.location={folder}ca.pem
+        ssl.client.auth=required
+        listener.name.sasl_ssl.ssl.client.auth=required
+        sasl.enabled.mechanisms=SCRAM-SHA-512
+        authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+        super.users=User:CN=ops
+        log.dirs={folder}data
+        cluster_secret_file={folder}cluster.secret
+        access.admin_password_file={folder}admin.password
+        storage.free_bytes_min=1MiB
+        http_address=off"
+    );
+    secured.config =
+        BrokerConfig::load(&Sources::new().text("server.properties", properties)).unwrap();
+    secured.start().unwrap();
+
+    let pem = secured.authority.issue_client("ops", always()).unwrap();
+    let tls = Tls::new().ca_file(secured.path("ca.pem"));
+    let tls = tls.cert_file(secured.write("ops.pem", &(pem.key + &pem.certificate)));
+    for (listener, has_password, is_served) in
+        [(0, false, true), (0, true, false), (1, false, false), (1, true, true)]
+    {
+        let client = client_of(&secured, listener).tls(tls.clone());
+        let client = if has_password { client.password("admin", ADMIN_PASSWORD) } else { client };
+        let users = client.build().unwrap().admin().list_users().await;
+        assert_eq!(users.is_ok(), is_served, "{listener} {has_password}: {users:?}");
+    }
 }

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use super::error::StartError;
 use super::listening::{Listening, RECOVERING};
 use super::marks::{add_marks, keep_marks};
+use super::security::check_mode;
 use super::sockets::endpoints;
 use super::supervision::{supervised, supervised_threads};
 use crate::cluster::{
@@ -89,6 +90,7 @@ impl Joining<'_> {
         )?;
         log.count_misfits(self.listening.metrics.broker.metadata_misfits.clone());
         let image = log.image();
+        check_mode(&self.listening.config, &image)?;
         let broker = self.known_broker(&image);
         let found = Found {
             image: &image,

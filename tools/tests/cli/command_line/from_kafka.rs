@@ -55,7 +55,7 @@ fn variables_without_the_option_are_pointed_out() {
     let broker = Broker::start_set(&folder.path().join("data"), &[], &variables);
     broker.log_until("count only with --kafka-env: KAFKA_LISTENERS");
     run(serve().arg("--kafka-env").envs(variables), b"")
-        .failed(2, &["KAFKA_LISTENERS", "asks for SSL"]);
+        .failed(2, &["KAFKA_LISTENERS", "needs ssl.keystore.location"]);
 }
 
 #[test]
