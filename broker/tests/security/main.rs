@@ -11,7 +11,9 @@
     reason = "tests fail by panicking"
 )]
 
+mod access;
 mod brokers;
+mod caller;
 #[expect(dead_code, reason = "the tests of clusters use the rest")]
 #[path = "../cluster/support.rs"]
 mod cluster;

@@ -1,0 +1,44 @@
+//! A broker that enforces access, with a connection of the admin in each protocol.
+
+use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_protocol::access::AclFilter;
+use thalweg_protocol::native::{
+    AccessChange, AlterAccessRequest, AlterAccessResponse, ApiError, DescribeAccessRequest,
+    DescribeAccessResponse,
+};
+
+use crate::caller::Caller;
+use crate::support::{ADMIN_PASSWORD, Secured};
+
+pub struct Setup {
+    pub broker: Secured,
+    pub kafka: Caller,
+    pub native: Caller,
+}
+
+impl Setup {
+    pub async fn start() -> Self {
+        Self::of(Secured::started(TlsMode::Off, AccessMode::Enforce)).await
+    }
+
+    pub async fn of(broker: Secured) -> Self {
+        let kafka = Caller::of_kafka(&broker.address(), "admin", ADMIN_PASSWORD).await;
+        let native = Caller::of_native(&broker.address(), "admin", ADMIN_PASSWORD).await;
+        Self { broker, kafka, native }
+    }
+
+    pub async fn alter(
+        &mut self,
+        changes: impl Into<Vec<AccessChange>>,
+    ) -> Result<AlterAccessResponse, ApiError> {
+        let request = AlterAccessRequest { changes: changes.into(), validate_only: false };
+        self.native.native(&request).await
+    }
+
+    /// All users, ACLs and quotas.
+    pub async fn stored(&mut self) -> DescribeAccessResponse {
+        let acls = Some(AclFilter::default());
+        let request = DescribeAccessRequest { users: true, acls, quotas: true };
+        self.native.native(&request).await.unwrap()
+    }
+}
