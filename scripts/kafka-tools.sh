@@ -135,6 +135,57 @@ stop_tool
 kill "${thalweg_pids[2]}"
 await '^3 .* fenced' kafka org.apache.kafka.tools.ClusterTool list-endpoints --bootstrap-server "$address" --include-fenced-brokers
 
+# Users, ACLs and quotas on a secured broker. The tools get the settings that `serve --secure` has written.
+stop_thalweg
+address=localhost:$(free_port) http=127.0.0.1:$(free_port)
+XDG_CONFIG_HOME=$work "$thalweg" serve --secure "$work/security" --listen "$address" --http "$http" \
+    --data-dir "$work/thalweg-1" >"$work/thalweg-1.txt" 2>&1 &
+thalweg_pids+=($!)
+await_thalweg 1 "$http"
+
+admin=$work/security/admin.java.properties billing=$work/billing.properties
+sed -E 's/username="admin"/username="billing"/; s/password="[^"]*"/password="pencil"/' "$admin" >"$billing"
+acls() { kafka org.apache.kafka.tools.AclCommand --bootstrap-server "$address" --command-config "$admin" "$@"; }
+settings() { configs --command-config "$admin" "$@"; }
+produce_as_billing() {
+    echo "$2" | kafka org.apache.kafka.tools.ConsoleProducer --bootstrap-server "$address" --command-config "$billing" \
+        --topic "$1" --sync
+}
+
+expect 0 'Created topic orders' topics --command-config "$admin" --create --topic orders
+expect 1 'SaslAuthenticationException' topics --command-config "$billing" --list
+expect 0 'Completed updating config' settings --alter --user billing \
+    --add-config 'SCRAM-SHA-256=[iterations=8192,password=pencil],SCRAM-SHA-512=[password=pencil]'
+expect 0 "'billing' are SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=4096" settings --describe --entity-type users
+expect 1 'UnacceptableCredentialException.*reserved' settings --alter --user admin --add-config 'SCRAM-SHA-256=[password=pencil]'
+expect 1 'AuthorizationException' produce_as_billing orders refused
+
+expect 0 '' acls --add --allow-principal User:billing --producer --topic orders
+expect 0 '' acls --add --allow-principal User:billing --consumer --topic ord --group billing --resource-pattern-type prefixed
+expect 0 'principal=User:billing, host=\*, operation=WRITE, permissionType=ALLOW' acls --list --topic orders
+expect 0 'name=ord, patternType=PREFIXED' acls --list --topic orders --resource-pattern-type match
+expect 0 'resourceType=GROUP, name=billing' acls --list --principal User:billing
+expect 1 'InvalidRequestException.*IP address' acls --add --deny-principal User:billing --deny-host example.org --topic orders
+expect 0 '' produce_as_billing orders allowed
+expect 0 '^allowed' consume orders 1 --command-config "$billing" --group billing-1 --from-beginning
+expect 1 'ClusterAuthorizationException' configs --command-config "$billing" --alter --user billing --add-config producer_byte_rate=1
+expect 0 '' acls --add --deny-principal 'User:*' --operation Write --topic '*'
+expect 1 'AuthorizationException' produce_as_billing orders refused
+expect 0 '' acls --remove --force --deny-principal 'User:*' --operation Write --topic '*'
+expect 0 '' produce_as_billing orders again
+expect 0 '' acls --remove --force --topic orders
+expect 1 'AuthorizationException' produce_as_billing orders refused
+
+expect 0 'Completed updating config' settings --alter --user billing --add-config producer_byte_rate=1048576,request_percentage=12.5
+expect 0 'Completed updating config' settings --alter --user-defaults --client shop --add-config consumer_byte_rate=2048
+expect 0 "user-principal 'billing' are .*producer_byte_rate=1048576" settings --describe --user billing
+expect 0 "default user-principal, client-id 'shop' are consumer_byte_rate=2048" settings --describe --entity-type users --entity-type clients
+expect 0 'Completed updating config' settings --alter --user billing --delete-config producer_byte_rate
+expect 0 "'billing' are request_percentage=12.5$" settings --describe --user billing
+expect 1 'no quota "controller_mutation_rate"' settings --alter --user billing --add-config controller_mutation_rate=1
+expect 0 'Completed updating config' settings --alter --user billing --delete-config SCRAM-SHA-512
+expect 1 'SaslAuthenticationException' topics --command-config "$billing" --list
+
 if [ "$failed" = 0 ]; then
     echo "kafka tools: $ran calls passed"
 else
