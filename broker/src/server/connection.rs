@@ -97,7 +97,8 @@ impl Connection {
         let is_confidential = applicant.as_ref().is_some_and(|it| it.is_confidential);
         let login = match (&service, applicant) {
             (Service::Client(services), Some(applicant)) => {
-                Some(Box::new(Login::new(services, applicant, codec.frontend(), &limits)))
+                let stop = listener.stop.clone();
+                Some(Box::new(Login::new(services, applicant, codec.frontend(), &limits, stop)))
             }
             _ => None,
         };

@@ -19,7 +19,8 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::frame::HANDSHAKE_BYTES_MAX;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
+use tokio_util::sync::CancellationToken;
 
 use super::closed::Closed;
 use super::limits::Limits;
@@ -31,7 +32,7 @@ use crate::base::Monotonic;
 use crate::config::AccessMode;
 use crate::frontend::{Frontend, IncomingRequest, LoginRequest, LoginResponder, LoginRole};
 
-/// The maximum frame length before a login if it may bring a token, which may list many groups.
+/// The maximum length of a frame that may contain a bearer token, which may list many groups.
 const TOKEN_FRAME_BYTES_MAX: usize = 32 * 1024;
 
 /// `ApiVersions` requests before a login. A client asks again if its first version is unknown.
@@ -59,6 +60,7 @@ pub(super) struct Login {
     /// Ends the current state: the wait for a login, the session, or the time for closing.
     end: BoxFuture<'static, Closed>,
     closing: Option<Closed>,
+    stop: CancellationToken,
 }
 
 /// A client that has been admitted.
@@ -82,6 +84,7 @@ impl Login {
         applicant: Applicant,
         frontend: Frontend,
         limits: &Limits,
+        stop: CancellationToken,
     ) -> Self {
         let within = limits.handshake_max;
         let end = if applicant.must_log_in() {
@@ -108,6 +111,7 @@ impl Login {
             user: None,
             end,
             closing: None,
+            stop,
         }
     }
 
@@ -185,6 +189,13 @@ impl Login {
     }
 
     fn decode(&self, frame: Bytes) -> Result<(LoginRequest, LoginResponder), String> {
+        // Also if the login is optional and large frames arrive: an attempt keeps copies of its tokens, outside of any budget.
+        if frame.len() > TOKEN_FRAME_BYTES_MAX {
+            let bytes = frame.len();
+            return Err(format!(
+                "a login of {bytes} bytes; at most {TOKEN_FRAME_BYTES_MAX} are taken"
+            ));
+        }
         if self.has_bare_tokens {
             return Ok(LoginRequest::bare(&frame));
         }
@@ -225,10 +236,12 @@ impl Login {
             _ => return Err(LoginError::OutOfTurn.into()),
         };
         let step = tokio::select! {
-            step = timeout(self.step_max, attempt.step(token.expose())) => step,
+            biased;
+            step = attempt.step(token.expose()) => step?,
             closed = self.end.as_mut() => return Err(closed),
+            () = sleep(self.step_max) => return Err(Closed::LoginLate(self.step_max)),
+            () = self.stop.cancelled() => return Err(Closed::Stopping),
         };
-        let step = step.map_err(|_elapsed| Closed::LoginLate(self.step_max))??;
         match &step.session {
             Some(session) => self.admit(session.clone())?,
             None => self.attempt = Some(attempt),

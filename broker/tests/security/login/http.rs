@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use thalweg_broker::base::ByteSize;
 use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_harness::within;
 use thalweg_protocol::access::{Acl, Operation, Pattern};
@@ -76,4 +77,22 @@ async fn report_mode_records_an_anonymous_scrape() {
     assert_eq!(status(&broker, "/metrics", None, None).await, 200);
     broker.audited(&[("outcome", "would_deny"), ("request", "GET /metrics")]).await;
     assert_eq!(status(&broker, "/metrics", Some(WRONG), None).await, 401);
+}
+
+#[tokio::test]
+async fn reasons_for_not_being_ready_need_the_right() {
+    let mut broker = Secured::new(TlsMode::Required, AccessMode::Enforce);
+    broker.start().unwrap();
+    broker.stop();
+    broker.config.storage.free_bytes_min = ByteSize::gib(1 << 20);
+    broker.start().unwrap();
+    for path in ["/readyz", "/readyz?format=json"] {
+        let shown = get(&broker, path, Some(ADMIN), None).await;
+        assert!(shown.contains("read-only"), "{shown}");
+        for (header, user) in [(None, None), (Some(WRONG), None), (None, Some("alice"))] {
+            let hidden = get(&broker, path, header, user).await;
+            assert!(!hidden.contains("read-only"), "{hidden}");
+            assert_eq!(hidden.lines().next(), shown.lines().next());
+        }
+    }
 }

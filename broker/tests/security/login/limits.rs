@@ -46,11 +46,13 @@ async fn frames_are_small_until_the_login() {
 
 #[tokio::test]
 async fn token_may_be_larger_than_other_frames() {
-    let (broker, signer) = with_issuer(AccessMode::Enforce);
-    let valid = token(&signer, "alice", Duration::from_hours(1));
-    let padded = |bytes| ClientLogin::bearer(&format!("{valid}\x01pad={}", "x".repeat(bytes)));
-    assert!(greeted(&broker).await.logs_in(padded(30_000)).await);
-    assert_eq!(greeted(&broker).await.log_in(padded(33_000)).await, None);
+    for mode in [AccessMode::Report, AccessMode::Enforce] {
+        let (broker, signer) = with_issuer(mode);
+        let valid = token(&signer, "alice", Duration::from_hours(1));
+        let padded = |bytes| ClientLogin::bearer(&format!("{valid}\x01pad={}", "x".repeat(bytes)));
+        assert!(greeted(&broker).await.logs_in(padded(30_000)).await);
+        assert_eq!(greeted(&broker).await.log_in(padded(33_000)).await, None);
+    }
 }
 
 #[tokio::test]
