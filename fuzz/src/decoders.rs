@@ -8,6 +8,8 @@ mod decoder;
 mod golden;
 #[path = "../../tools/tests/fuzz/decoders/kafka.rs"]
 mod kafka;
+#[path = "../../tools/tests/fuzz/decoders/sasl.rs"]
+mod sasl;
 #[path = "../../tools/tests/fuzz/decoders/storage.rs"]
 mod storage;
 #[path = "../../tools/tests/fuzz/decoders/wire.rs"]
@@ -17,5 +19,5 @@ pub use decoder::Decoder;
 
 /// All decoders.
 pub fn all() -> Vec<Decoder> {
-    [wire::all(), kafka::all(), batch::all(), storage::all()].into_iter().flatten().collect()
+    [wire::all(), kafka::all(), sasl::all(), batch::all(), storage::all()].into_iter().flatten().collect()
 }

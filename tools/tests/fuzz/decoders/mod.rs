@@ -5,6 +5,7 @@ mod decoder;
 mod folders;
 mod kafka;
 mod metadata;
+mod sasl;
 mod storage;
 mod wire;
 
@@ -13,7 +14,14 @@ use thalweg_harness::golden;
 
 /// All decoders.
 pub fn all() -> Vec<Decoder> {
-    let groups =
-        [wire::all(), kafka::all(), batch::all(), storage::all(), metadata::all(), folders::all()];
+    let groups = [
+        wire::all(),
+        kafka::all(),
+        sasl::all(),
+        batch::all(),
+        storage::all(),
+        metadata::all(),
+        folders::all(),
+    ];
     groups.into_iter().flatten().collect()
 }
