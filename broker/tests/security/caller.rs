@@ -17,7 +17,7 @@ pub struct Caller {
 }
 
 impl Caller {
-    async fn connect(address: &str) -> Self {
+    pub async fn connect(address: &str) -> Self {
         let stream = TcpStream::connect(address).await.unwrap();
         stream.set_nodelay(true).unwrap();
         Self { stream, frames: FrameReader::new(1 << 24) }

@@ -18,6 +18,7 @@ mod caller;
 #[path = "../cluster/support.rs"]
 mod cluster;
 mod login;
+mod quotas;
 mod sockets;
 mod start;
 mod support;

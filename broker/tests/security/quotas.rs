@@ -1,0 +1,356 @@
+//! Quotas slow clients down in both protocols, and lose no record.
+//!
+//! Most tests run up a debt of minutes, so that their results do not depend on the speed of the machine.
+
+use std::process::Command;
+use std::time::Duration;
+
+use bytes::Bytes;
+use thalweg_broker::base::Millis;
+use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_client::{Client, NewTopic, Record, StartAt};
+use thalweg_harness::within;
+use thalweg_protocol::access::{
+    Acl, Operation, Pattern, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind,
+};
+use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
+use thalweg_protocol::codec::Chunks;
+use thalweg_protocol::frame::decode_response_header;
+use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
+use thalweg_protocol::kafka::metadata::MetadataRequest;
+use thalweg_protocol::kafka::{fetch, produce};
+use thalweg_protocol::native::{self, AccessChange, Acks, AlterAccessRequest, Wire};
+use thalweg_protocol::{
+    LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId,
+};
+use tokio::time::Instant;
+
+use crate::caller::{Caller, kafka_frame, native_frame};
+use crate::support::{ADMIN_PASSWORD, Secured};
+
+const TOPIC: &str = "events";
+const USER: &str = "ann";
+const PASSWORD: &str = "the password of ann";
+const PARTITION: PartitionIndex = PartitionIndex::new(0);
+
+/// The size of each record, which is a batch of its own.
+const VALUE_BYTES: usize = 20_000;
+
+#[derive(Clone, Copy, Debug)]
+enum Protocol {
+    Native,
+    Kafka,
+}
+
+/// A broker with one topic, on which one user may do everything.
+struct Limited {
+    secured: Secured,
+    topic: TopicId,
+}
+
+/// A connection that produces to the topic and fetches from it.
+struct Connection {
+    caller: Caller,
+    protocol: Protocol,
+    topic: TopicId,
+}
+
+impl Limited {
+    async fn start() -> Self {
+        Self::on(Secured::started(TlsMode::Off, AccessMode::Enforce)).await
+    }
+
+    async fn on(secured: Secured) -> Self {
+        let mut limited = Self { secured, topic: TopicId::NONE };
+        let client = limited.client("admin", ADMIN_PASSWORD);
+        client.admin().create_topic(NewTopic::new(TOPIC).partitions(1)).await.unwrap();
+        limited.topic =
+            limited.secured.broker().cluster().unwrap().1.topic_named(TOPIC).unwrap().id;
+        let acl = Acl::allow(USER, Operation::All, Pattern::literal(ResourceKind::Topic, TOPIC));
+        limited
+            .alter(AccessChange::AddUser { user: USER.to_owned(), password: PASSWORD.into() })
+            .await;
+        limited.alter(AccessChange::AddAcl(acl)).await;
+        limited
+    }
+
+    fn client(&self, user: &str, password: &str) -> Client {
+        Client::builder()
+            .bootstrap(self.secured.address())
+            .password(user, password)
+            .build()
+            .unwrap()
+    }
+
+    async fn alter(&self, change: AccessChange) {
+        let mut admin = Caller::of_native(&self.secured.address(), "admin", ADMIN_PASSWORD).await;
+        admin
+            .native(&AlterAccessRequest { changes: vec![change], validate_only: false })
+            .await
+            .unwrap();
+    }
+
+    /// Sets the quota of each user.
+    async fn limit(&self, key: QuotaKey, value: f64) {
+        let entity = QuotaEntity { user: Some(QuotaName::Default), client_id: None };
+        self.alter(AccessChange::SetQuota(Quota { entity, key, value: QuotaValue::new(value) }))
+            .await;
+    }
+
+    async fn connect(&self, protocol: Protocol) -> Connection {
+        self.connect_as(protocol, USER, PASSWORD).await
+    }
+
+    async fn connect_as(&self, protocol: Protocol, user: &str, password: &str) -> Connection {
+        let address = self.secured.address();
+        let caller = match protocol {
+            Protocol::Native => Caller::of_native(&address, user, password).await,
+            Protocol::Kafka => Caller::of_kafka(&address, user, password).await,
+        };
+        Connection { caller, protocol, topic: self.topic }
+    }
+}
+
+impl Connection {
+    fn produce_frame(&self) -> Chunks {
+        let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+        let value = vec![7; VALUE_BYTES];
+        builder.try_append(TimestampMs::new(1), None, Some(&value[..]), NO_HEADERS).unwrap();
+        let records = builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE);
+        match self.protocol {
+            Protocol::Native => {
+                let leader_epoch = LeaderEpoch::UNCHECKED;
+                let partitions =
+                    vec![native::ProducePartition { partition: PARTITION, leader_epoch, records }];
+                let topics = vec![native::ProduceTopic { topic: self.topic, partitions }];
+                native_frame(0, &native::ProduceRequest { acks: Acks::All, topics })
+            }
+            Protocol::Kafka => {
+                let partition_data =
+                    vec![produce::ProducePartition { index: PARTITION, records: Some(records) }];
+                let topic = produce::ProduceTopic {
+                    name: TOPIC.to_owned(),
+                    partition_data,
+                    ..Default::default()
+                };
+                let request = produce::ProduceRequest {
+                    acks: -1,
+                    timeout_ms: 30_000,
+                    topic_data: vec![topic],
+                    ..Default::default()
+                };
+                kafka_frame(9, &request)
+            }
+        }
+    }
+
+    /// Receives the response to a produce: the offset of the record, and whether there is a throttle time.
+    async fn produced(&mut self) -> (i64, bool) {
+        let frame = self.caller.receive().await.expect("the broker has closed the connection");
+        match self.protocol {
+            Protocol::Native => {
+                let (response, is_throttled) = decode_native::<native::ProduceResponse>(frame);
+                (response.topics[0].partitions[0].base_offset.get(), is_throttled)
+            }
+            Protocol::Kafka => {
+                let decoded =
+                    thalweg_protocol::kafka::decode_response::<produce::ProduceRequest>(9, frame);
+                let response = decoded.unwrap().1;
+                (
+                    response.responses[0].partition_responses[0].base_offset.get(),
+                    response.throttle_time_ms > 0,
+                )
+            }
+        }
+    }
+
+    async fn produce(&mut self) -> (i64, bool) {
+        let frame = self.produce_frame();
+        self.caller.send(&frame).await;
+        self.produced().await
+    }
+
+    /// Fetches from the start, and would wait long for three records. Returns the number of records, and whether there is a
+    /// throttle time.
+    async fn fetch(&mut self) -> (usize, bool) {
+        let (bytes_min, wait_ms, offset) =
+            (u16::try_from(3 * VALUE_BYTES).unwrap(), 600_000, Offset::new(0));
+        let (records, is_throttled) = match self.protocol {
+            Protocol::Native => {
+                let (leader_epoch, last_epoch) = (LeaderEpoch::UNCHECKED, LeaderEpoch::UNCHECKED);
+                let bytes_max = 1 << 20;
+                let partitions = vec![native::FetchPartition {
+                    partition: PARTITION,
+                    leader_epoch,
+                    last_epoch,
+                    offset,
+                    bytes_max,
+                }];
+                let topics = vec![native::FetchTopic { topic: self.topic, partitions }];
+                let request = native::FetchRequest {
+                    wait_ms_max: wait_ms,
+                    bytes_min: bytes_min.into(),
+                    bytes_max,
+                    topics,
+                };
+                let frame = self.caller.exchange(&native_frame(0, &request)).await;
+                let (response, is_throttled) = decode_native::<native::FetchResponse>(frame);
+                let partition = &response.topics[0].partitions[0];
+                assert_eq!(partition.error, None);
+                (partition.records.clone(), is_throttled)
+            }
+            Protocol::Kafka => {
+                let partitions = vec![fetch::FetchPartition {
+                    fetch_offset: offset,
+                    partition_max_bytes: 1 << 20,
+                    ..Default::default()
+                }];
+                let topics = vec![fetch::FetchTopic {
+                    topic: TOPIC.to_owned(),
+                    partitions,
+                    ..Default::default()
+                }];
+                let max_wait_ms = wait_ms.try_into().unwrap();
+                let request = fetch::FetchRequest {
+                    max_wait_ms,
+                    min_bytes: bytes_min.into(),
+                    topics,
+                    ..Default::default()
+                };
+                let response = self.caller.kafka(12, &request).await;
+                let partition = &response.responses[0].partitions[0];
+                assert_eq!(partition.error_code, thalweg_protocol::kafka::ErrorCode::NONE);
+                (partition.records.clone().unwrap(), response.throttle_time_ms > 0)
+            }
+        };
+        (records.len() / VALUE_BYTES, is_throttled)
+    }
+}
+
+/// A response, and whether it has a throttle time.
+fn decode_native<T: Wire>(frame: Bytes) -> (T, bool) {
+    let (header, body) = decode_response_header(frame).unwrap();
+    assert_eq!(header.error, None);
+    (T::decode(&mut body.in_version(0), "response").unwrap(), header.throttle_ms > 0)
+}
+
+#[tokio::test]
+async fn produce_beyond_the_quota_is_stored_and_throttled() {
+    for protocol in [Protocol::Native, Protocol::Kafka] {
+        let limited = Limited::start().await;
+        let mut connection = limited.connect(protocol).await;
+        assert_eq!(connection.produce().await, (0, false), "{protocol:?}");
+        limited.limit(QuotaKey::ProducerByteRate, 100.0).await;
+        assert_eq!(connection.produce().await, (1, true), "{protocol:?}");
+        let mut admin = limited.connect_as(protocol, "admin", ADMIN_PASSWORD).await;
+        assert_eq!(admin.produce().await, (2, false), "{protocol:?}");
+        assert_eq!(limited.connect(protocol).await.fetch().await, (3, false), "{protocol:?}");
+    }
+}
+
+#[tokio::test]
+async fn fetch_gets_one_batch_and_then_none() {
+    for protocol in [Protocol::Native, Protocol::Kafka] {
+        let limited = Limited::start().await;
+        limited.limit(QuotaKey::ConsumerByteRate, 100.0).await;
+        let mut connection = limited.connect(protocol).await;
+        for offset in 0..3 {
+            assert_eq!(connection.produce().await, (offset, false), "{protocol:?}");
+        }
+        assert_eq!(connection.fetch().await, (1, true), "{protocol:?}");
+        assert_eq!(limited.connect(protocol).await.fetch().await, (0, true), "{protocol:?}");
+        limited.limit(QuotaKey::ConsumerByteRate, 1e12).await;
+        assert_eq!(limited.connect(protocol).await.fetch().await, (3, false), "{protocol:?}");
+    }
+}
+
+#[tokio::test]
+async fn handling_time_counts_except_for_heartbeats() {
+    let limited = Limited::start().await;
+    limited.limit(QuotaKey::RequestPercentage, 1e-9).await;
+    let mut caller = limited.connect(Protocol::Kafka).await.caller;
+    assert_eq!(caller.kafka(4, &HeartbeatRequest::default()).await.throttle_time_ms, 0);
+    let time_ms = caller.kafka(9, &MetadataRequest::default()).await.throttle_time_ms;
+    assert!((1..=10_000).contains(&time_ms), "{time_ms}");
+    assert_eq!(limited.connect(Protocol::Native).await.produce().await, (0, true));
+}
+
+#[tokio::test]
+async fn stored_quota_does_not_apply_in_open_mode() {
+    let mut limited = Limited::start().await;
+    limited.limit(QuotaKey::RequestPercentage, 1e-9).await;
+    limited.secured.stop();
+    limited.secured.config.access.mode = Some(AccessMode::Open);
+    limited.secured.start().unwrap();
+    let mut caller = Caller::connect(&limited.secured.address()).await;
+    assert_eq!(caller.kafka(9, &MetadataRequest::default()).await.throttle_time_ms, 0);
+}
+
+/// Like librdkafka, the client sends its next request without a pause.
+#[tokio::test]
+#[ignore = "slow: waits for a pause of four seconds"]
+async fn broker_pauses_a_connection_without_closing_it() {
+    let mut secured = Secured::new(TlsMode::Off, AccessMode::Enforce);
+    secured.config.limits.connection_idle_ms_max = Millis::new(3_000);
+    secured.start().unwrap();
+    let limited = Limited::on(secured).await;
+    limited.limit(QuotaKey::ProducerByteRate, 4_000.0).await;
+    let mut connection = limited.connect(Protocol::Kafka).await;
+    let (frame, began) = (connection.produce_frame(), Instant::now());
+    connection.caller.send(&frame).await;
+    connection.caller.send(&frame).await;
+    assert_eq!(connection.produced().await.0, 0);
+    assert_eq!(connection.produced().await.0, 1);
+    assert!(began.elapsed() >= Duration::from_secs(4), "{:?}", began.elapsed());
+}
+
+#[tokio::test]
+#[ignore = "slow: produces and consumes for seconds"]
+async fn throttled_client_keeps_every_record_in_order() {
+    const RECORDS: usize = 60;
+    let limited = Limited::start().await;
+    // Three seconds for each direction, of which a full bucket covers one.
+    limited.limit(QuotaKey::ProducerByteRate, 400_000.0).await;
+    limited.limit(QuotaKey::ConsumerByteRate, 400_000.0).await;
+    let client = limited.client(USER, PASSWORD);
+    let value = |number: usize| format!("{number:VALUE_BYTES$}");
+    let (producer, began) = (client.producer().build().await.unwrap(), Instant::now());
+    for number in 0..RECORDS {
+        let receipt = producer.send(Record::to(TOPIC).value(&value(number))).await.unwrap();
+        within(receipt).await.unwrap();
+    }
+    assert!(began.elapsed() > Duration::from_millis(1_500), "{:?}", began.elapsed());
+
+    let began = Instant::now();
+    let mut consumer = client.consumer().topic(TOPIC, StartAt::Earliest).build().await.unwrap();
+    for number in 0..RECORDS {
+        let record = within(consumer.next()).await.unwrap().unwrap();
+        assert!(record.value.as_deref() == Some(value(number).as_bytes()), "record {number}");
+    }
+    assert!(began.elapsed() > Duration::from_millis(1_500), "{:?}", began.elapsed());
+}
+
+#[tokio::test]
+#[ignore = "needs kcat"]
+async fn throttled_kcat_keeps_every_record_in_order() {
+    let limited = Limited::start().await;
+    // Six seconds for each direction, of which a full bucket covers one.
+    limited.limit(QuotaKey::ProducerByteRate, 1e6).await;
+    limited.limit(QuotaKey::ConsumerByteRate, 1e6).await;
+    let lines = (0..6_000).map(|number| format!("{number:0>999}\n")).collect::<Vec<_>>().concat();
+    let input = limited.secured.write("input", &lines);
+    let settings = format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username={USER}\nsasl.password={PASSWORD}\n"
+    );
+    let settings = limited.secured.write("kcat.properties", &settings);
+    let run = |options: &[&str]| {
+        let (mut kcat, began) = (Command::new("kcat"), Instant::now());
+        kcat.args(["-b", &limited.secured.address(), "-t", TOPIC, "-F"]).arg(&settings);
+        let output = kcat.args(options).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert!(began.elapsed() > Duration::from_secs(4), "{options:?}: {:?}", began.elapsed());
+        output.stdout
+    };
+    run(&["-P", "-X", "batch.size=100000", "-l", input.to_str().unwrap()]);
+    assert!(run(&["-C", "-e", "-o", "beginning"]) == lines.as_bytes());
+}
