@@ -20,18 +20,24 @@
 //! Start a broker in each test: this takes less time than keeping the topics of several tests apart. In a test with
 //! `#[tokio::test]`, starting and stopping the broker block the thread for a few milliseconds.
 //!
+//! [`TestBroker::start_secure`] starts a broker that requires TLS and logins, to test a service with the rights that it has in
+//! production.
+//!
 //! [`history`] judges the results of producers and consumers that ran while brokers failed.
 #![expect(clippy::panic, reason = "what cannot be started ends the test, with the reason")]
 
 pub mod history;
+mod keys;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 use tempfile::TempDir;
 use thalweg_broker::Broker;
 use thalweg_broker::config::{BrokerConfig, Sources};
-use thalweg_client::Client;
+use thalweg_client::{Client, ClientBuilder, Tls};
+
+use crate::keys::Keys;
 
 /// Defaults that differ from those of a server. Clients that wait for records delay the shutdown by at most 100 ms.
 const DEFAULTS: [(&str, &str); 3] = [
@@ -47,6 +53,8 @@ pub struct TestBroker {
     address: String,
     settings: Vec<String>,
     folder: TempDir,
+    /// Only a secured broker has keys.
+    keys: Option<Keys>,
 }
 
 /// Starts and stops in a separate thread, because a worker of one tokio runtime must not create or drop another runtime.
@@ -72,11 +80,33 @@ impl TestBroker {
     /// # Panics
     /// If the broker cannot be started. The message contains the reason.
     pub fn start_with(settings: &[&str]) -> Self {
+        Self::launch(settings, None)
+    }
+
+    /// Starts a broker that requires TLS and logins, with a CA of its own. [`client`](Self::client) logs in as `admin`, who
+    /// can add users and ACLs.
+    ///
+    /// # Panics
+    /// If the broker cannot be started. The message contains the reason.
+    pub fn start_secure() -> Self {
+        Self::start_secure_with(&[])
+    }
+
+    /// Like [`start_secure`](Self::start_secure), with settings as for [`start_with`](Self::start_with).
+    ///
+    /// # Panics
+    /// If the broker cannot be started. The message contains the reason.
+    pub fn start_secure_with(settings: &[&str]) -> Self {
+        let keys = Keys::create().unwrap_or_else(|error| panic!("cannot make the keys: {error}"));
+        Self::launch(settings, Some(keys))
+    }
+
+    fn launch(settings: &[&str], keys: Option<Keys>) -> Self {
         let folder = tempfile::tempdir()
             .unwrap_or_else(|error| panic!("cannot make a temporary folder: {error}"));
         let settings = settings.iter().map(ToString::to_string).collect();
         let address = "127.0.0.1:0".to_owned();
-        let mut broker = Self { running: None, address, settings, folder };
+        let mut broker = Self { running: None, address, settings, folder, keys };
         broker.resume();
         broker
     }
@@ -86,10 +116,36 @@ impl TestBroker {
         &self.address
     }
 
-    /// Creates a client for this broker.
+    /// Creates a client for this broker. If the broker is secured, the client logs in as `admin`.
     pub fn client(&self) -> Client {
-        let client = Client::builder().bootstrap(self.address()).client_name("test").build();
-        client.unwrap_or_else(|error| panic!("cannot make a client: {error}"))
+        match self.admin_password() {
+            Some(password) => self.client_as("admin", password),
+            None => build(self.client_builder()),
+        }
+    }
+
+    /// Creates a client that logs in to a secured broker as this user.
+    pub fn client_as(&self, user: &str, password: &str) -> Client {
+        build(self.client_builder().password(user, password))
+    }
+
+    /// A client's builder with this broker's address and CA, but without a login.
+    pub fn client_builder(&self) -> ClientBuilder {
+        let builder = Client::builder().bootstrap(self.address()).client_name("test");
+        match self.ca_file() {
+            Some(ca_file) => builder.tls(Tls::new().ca_file(ca_file)),
+            None => builder,
+        }
+    }
+
+    /// The PEM file with the CA of a secured broker, for other clients.
+    pub fn ca_file(&self) -> Option<PathBuf> {
+        self.keys.as_ref().map(Keys::ca_file)
+    }
+
+    /// The password of the user `admin` of a secured broker.
+    pub fn admin_password(&self) -> Option<&str> {
+        self.keys.as_ref().map(Keys::admin_password)
     }
 
     /// The folder with the broker's data.
@@ -125,7 +181,8 @@ impl TestBroker {
     fn config(&self) -> BrokerConfig {
         let folder = self.folder.path().display().to_string();
         let places = [("data_dirs", folder.as_str()), ("listeners", self.address())];
-        let defaults = places.into_iter().chain(DEFAULTS);
+        let defaults = places.into_iter().chain(DEFAULTS).map(|(key, value)| (key, value.into()));
+        let defaults = defaults.chain(self.keys.iter().flat_map(Keys::settings));
         let sources = defaults.fold(Sources::new(), |sources, (setting, value)| {
             sources.default_for("thalweg-test", setting, value)
         });
@@ -139,6 +196,10 @@ impl Drop for TestBroker {
     fn drop(&mut self) {
         self.stop();
     }
+}
+
+fn build(builder: ClientBuilder) -> Client {
+    builder.build().unwrap_or_else(|error| panic!("cannot make a client: {error}"))
 }
 
 fn in_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {

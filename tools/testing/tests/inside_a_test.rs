@@ -1,7 +1,7 @@
 //! A test with a broker of its own, as users write them.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 
-use thalweg_client::{NewTopic, Record, StartAt};
+use thalweg_client::{Client, ErrorCode, NewTopic, Record, StartAt};
 use thalweg_test::TestBroker;
 
 #[tokio::test]
@@ -40,4 +40,22 @@ fn wrong_settings_are_named() {
     let started = std::panic::catch_unwind(|| TestBroker::start_with(&["no.such.setting=1"]));
     let message = *started.unwrap_err().downcast::<String>().unwrap();
     assert!(message.contains("no.such.setting"), "{message}");
+}
+
+#[tokio::test]
+async fn secured_broker_serves_only_clients_that_log_in() {
+    let mut broker = TestBroker::start_secure();
+    let client = broker.client();
+    client.admin().create_topic(NewTopic::new("orders")).await.unwrap();
+    broker.stop();
+    broker.resume();
+    assert_eq!(client.admin().list_topics().await.unwrap().len(), 1);
+
+    let plain = Client::builder().bootstrap(broker.address()).build().unwrap();
+    let anonymous = broker.client_builder().build().unwrap();
+    for refused in [plain, anonymous, broker.client_as("admin", "wrong")] {
+        let error = refused.admin().list_topics().await.unwrap_err();
+        assert_eq!(error.code(), Some(ErrorCode::AuthenticationFailed), "{error}");
+    }
+    assert!(!format!("{broker:?}").contains(broker.admin_password().unwrap()));
 }
