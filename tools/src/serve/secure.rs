@@ -85,10 +85,10 @@ fn is_copy(folder: &Folder) -> bool {
 /// Gives the admin a context and settings for the running broker. Returns lines for its
 /// announcement. A failure only appears in them: a container often has no home folder.
 pub(super) fn introduce(folder: &Folder, config: &BrokerConfig, bound: &[SocketAddr]) -> String {
-    let mut lines =
+    let files =
         format!("\n  security TLS and logins, with the files in {}", folder.path().display());
     if is_copy(folder) || config.join.len() == 1 {
-        return lines;
+        return files;
     }
     let address_without = |protocol: Protocol| -> Vec<String> {
         let listeners =
@@ -105,11 +105,10 @@ pub(super) fn introduce(folder: &Folder, config: &BrokerConfig, bound: &[SocketA
         let adoption = Adoption { replaces: true, may_be_default: true };
         context::adopt(CONTEXT, folder.admin_context(&native), adoption)
     };
-    lines += &match introduce() {
+    match introduce() {
         Ok(context) => format!(
-            "\n  context  {context}\n  add user thalweg user add NAME --write TOPIC --read TOPIC"
+            "{files}\n  context  {context}\n  add user thalweg user add NAME --write TOPIC --read TOPIC"
         ),
-        Err(failure) => format!("\n  context  none: {}", failure.into_text()),
-    };
-    lines
+        Err(failure) => format!("{files}\n  context  none: {}", failure.into_text()),
+    }
 }

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use thalweg_harness::Broker;
+use serde_json::Value;
+use thalweg_harness::{Broker, ClosedPort, run, until_blocking};
 
 use super::security_files::Desk;
 
@@ -17,6 +18,38 @@ fn start(desk: &Desk, name: &str, options: &str) -> Broker {
     let mut broker = launch(desk, name, options);
     broker.wait_until_ready();
     broker
+}
+
+fn wait_for_brokers(desk: &Desk, count: usize) {
+    until_blocking("all brokers are online", || {
+        let status = desk.run("cluster status --output json");
+        let is_online = |broker: &&Value| broker["health"] == "online";
+        status.code == 0
+            && status.json()["brokers"].as_array().unwrap().iter().filter(is_online).count()
+                == count
+    });
+}
+
+#[test]
+fn secure_broker_keeps_its_files_and_admits_the_admin() {
+    let desk = Desk::new();
+    let port = ClosedPort::reserve();
+    let options = format!("--secure --listen {}", port.address);
+    let mut broker = start(&desk, "first", &options);
+    desk.run("topic create orders").good();
+    run(&mut desk.command("produce orders"), b"paid\n").good();
+    let list = format!("topic list --broker {}", port.address);
+    desk.run(&list).failed(1, &["TLS"]);
+    desk.run(&format!("{list} --ca-file thalweg-security/ca.pem")).failed(1, &["--user"]);
+    let files = desk.private_files("thalweg-security");
+    assert_eq!(broker.stop(), 0);
+    for secret in ["admin.password", "cluster.secret"] {
+        assert!(!broker.log().contains(desk.read(&format!("thalweg-security/{secret}")).trim()));
+    }
+
+    let _broker = start(&desk, "second", &options);
+    assert_eq!(desk.run("consume orders").good().stdout, "paid\n");
+    assert_eq!(desk.private_files("thalweg-security"), files);
 }
 
 #[test]
@@ -48,4 +81,37 @@ fn secure_refuses_settings_that_weaken_it() {
         desk.run(&format!("serve --secure {OPTIONS} {options}")).failed(2, &[message]);
         assert!(!desk.path("thalweg-security").exists(), "{options}");
     }
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn second_broker_joins_with_the_same_folder() {
+    let desk = Desk::new();
+    let first = start(&desk, "first", "--secure --listen 127.0.0.1:0");
+    let options = format!("--secure --listen 127.0.0.1:0 --join {}", first.address);
+    let _second = start(&desk, "second", &options);
+    wait_for_brokers(&desk, 2);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn three_brokers_form_a_cluster_from_the_files_of_init() {
+    let desk = Desk::new();
+    let ports = [(); 3].map(|()| ClosedPort::reserve());
+    let hosts = ports.each_ref().map(|port| port.address.as_str());
+    desk.run(&format!("security init keys --hosts {}", hosts.join(","))).good();
+    let _brokers = ports.each_ref().map(|port| {
+        let config = format!("--config keys/{}/broker.toml", port.address.replace(':', "-"));
+        launch(&desk, &port.socket_address().port().to_string(), &config)
+    });
+    wait_for_brokers(&desk, 3);
+    desk.run("topic create orders --replication-factor 3").good();
+    run(&mut desk.command("produce orders"), b"paid\n").good();
+
+    desk.run("security cert keys --user billing").good();
+    desk.run("user grant billing --read orders").good();
+    let billing =
+        format!("--broker {} --ca-file keys/ca.pem --cert-file keys/billing.user.pem", hosts[0]);
+    assert_eq!(desk.run(&format!("consume orders {billing}")).good().stdout, "paid\n");
+    desk.run(&format!("topic create other {billing}")).failed(1, &["User:billing"]);
 }

@@ -47,7 +47,12 @@ impl Desk {
     pub fn private_files(&self, folder: &str) -> BTreeMap<PathBuf, Vec<u8>> {
         let (mut files, mut open) = (BTreeMap::new(), vec![self.path(folder)]);
         while let Some(path) = open.pop() {
-            assert_eq!(path.metadata().unwrap().permissions().mode() & 0o077, 0, "{path:?}");
+            assert_eq!(
+                path.metadata().unwrap().permissions().mode() & 0o077,
+                0,
+                "{}",
+                path.display()
+            );
             match fs::read_dir(&path) {
                 Ok(entries) => open.extend(entries.map(|entry| entry.unwrap().path())),
                 Err(_) => drop(files.insert(path.clone(), fs::read(&path).unwrap())),

@@ -72,6 +72,8 @@ impl Shell {
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
         let mut command = Command::new("bash");
         command.current_dir(folder.path()).env("PATH", path).envs(variables.iter().copied());
+        // A tour must neither use nor change the contexts of the user.
+        command.env("XDG_CONFIG_HOME", folder.path().join("config"));
         Self { folder, command }
     }
 
