@@ -34,7 +34,7 @@ rm -rf "$results"
 mkdir -p "$results"
 trap stop_brokers EXIT
 trap 'exit 130' INT TERM
-for scenario in default noautocreate; do
+for scenario in default noautocreate rights; do
     chosen=$(tests_of "$scenario")
     [ -n "$chosen" ] || continue
     start_brokers "$scenario"

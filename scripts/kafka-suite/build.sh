@@ -1,5 +1,8 @@
 # Builds the program that runs librdkafka's tests. To be sourced.
 
+# These tests create ACLs, and expect their client to be denied.
+tests_of_rights='^(0109|0115|0119)'
+
 # entries_of <scenario>: the tests of the suite that need a broker, as "NUMBER_NAME, FLAGS…". The other ones test the client
 # alone or against a broker of its own, 0097 needs TLS, and those of share groups need Kafka 4.2. 0139 and 0150 use only
 # librdkafka's mock brokers, too, but lack the flag that says so.
@@ -7,7 +10,8 @@ entries_of() {
     sed -n '/^struct test tests/,/{NULL}/p' "$suite/test.c" | tr -d '\n' | sed 's/_TEST(/\n/g' |
         grep '^[0-9]' | grep -vE '^(0097|0139|0150)|TEST_F_(LOCAL|MANUAL)|TEST_BRKVER\(4, 2' |
         case $1 in
-            default) grep -v 'scenario = "noautocreate"' ;;
+            default) grep -v 'scenario = "noautocreate"' | grep -vE "$tests_of_rights" ;;
+            rights) grep -E "$tests_of_rights" ;;
             *) grep "scenario = \"$1\"" ;;
         esac
 }
@@ -26,7 +30,7 @@ build_all_tests() {
     # make would compile a part of it each time.
     [ ! -e "$runner" ] || return 0
     build_librdkafka "$librdkafka"
-    for number in $(TESTS='' && (tests_of default; tests_of noautocreate) | sort -u); do
+    for number in $(TESTS='' && (tests_of default; tests_of noautocreate; tests_of rights) | sort -u); do
         sources+=($(cd "$suite" && ls "$number"-*))
     done
     logged "$librdkafka/build.txt" nice make --jobs "$(nproc)" --directory "$librdkafka" libs

@@ -50,7 +50,7 @@ run_test() {
     mkdir -p "$folder"
     (
         cd "$folder"
-        export RDKAFKA_TEST_CONF=$results/$1.conf TEST_SCENARIO=$1 TEST_KAFKA_VERSION=4.1.0 TESTS=$2
+        export RDKAFKA_TEST_CONF=$results/$1.conf TEST_SCENARIO=${1/rights/default} TEST_KAFKA_VERSION=4.1.0 TESTS=$2
         export ${3:+"SUBTESTS=$3"} "SUBTESTS_SKIP=$([ -n "${3:-}" ] || expected_subtests "$2" | paste -sd ,)"
         timeout 900 "$runner" -L -p1 >output.txt 2>&1
     ) 2>/dev/null && result=passed || result=failed status=$?
