@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
-# Runs unmodified Kafka clients against a broker that this script starts, and kills that broker while they run.
+# Runs unmodified Kafka clients against a broker that this script starts, and kills that broker while they run. Then
+# they log in to a secured broker.
 #
 #   scripts/kafka-clients.sh                  fails (exit 1) when a client of docs/kafka-compatibility.md fails or did not run
 #   scripts/kafka-clients.sh kcat sarama      only these clients
 #   KILLS=20 scripts/kafka-clients.sh         kills the broker that often instead of three times
+#   ONLY_LOGINS=1 scripts/kafka-clients.sh    leaves out the broker without security
 #   NO_BUILD=1 scripts/kafka-clients.sh       takes the broker from the last build; THALWEG=path/to/thalweg names another one
 #
 # Clients are installed into target/kafka-clients. kafka-clients/steps.sh describes what each of them does.
@@ -14,6 +16,7 @@ source scripts/dump-tool/kafka.sh
 source scripts/kafka-clients/install.sh
 source scripts/kafka-clients/steps.sh
 source scripts/kafka-clients/kills.sh
+source scripts/kafka-clients/logins.sh
 
 # The columns: the client's name here, the runtime, the package, codecs, and headers: one that occurs twice and one without a
 # value, as far as the client can send them.
@@ -92,16 +95,19 @@ choose_partitions() {
 }
 
 echo "kafka-clients: running ${#able[@]} clients takes several minutes"
-start_broker 127.0.0.1:0
-choose_partitions >"$work/keys.txt" 2>&1 || { cat "$work/keys.txt"; exit 1; }
-for client in "${able[@]}"; do
-    use "$client"
-    # Most steps wait for the broker, or for a session to expire.
-    while [ "$(jobs -rp | wc -l)" -ge 4 ]; do wait -n || :; done
-    (set +e; all_steps) &
-done
-wait
-[ "${KILLS:-3}" = 0 ] || (set +e; kill_broker "${KILLS:-3}")
+if [ -z "${ONLY_LOGINS:-}" ]; then
+    start_broker 127.0.0.1:0
+    choose_partitions >"$work/keys.txt" 2>&1 || { cat "$work/keys.txt"; exit 1; }
+    for client in "${able[@]}"; do
+        use "$client"
+        # Most steps wait for the broker, or for a session to expire.
+        while [ "$(jobs -rp | wc -l)" -ge 4 ]; do wait -n || :; done
+        (set +e; all_steps) &
+    done
+    wait
+    [ "${KILLS:-3}" = 0 ] || (set +e; kill_broker "${KILLS:-3}")
+fi
+check_logins
 
 total=0 rows=''
 for client in "${able[@]}"; do
@@ -121,7 +127,7 @@ echo "kafka-clients: $failed of ${#clients[@]} clients FAILED, $total checks pas
 
 # With all clients, the document has to have these figures. That also finds clients and checks that did not run.
 documented() { grep -oE '^\| [^|]+ \| [0-9.]+ \| [0-9]+ \|' docs/kafka-compatibility.md; }
-if [ $# = 0 ] && ! diff <(documented | sort) <(printf %s "$rows" | sort) >"$work/differences.txt"; then
+if [[ $# = 0 && -z ${ONLY_LOGINS:-} ]] && ! diff <(documented | sort) <(printf %s "$rows" | sort) >"$work/differences.txt"; then
     failed=$((failed + 1))
     echo "docs/kafka-compatibility.md (<) differs from this run (>):"
     grep '^[<>]' "$work/differences.txt"

@@ -20,7 +20,7 @@ install() {
 }
 
 install_java() {
-    javac -d "$installed/java" -cp "$kafka_jars/*" "$sources/java/Client.java"
+    javac -d "$installed/java" -cp "$kafka_jars/*" "$sources"/java/*.java
 }
 
 install_python() {

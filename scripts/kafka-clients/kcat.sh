@@ -15,10 +15,23 @@ fi
 shown=(-Z -u -q -f '%p\t%k\t%s\t%h\n')
 # By default this librdkafka doubles its pause after each lost connection, up to the ten seconds of a session.
 reconnect=(-X reconnect.backoff.max.ms=1000)
+# logins.sh describes the environment.
+connect=(-b "$broker")
+case ${LOGIN:-} in
+    '') ;;
+    certificate)
+        connect+=(-X security.protocol=SSL -X "ssl.ca.location=$CA_FILE")
+        connect+=(-X "ssl.certificate.location=$CERT_FILE" -X "ssl.key.location=$KEY_FILE")
+        ;;
+    *)
+        connect+=(-X security.protocol=SASL_SSL -X "ssl.ca.location=$CA_FILE" -X "sasl.mechanism=$LOGIN")
+        connect+=(-X "sasl.username=$LOGIN_USER" -X "sasl.password=$LOGIN_PASSWORD")
+        ;;
+esac
 case $step in
     version) kcat -V | sed -n 's/^Version \([0-9.]*\).*/\1/p' ;;
     # A topic that is asked for is created.
-    create) kcat -b "$broker" -L -t "$topic" >/dev/null ;;
+    create) kcat "${connect[@]}" -L -t "$topic" >/dev/null ;;
     produce)
         # All records of one call have the same headers.
         IFS= read -r first
@@ -26,14 +39,14 @@ case $step in
         headers=("${headers[@]/#/-H}")
         # With -E, kcat goes on while the broker is away.
         { echo "$first"; cat; } | sed -u 's/\t[^\t]*$//; s/^NULL\t/\t/; s/\tNULL$/\t/' |
-            kcat -b "$broker" -E -P -t "$topic" -z "$argument" -K '\t' -Z "${headers[@]/%=NULL/}" \
+            kcat "${connect[@]}" -E -P -t "$topic" -z "$argument" -K '\t' -Z "${headers[@]/%=NULL/}" \
                 -X enable.idempotence=true -X topic.partitioner=murmur2_random "${reconnect[@]}"
         ;;
-    read) kcat -b "$broker" -C -t "$topic" -o beginning -c "$argument" "${shown[@]}" ;;
+    read) kcat "${connect[@]}" -C -t "$topic" -o beginning -c "$argument" "${shown[@]}" ;;
     member)
         # It commits every five seconds: kcat takes auto.commit.interval.ms for a topic setting, which groups ignore.
-        exec kcat -b "$broker" -E -G "$topic" "${shown[@]}" -X session.timeout.ms=10000 "${reconnect[@]}" \
+        exec kcat "${connect[@]}" -E -G "$topic" "${shown[@]}" -X session.timeout.ms=10000 "${reconnect[@]}" \
             -X auto.offset.reset=earliest "$topic"
         ;;
-    admin) echo "lists $(kcat -b "$broker" -L -t "$topic" | grep -c " partition ") partitions" ;;
+    admin) echo "lists $(kcat "${connect[@]}" -L -t "$topic" | grep -c " partition ") partitions" ;;
 esac

@@ -1,12 +1,12 @@
 # Kills the broker while all clients produce and read in groups. To be sourced by ../kafka-clients.sh.
 
-# Starts the broker on this address, and waits until it listens.
+# start_broker <address> <options...>: starts the broker, and waits until it listens.
 start_broker() {
     : >"$work/broker.txt"
     # In a shell of its own, so that this one does not report that it was killed. kcat cannot say how many partitions it wants.
     (
         "$thalweg" serve --listen "$1" --http off --data-dir "$work/data" --set default_partitions=6 \
-            --set "groups.consumer_session_timeout_ms=${session_timeout}s" >"$work/broker.txt" 2>&1 &
+            --set "groups.consumer_session_timeout_ms=${session_timeout}s" "${@:2}" >"$work/broker.txt" 2>&1 &
         echo $! >"$work/broker.id"
     )
     until broker=$(grep -om1 '127\.0\.0\.1:[0-9]*' "$work/broker.txt"); do

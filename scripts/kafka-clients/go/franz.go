@@ -12,6 +12,7 @@ import (
 type franzGo struct{ broker string }
 
 func (c franzGo) connect(options ...kgo.Opt) *kgo.Client {
+	options = append(options, franzLogin()...)
 	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.broker))...)
 	check(err)
 	return client

@@ -29,6 +29,7 @@ func (c kafkaGo) produce(topic, codec string, records <-chan record) {
 	}
 	producer := kafka.Writer{
 		Addr: kafka.TCP(c.broker), Topic: topic, Compression: compression, RequiredAcks: kafka.RequireAll,
+		Transport: &kafka.Transport{TLS: tlsConfig(), SASL: kafkaGoMechanism()},
 		// By default keys do not matter.
 		Balancer: kafka.Murmur2Balancer{},
 		Async:    true, Completion: func(_ []kafka.Message, err error) { check(err) },
@@ -48,6 +49,7 @@ func (c kafkaGo) consume(ctx context.Context, topic, group string, show func(int
 	consumer := kafka.NewReader(kafka.ReaderConfig{
 		Brokers: []string{c.broker}, Topic: topic, GroupID: group, StartOffset: kafka.FirstOffset,
 		SessionTimeout: 10 * time.Second, CommitInterval: 500 * time.Millisecond, MaxWait: 500 * time.Millisecond,
+		Dialer: &kafka.Dialer{Timeout: 10 * time.Second, TLS: tlsConfig(), SASLMechanism: kafkaGoMechanism()},
 		// By default kafka-go waits five seconds before it joins again.
 		JoinGroupBackoff: time.Second,
 	})

@@ -14,6 +14,7 @@ type saramaClient struct{ broker string }
 func (c saramaClient) config() *sarama.Config {
 	config := sarama.NewConfig()
 	config.Metadata.Retry.Max = 100
+	saramaLogin(config)
 	return config
 }
 

@@ -52,16 +52,16 @@ class Client {
     private static void produce(String codec) throws Exception {
         Map<String, Object> settings = Map.of("bootstrap.servers", broker, "compression.type", codec);
         var sent = new ArrayList<Future<?>>();
-        try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
+        try (var producer = new KafkaProducer<>(Login.with(settings), new StringSerializer(), new StringSerializer())) {
             var lines = new BufferedReader(new InputStreamReader(System.in));
             for (String line; (line = lines.readLine()) != null; ) sent.add(producer.send(parse(line)));
         }
         for (var record : sent) record.get();
     }
 
-    private static void read(int count) {
+    private static void read(int count) throws Exception {
         Map<String, Object> settings = Map.of("bootstrap.servers", broker);
-        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+        try (var consumer = new KafkaConsumer<>(Login.with(settings), new StringDeserializer(), new StringDeserializer())) {
             var partitions = IntStream.range(0, 6).mapToObj(it -> new TopicPartition(topic, it)).toList();
             consumer.assign(partitions);
             consumer.seekToBeginning(partitions);
@@ -74,12 +74,12 @@ class Client {
         }
     }
 
-    private static void member() {
+    private static void member() throws Exception {
         Map<String, Object> settings = Map.of(
             "bootstrap.servers", broker, "group.id", topic, "auto.offset.reset", "earliest",
             "session.timeout.ms", 10_000, "auto.commit.interval.ms", 500);
         var thread = Thread.currentThread();
-        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+        try (var consumer = new KafkaConsumer<>(Login.with(settings), new StringDeserializer(), new StringDeserializer())) {
             // Ends a member as a user would, so that it leaves its group.
             Runtime.getRuntime().addShutdownHook(new Thread(() -> {
                 consumer.wakeup();

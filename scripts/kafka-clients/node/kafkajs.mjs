@@ -1,9 +1,11 @@
 import kafkajs from 'kafkajs';
+import { sasl, tls, token } from './login.mjs';
 
 const { CompressionTypes, ConfigResourceTypes, Kafka, logLevel } = kafkajs;
 // By default kafkajs pauses for up to half a minute after errors.
 const retry = { maxRetryTime: 1000, retries: 100 };
-const connect = broker => new Kafka({ brokers: [broker], logLevel: logLevel.ERROR, retry });
+const login = { ssl: tls, sasl: sasl && { ...sasl, oauthBearerProvider: async () => ({ value: token() }) } };
+const connect = broker => new Kafka({ brokers: [broker], logLevel: logLevel.ERROR, retry, ...login });
 
 async function connectAdmin(broker) {
   const client = connect(broker).admin();

@@ -1,10 +1,12 @@
 import {
   Admin, compatibilityPartitioner, ConfigResourceTypes, Consumer, IncrementalAlterConfigOperationTypes, Producer,
 } from '@platformatic/kafka';
+import { sasl, tls, token } from './login.mjs';
 
+const login = { ...(tls && { tls }), ...(sasl && { sasl: { ...sasl, token } }) };
 // By default the client gives up if no broker answers for three seconds.
 const connect = (Client, broker, settings) =>
-  new Client({ clientId: 'test', bootstrapBrokers: [broker], retries: 100, ...settings });
+  new Client({ clientId: 'test', bootstrapBrokers: [broker], retries: 100, ...login, ...settings });
 
 export async function create(broker, topic) {
   await connect(Admin, broker).createTopics({ topics: [topic], partitions: 6, replicas: 1 });

@@ -3,14 +3,21 @@
 import asyncio
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
+from aiokafka.abc import AbstractTokenProvider
 from aiokafka.admin import AIOKafkaAdminClient, NewPartitions, NewTopic
 from aiokafka.admin.config_resource import ConfigResource, ConfigResourceType
+from login import for_pure_python, read_token
 
 run = asyncio.new_event_loop().run_until_complete
 
 
+class Tokens(AbstractTokenProvider):
+    async def token(self) -> str:
+        return read_token()[0]
+
+
 async def start(client, *topics, **settings):
-    client = client(*topics, **settings)
+    client = client(*topics, **settings, **for_pure_python(Tokens()))
     await client.start()
     return client
 

@@ -4,6 +4,7 @@ from confluent_kafka import OFFSET_BEGINNING, Consumer, ConsumerGroupTopicPartit
 from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, ResourceType,
 )
+from login import for_librdkafka
 
 
 def create(broker, topic):
@@ -14,7 +15,7 @@ def create(broker, topic):
 def produce(broker, topic, codec, records):
     settings = {"bootstrap.servers": broker, "enable.idempotence": True, "compression.type": codec}
     # By default librdkafka does not choose the partitions that Java does.
-    producer, failures = Producer(settings | {"partitioner": "murmur2_random"}), []
+    producer, failures = Producer(settings | for_librdkafka() | {"partitioner": "murmur2_random"}), []
     for key, value, headers in records:
         report = lambda error, _: error and failures.append(error)
         producer.produce(topic, value, key, headers=headers, on_delivery=report)
@@ -23,14 +24,14 @@ def produce(broker, topic, codec, records):
 
 
 def read(broker, topic):
-    consumer = Consumer({"bootstrap.servers": broker, "group.id": "none", "enable.auto.commit": False})
+    consumer = Consumer({"bootstrap.servers": broker, "group.id": "none", "enable.auto.commit": False} | for_librdkafka())
     consumer.assign([TopicPartition(topic, partition, OFFSET_BEGINNING) for partition in range(6)])
     return poll(consumer)
 
 
 def member(broker, topic):
     settings = {"bootstrap.servers": broker, "group.id": topic, "auto.offset.reset": "earliest"}
-    consumer = Consumer(settings | {"session.timeout.ms": 10_000, "auto.commit.interval.ms": 500})
+    consumer = Consumer(settings | for_librdkafka() | {"session.timeout.ms": 10_000, "auto.commit.interval.ms": 500})
     consumer.subscribe([topic])
     return poll(consumer)
 

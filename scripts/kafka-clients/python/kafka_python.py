@@ -5,6 +5,16 @@ from contextlib import suppress
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.admin import ConfigResource
 from kafka.errors import KafkaConnectionError
+from kafka.net.sasl.oauth import AbstractTokenProvider
+from login import for_pure_python, read_token
+
+
+class Tokens(AbstractTokenProvider):
+    def token(self) -> str:
+        return read_token()[0]
+
+
+LOGIN = for_pure_python(Tokens())
 
 
 def create(broker, topic):
@@ -12,14 +22,14 @@ def create(broker, topic):
 
 
 def produce(broker, topic, codec, records):
-    producer = KafkaProducer(bootstrap_servers=broker, compression_type=None if codec == "none" else codec)
+    producer = KafkaProducer(bootstrap_servers=broker, compression_type=None if codec == "none" else codec, **LOGIN)
     for sent in [producer.send(topic, value, key, headers) for key, value, headers in records]:
         sent.get(60)
     producer.close()
 
 
 def read(broker, topic):
-    consumer = KafkaConsumer(bootstrap_servers=broker)
+    consumer = KafkaConsumer(bootstrap_servers=broker, **LOGIN)
     partitions = [TopicPartition(topic, partition) for partition in range(6)]
     consumer.assign(partitions)
     consumer.seek_to_beginning(*partitions)
@@ -28,7 +38,7 @@ def read(broker, topic):
 
 def member(broker, topic):
     settings = {"session_timeout_ms": 10_000, "auto_commit_interval_ms": 500, "auto_offset_reset": "earliest"}
-    return poll(KafkaConsumer(topic, bootstrap_servers=broker, group_id=topic, **settings))
+    return poll(KafkaConsumer(topic, bootstrap_servers=broker, group_id=topic, **settings, **LOGIN))
 
 
 def poll(consumer):

@@ -1,5 +1,6 @@
 //! Runs one step of ../steps.sh with one of Rust's clients: kafka-clients CLIENT STEP BROKER TOPIC [CODEC or COUNT]
 
+mod login;
 mod rdkafka;
 mod rskafka;
 

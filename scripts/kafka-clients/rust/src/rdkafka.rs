@@ -12,10 +12,12 @@ use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 use tokio::sync::mpsc::Receiver;
 
 use crate::Record;
+use crate::login::{self, Tokens};
 
 fn settings(broker: &str) -> ClientConfig {
     let mut settings = ClientConfig::new();
     settings.set("bootstrap.servers", broker);
+    login::for_rdkafka(&mut settings);
     settings
 }
 
@@ -26,12 +28,12 @@ pub async fn create(broker: &str, topic: &str) {
 }
 
 pub async fn produce(broker: &str, topic: &str, codec: &str, mut records: Receiver<Record>) {
-    let producer: FutureProducer = settings(broker)
+    let producer: FutureProducer<Tokens> = settings(broker)
         .set("enable.idempotence", "true")
         .set("compression.type", codec)
         // By default librdkafka does not choose the partitions that Java does.
         .set("partitioner", "murmur2_random")
-        .create()
+        .create_with_context(Tokens)
         .unwrap();
     let mut sent = Vec::new();
     while let Some(record) = records.recv().await {
@@ -49,10 +51,10 @@ pub async fn produce(broker: &str, topic: &str, codec: &str, mut records: Receiv
 }
 
 pub async fn read(broker: &str, topic: &str, show: impl FnMut(i32, Record) -> bool) {
-    let consumer: StreamConsumer = settings(broker)
+    let consumer: StreamConsumer<Tokens> = settings(broker)
         .set("group.id", "none")
         .set("enable.auto.commit", "false")
-        .create()
+        .create_with_context(Tokens)
         .unwrap();
     let mut partitions = TopicPartitionList::new();
     for partition in 0..6 {
@@ -63,18 +65,18 @@ pub async fn read(broker: &str, topic: &str, show: impl FnMut(i32, Record) -> bo
 }
 
 pub async fn member(broker: &str, topic: &str, show: impl FnMut(i32, Record) -> bool) {
-    let consumer: StreamConsumer = settings(broker)
+    let consumer: StreamConsumer<Tokens> = settings(broker)
         .set("group.id", topic)
         .set("session.timeout.ms", "10000")
         .set("auto.commit.interval.ms", "500")
         .set("auto.offset.reset", "earliest")
-        .create()
+        .create_with_context(Tokens)
         .unwrap();
     consumer.subscribe(&[topic]).unwrap();
     receive(consumer, show).await;
 }
 
-async fn receive(consumer: StreamConsumer, mut show: impl FnMut(i32, Record) -> bool) {
+async fn receive(consumer: StreamConsumer<Tokens>, mut show: impl FnMut(i32, Record) -> bool) {
     loop {
         // While the broker is away, errors come instead of records.
         let Ok(message) = consumer.recv().await else { continue };

@@ -7,10 +7,10 @@ use rskafka::client::partition::{Compression, OffsetAt, PartitionClient, Unknown
 use rskafka::client::{Client, ClientBuilder};
 use tokio::sync::mpsc::Receiver;
 
-use crate::Record;
+use crate::{Record, login};
 
 async fn connect(broker: &str) -> Client {
-    ClientBuilder::new(vec![broker.into()]).build().await.unwrap()
+    login::for_rskafka(ClientBuilder::new(vec![broker.into()])).build().await.unwrap()
 }
 
 async fn partitions(broker: &str, topic: &str) -> Vec<PartitionClient> {
