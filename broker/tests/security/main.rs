@@ -19,6 +19,7 @@ mod caller;
 mod cluster;
 mod login;
 mod quotas;
+mod rights;
 mod sockets;
 mod start;
 mod support;

@@ -1,0 +1,339 @@
+//! The rights that the requests of Kafka's protocol need.
+
+use thalweg_protocol::access::Operation::{
+    Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
+};
+use thalweg_protocol::access::QuotaValue;
+use thalweg_protocol::access::ResourceKind::{Cluster, Group, Topic};
+use thalweg_protocol::kafka as k;
+use thalweg_protocol::{BrokerId, Offset};
+
+use super::row::{Names, Refusal, Row, kafka};
+use super::setup::{FIRST, USER, batch};
+
+/// A message whose other fields have their defaults.
+macro_rules! with {
+    ($($path:ident)::+ { $($field:ident: $value:expr),* $(,)? }) => {{
+        #[allow(clippy::needless_update, reason = "some messages have no other fields")]
+        let message = k::$($path)::+ { $($field: $value,)* ..Default::default() };
+        message
+    }};
+}
+
+pub fn all() -> Vec<Row> {
+    [records(), topics(), settings(), members(), offsets(), groups(), cluster(), access()]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+fn fetch(names: Names, replica_id: BrokerId) -> k::fetch::FetchRequest {
+    let partitions = vec![with!(fetch::FetchPartition { partition_max_bytes: 1_000 })];
+    let topic =
+        with!(fetch::FetchTopic { topic: names.topic, topic_id: names.id, partitions: partitions });
+    let replica_state = with!(fetch::ReplicaState { replica_id: replica_id });
+    with!(fetch::FetchRequest {
+        topics: vec![topic],
+        replica_id: replica_id,
+        replica_state: replica_state
+    })
+}
+
+fn records() -> Vec<Row> {
+    vec![
+        kafka(&[(Write, Topic)], |it| {
+            let data = vec![with!(produce::ProducePartition { records: Some(batch()) })];
+            let topic = with!(produce::ProduceTopic {
+                name: it.topic,
+                topic_id: it.id,
+                partition_data: data
+            });
+            with!(produce::ProduceRequest { acks: -1, topic_data: vec![topic] })
+        })
+        .by_id_since(13),
+        kafka(&[(Read, Topic)], |it| fetch(it, BrokerId::NONE)).by_id_since(13),
+        // A consumer that poses as a replica gains nothing (CVE-2018-1288).
+        kafka(&[(Read, Topic)], |it| fetch(it, BrokerId::new(2))).by_id_since(13),
+        kafka(&[(Describe, Topic)], |it| {
+            let partitions = vec![with!(list_offsets::ListOffsetsPartition { timestamp: -1 })];
+            let topic =
+                with!(list_offsets::ListOffsetsTopic { name: it.topic, partitions: partitions });
+            with!(list_offsets::ListOffsetsRequest { topics: vec![topic] })
+        }),
+        kafka(&[(Describe, Topic)], |it| {
+            let partitions = vec![with!(offset_for_leader_epoch::EpochPartition {})];
+            let topic = with!(offset_for_leader_epoch::EpochTopic {
+                topic: it.topic,
+                partitions: partitions
+            });
+            with!(offset_for_leader_epoch::OffsetForLeaderEpochRequest { topics: vec![topic] })
+        }),
+        kafka(&[(Delete, Topic)], |it| {
+            let partitions =
+                vec![with!(delete_records::DeleteRecordsPartition { offset: Offset::new(1) })];
+            let topic = with!(delete_records::DeleteRecordsTopic {
+                name: it.topic,
+                partitions: partitions
+            });
+            with!(delete_records::DeleteRecordsRequest { topics: vec![topic] })
+        }),
+        kafka(&[(Read, Topic)], |it| {
+            let topic = with!(describe_producers::DescribeProducersTopic {
+                name: it.topic,
+                partition_indexes: vec![FIRST]
+            });
+            with!(describe_producers::DescribeProducersRequest { topics: vec![topic] })
+        }),
+        kafka(&[(Write, Topic)], |_| with!(init_producer_id::InitProducerIdRequest {}))
+            .or((IdempotentWrite, Cluster))
+            .on_any_topic(),
+    ]
+}
+
+fn topics() -> Vec<Row> {
+    let metadata = |topic| with!(metadata::MetadataRequest { topics: Some(vec![topic]) });
+    let delete = |topic, names| {
+        with!(delete_topics::DeleteTopicsRequest { topics: vec![topic], topic_names: names })
+    };
+    vec![
+        kafka(&[(Describe, Topic)], move |it| {
+            metadata(with!(metadata::MetadataTopic { name: Some(it.topic) }))
+        }),
+        kafka(&[(Describe, Topic)], move |it| {
+            metadata(with!(metadata::MetadataTopic { name: None, topic_id: it.id }))
+        })
+        .since(12)
+        .by_id(),
+        kafka(&[(Describe, Topic)], |_| with!(metadata::MetadataRequest { topics: None }))
+            .since(1)
+            .refusal(Refusal::Omission),
+        kafka(&[(Create, Topic)], |it| {
+            let topic = with!(create_topics::CreatableTopic {
+                name: it.topic,
+                num_partitions: 1,
+                replication_factor: 1
+            });
+            with!(create_topics::CreateTopicsRequest { topics: vec![topic] })
+        })
+        .or((Create, Cluster)),
+        kafka(&[(Delete, Topic)], move |it| {
+            delete(
+                with!(delete_topics::DeletableTopic { name: Some(it.topic.clone()) }),
+                vec![it.topic],
+            )
+        })
+        .or((Delete, Cluster)),
+        kafka(&[(Delete, Topic)], move |it| {
+            delete(with!(delete_topics::DeletableTopic { name: None, topic_id: it.id }), Vec::new())
+        })
+        .or((Delete, Cluster))
+        .since(6)
+        .by_id(),
+        kafka(&[(Alter, Topic)], |it| {
+            let topic = with!(create_partitions::CreatePartitionsTopic {
+                name: it.topic,
+                count: 2,
+                assignments: None
+            });
+            with!(create_partitions::CreatePartitionsRequest { topics: vec![topic] })
+        }),
+    ]
+}
+
+fn settings() -> Vec<Row> {
+    let describe = |resource_type, name| {
+        let resource = with!(describe_configs::DescribeConfigsResource {
+            resource_type: resource_type,
+            resource_name: name
+        });
+        with!(describe_configs::DescribeConfigsRequest { resources: vec![resource] })
+    };
+    vec![
+        kafka(&[(DescribeConfigs, Topic)], move |it| describe(2, it.topic)),
+        kafka(&[(DescribeConfigs, Cluster)], move |_| describe(4, String::new())),
+        kafka(&[(DescribeConfigs, Group)], move |it| describe(32, it.group)),
+        kafka(&[(AlterConfigs, Topic)], |it| {
+            let resource = with!(alter_configs::AlterConfigsResource {
+                resource_type: 2,
+                resource_name: it.topic
+            });
+            with!(alter_configs::AlterConfigsRequest { resources: vec![resource] })
+        }),
+        kafka(&[(AlterConfigs, Topic)], |it| {
+            let (name, value) = ("segment.ms".to_owned(), Some("86400000".to_owned()));
+            let configs =
+                vec![with!(incremental_alter_configs::ConfigChange { name: name, value: value })];
+            let resource = with!(incremental_alter_configs::IncrementalAlterConfigsResource {
+                resource_type: 2,
+                resource_name: it.topic,
+                configs: configs,
+            });
+            with!(incremental_alter_configs::IncrementalAlterConfigsRequest {
+                resources: vec![resource]
+            })
+        }),
+        kafka(&[(DescribeConfigs, Cluster)], |_| {
+            with!(list_config_resources::ListConfigResourcesRequest {})
+        }),
+    ]
+}
+
+fn members() -> Vec<Row> {
+    vec![
+        kafka(&[(Describe, Group)], |it| {
+            with!(find_coordinator::FindCoordinatorRequest {
+                key: it.group.clone(),
+                coordinator_keys: vec![it.group]
+            })
+        }),
+        kafka(&[(Read, Group)], |it| with!(join_group::JoinGroupRequest { group_id: it.group })),
+        kafka(&[(Read, Group)], |it| with!(sync_group::SyncGroupRequest { group_id: it.group })),
+        kafka(&[(Read, Group)], |it| with!(heartbeat::HeartbeatRequest { group_id: it.group })),
+        kafka(&[(Read, Group)], |it| with!(leave_group::LeaveGroupRequest { group_id: it.group })),
+        kafka(&[(Read, Group), (Describe, Topic)], |it| {
+            with!(consumer_group_heartbeat::ConsumerGroupHeartbeatRequest {
+                group_id: it.group,
+                member_id: "member".to_owned(),
+                subscribed_topic_names: Some(vec![it.topic]),
+            })
+        }),
+    ]
+}
+
+fn offsets() -> Vec<Row> {
+    vec![
+        kafka(&[(Read, Group), (Read, Topic)], |it| {
+            let partitions =
+                vec![with!(offset_commit::CommitPartition { committed_offset: Offset::new(1) })];
+            let topic = with!(offset_commit::CommitTopic {
+                name: it.topic,
+                topic_id: it.id,
+                partitions: partitions
+            });
+            with!(offset_commit::OffsetCommitRequest { group_id: it.group, topics: vec![topic] })
+        })
+        .by_id_since(10),
+        kafka(&[(Describe, Group), (Describe, Topic)], |it| {
+            let topic = with!(offset_fetch::OffsetFetchTopic {
+                name: it.topic,
+                topic_id: it.id,
+                partition_indexes: vec![FIRST]
+            });
+            let topics = Some(vec![topic]);
+            let group = with!(offset_fetch::OffsetFetchGroup {
+                group_id: it.group.clone(),
+                topics: topics.clone()
+            });
+            with!(offset_fetch::OffsetFetchRequest {
+                group_id: it.group,
+                topics: topics,
+                groups: vec![group]
+            })
+        })
+        .by_id_since(10),
+        kafka(&[(Delete, Group), (Read, Topic)], |it| {
+            let partitions = vec![with!(offset_delete::OffsetDeletePartition {})];
+            let topic =
+                with!(offset_delete::OffsetDeleteTopic { name: it.topic, partitions: partitions });
+            with!(offset_delete::OffsetDeleteRequest { group_id: it.group, topics: vec![topic] })
+        }),
+    ]
+}
+
+fn groups() -> Vec<Row> {
+    vec![
+        kafka(&[(Describe, Group)], |it| {
+            with!(describe_groups::DescribeGroupsRequest { groups: vec![it.group] })
+        }),
+        kafka(&[(Describe, Group)], |it| {
+            with!(consumer_group_describe::ConsumerGroupDescribeRequest {
+                group_ids: vec![it.group]
+            })
+        }),
+        kafka(&[(Describe, Group)], |_| with!(list_groups::ListGroupsRequest {}))
+            .or((Describe, Cluster))
+            .refusal(Refusal::Omission),
+        kafka(&[(Delete, Group)], |it| {
+            with!(delete_groups::DeleteGroupsRequest { groups_names: vec![it.group] })
+        }),
+    ]
+}
+
+fn cluster() -> Vec<Row> {
+    vec![
+        kafka(&[], |_| with!(api_versions::ApiVersionsRequest {})),
+        kafka(&[], |_| with!(describe_cluster::DescribeClusterRequest {})),
+        // Earlier versions have no place for the error, and get an empty list.
+        kafka(&[(Describe, Cluster)], |_| {
+            with!(describe_log_dirs::DescribeLogDirsRequest { topics: None })
+        })
+        .since(3),
+        kafka(&[(Describe, Cluster)], |_| {
+            with!(list_partition_reassignments::ListPartitionReassignmentsRequest {})
+        }),
+    ]
+}
+
+fn access() -> Vec<Row> {
+    vec![
+        kafka(&[(Describe, Cluster)], |_| {
+            with!(describe_acls::DescribeAclsRequest {
+                resource_type_filter: 1,
+                operation: 1,
+                permission_type: 1
+            })
+        }),
+        kafka(&[(Alter, Cluster)], |_| {
+            let creation = with!(create_acls::AclCreation {
+                resource_type: 2,
+                resource_name: "granted".to_owned(),
+                principal: format!("User:{USER}"),
+                host: "*".to_owned(),
+                operation: 2,
+                permission_type: 3,
+            });
+            with!(create_acls::CreateAclsRequest { creations: vec![creation] })
+        }),
+        kafka(&[(Alter, Cluster)], |_| {
+            let filter = with!(delete_acls::DeleteAclsFilter {
+                resource_type_filter: 2,
+                operation: 1,
+                permission_type: 1
+            });
+            with!(delete_acls::DeleteAclsRequest { filters: vec![filter] })
+        }),
+        kafka(&[(Describe, Cluster)], |_| {
+            with!(describe_user_scram_credentials::DescribeUserScramCredentialsRequest {
+                users: None
+            })
+        }),
+        kafka(&[(Alter, Cluster)], |_| {
+            let upsertion = with!(alter_user_scram_credentials::CredentialUpsertion {
+                name: "added".to_owned(),
+                mechanism: 1,
+                iterations: 4_096,
+                salt: vec![1; 16].into(),
+                salted_password: vec![2; 32].into(),
+            });
+            with!(alter_user_scram_credentials::AlterUserScramCredentialsRequest {
+                upsertions: vec![upsertion]
+            })
+        }),
+        kafka(&[(DescribeConfigs, Cluster)], |_| {
+            with!(describe_client_quotas::DescribeClientQuotasRequest {})
+        }),
+        kafka(&[(AlterConfigs, Cluster)], |_| {
+            let part = with!(describe_client_quotas::EntityPart {
+                entity_type: "user".to_owned(),
+                entity_name: Some("added".to_owned())
+            });
+            let change = with!(alter_client_quotas::QuotaChange {
+                key: "producer_byte_rate".to_owned(),
+                value: QuotaValue::new(1e6)
+            });
+            let entry =
+                with!(alter_client_quotas::AlterEntity { entity: vec![part], ops: vec![change] });
+            with!(alter_client_quotas::AlterClientQuotasRequest { entries: vec![entry] })
+        }),
+    ]
+}

@@ -1,0 +1,8 @@
+//! Rights: every request with and without its right, and what callers learn.
+
+mod cases;
+mod kafka_rows;
+mod matrix;
+mod native_rows;
+mod row;
+mod setup;

@@ -1,0 +1,242 @@
+//! The rights that the requests of the native protocol need.
+
+use bytes::Bytes;
+use thalweg_protocol::access::Operation::{
+    Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
+};
+use thalweg_protocol::access::ResourceKind::{Cluster, Group, Topic, TransactionalId};
+use thalweg_protocol::access::{AclFilter, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
+use thalweg_protocol::native::{self as n, AccessChange};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, LeaderEpoch, MemberEpoch, Offset, ProducerEpoch, ProducerId, TopicId,
+};
+
+use super::row::{Refusal, Row, native};
+use super::setup::{FIRST, USER, allow, commit, create, fetch, join, produce};
+
+const ABSENT_BROKER: BrokerId = BrokerId::new(99);
+
+pub fn all() -> Vec<Row> {
+    [records(), topics(), groups(), cluster(), access(), between_brokers()]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+fn records() -> Vec<Row> {
+    let init = |transactional_id| n::InitProducerRequest {
+        transactional_id,
+        producer: ProducerId::NONE,
+        epoch: ProducerEpoch::NONE,
+    };
+    let compact = |topic, run| n::CompactTopicsRequest {
+        topics: vec![n::CompactTopic { topic, partitions: vec![FIRST] }],
+        run,
+    };
+    let leader_epoch = LeaderEpoch::UNCHECKED;
+    vec![
+        native(&[(Write, Topic)], |it| produce(it.id)).by_id(),
+        native(&[(Read, Topic)], |it| fetch(it.id, 0, 0)).by_id(),
+        native(&[(Describe, Topic)], move |it| {
+            let partition = n::ListOffsetsPartition {
+                partition: FIRST,
+                leader_epoch,
+                query: n::OffsetQuery::Latest,
+            };
+            n::ListOffsetsRequest {
+                topics: vec![n::ListOffsetsTopic { topic: it.id, partitions: vec![partition] }],
+            }
+        })
+        .by_id(),
+        native(&[(Describe, Topic)], move |it| {
+            let partition = n::LeaderEpochPartition {
+                partition: FIRST,
+                leader_epoch,
+                wanted: LeaderEpoch::FIRST,
+            };
+            n::LeaderEpochRequest {
+                topics: vec![n::LeaderEpochTopic { topic: it.id, partitions: vec![partition] }],
+            }
+        })
+        .by_id(),
+        native(&[(Delete, Topic)], |it| {
+            let partitions =
+                vec![n::DeleteRecordsPartition { partition: FIRST, before: Offset::new(1) }];
+            n::DeleteRecordsRequest {
+                topics: vec![n::DeleteRecordsTopic { topic: it.id, partitions }],
+            }
+        })
+        .by_id(),
+        native(&[(Describe, Topic)], move |it| compact(it.id, false)).by_id(),
+        native(&[(Alter, Topic)], move |it| compact(it.id, true)).by_id(),
+        native(&[(Write, Topic)], move |_| init(None))
+            .or((IdempotentWrite, Cluster))
+            .on_any_topic(),
+        native(&[(Write, TransactionalId)], move |it| init(Some(it.group))),
+    ]
+}
+
+fn topics() -> Vec<Row> {
+    let alter = |name, partitions, configs, replication_factor| n::AlterTopicsRequest {
+        topics: vec![n::AlterTopic { name, partitions, configs, replication_factor }],
+        validate_only: false,
+    };
+    let setting = || vec![n::ConfigChange { key: "retention.ms".to_owned(), value: None }];
+    let replicas = |names| n::DescribeReplicasRequest { names, behind_only: false };
+    vec![
+        native(&[(Describe, Topic)], |it| n::MetadataRequest {
+            names: Some(vec![it.topic]),
+            ids: Vec::new(),
+        }),
+        native(&[(Describe, Topic)], |it| n::MetadataRequest {
+            names: Some(Vec::new()),
+            ids: vec![it.id],
+        })
+        .by_id(),
+        native(&[(Describe, Topic)], |_| n::MetadataRequest { names: None, ids: Vec::new() })
+            .refusal(Refusal::Omission),
+        native(&[(Describe, Topic)], |it| n::DescribeTopicsRequest { names: Some(vec![it.topic]) }),
+        native(&[(Describe, Topic)], |_| n::DescribeTopicsRequest { names: None })
+            .refusal(Refusal::Omission),
+        native(&[(Describe, Topic)], move |it| replicas(Some(vec![it.topic])))
+            .refusal(Refusal::Omission),
+        native(&[(Describe, Topic)], move |_| replicas(None)).refusal(Refusal::Omission),
+        native(&[(Create, Topic)], |it| create(&it.topic)).or((Create, Cluster)),
+        native(&[(Delete, Topic)], |it| n::DeleteTopicsRequest { names: vec![it.topic] })
+            .or((Delete, Cluster)),
+        native(&[(Alter, Topic)], move |it| alter(it.topic, Some(2), Vec::new(), None)),
+        native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, setting(), None)),
+        native(&[(AlterConfigs, Topic)], move |it| alter(it.topic, None, Vec::new(), None)),
+        native(&[(Alter, Topic), (Alter, Cluster), (AlterConfigs, Topic)], move |it| {
+            alter(it.topic, Some(2), setting(), Some(1))
+        })
+        .since(1),
+    ]
+}
+
+fn groups() -> Vec<Row> {
+    let partitions = |topic: TopicId| vec![n::GroupPartitions { topic, partitions: vec![FIRST] }];
+    vec![
+        native(&[(Describe, Group)], |it| n::FindCoordinatorRequest { groups: vec![it.group] }),
+        native(&[(Read, Group), (Describe, Topic)], |it| join(&it.group, &[&it.topic], None)),
+        native(&[(Read, Group), (Read, Topic)], |it| commit(&it.group, it.id, 1)).by_id(),
+        native(&[(Describe, Group), (Describe, Topic)], move |it| n::FetchOffsetsRequest {
+            group: it.group,
+            member: String::new(),
+            epoch: MemberEpoch::NONE,
+            topics: Some(partitions(it.id)),
+        })
+        .by_id(),
+        native(&[(Delete, Group), (Read, Topic)], move |it| n::DeleteOffsetsRequest {
+            group: it.group,
+            topics: partitions(it.id),
+        })
+        .by_id(),
+        native(&[(Describe, Group)], |it| n::DescribeGroupsRequest { groups: vec![it.group] }),
+        native(&[(Describe, Group)], |_| n::ListGroupsRequest { states: Vec::new() })
+            .or((Describe, Cluster))
+            .refusal(Refusal::Omission),
+        native(&[(Delete, Group)], |it| n::DeleteGroupsRequest { groups: vec![it.group] }),
+    ]
+}
+
+fn cluster() -> Vec<Row> {
+    vec![
+        native(&[(Describe, Cluster)], |_| n::DescribeClusterRequest {}),
+        native(&[(Describe, Cluster)], |_| n::CheckClusterRequest { stop: None }),
+        native(&[(Describe, Cluster)], |_| n::VotersRequest { choose: None, accept_single: false }),
+        native(&[(Alter, Cluster)], |_| n::VotersRequest {
+            choose: Some(Vec::new()),
+            accept_single: false,
+        }),
+        native(&[(Describe, Cluster)], |_| n::StrayReplicasRequest { remove: Vec::new() }),
+        native(&[(Alter, Cluster)], |it| n::StrayReplicasRequest {
+            remove: vec![n::StrayId { topic: it.id, partition: FIRST }],
+        }),
+        native(&[(Alter, Cluster)], |it| {
+            let election = n::Election {
+                topic: it.id,
+                partition: FIRST,
+                leader: BrokerId::NONE,
+                unclean: false,
+            };
+            n::ElectLeadersRequest { elections: vec![election] }
+        }),
+        native(&[(Alter, Cluster)], |_| n::RebuildReplicasRequest { broker: ABSENT_BROKER }),
+        native(&[(Alter, Cluster)], |_| n::RemoveBrokerRequest {
+            broker: ABSENT_BROKER,
+            accept_loss: false,
+        }),
+        native(&[(Alter, Cluster)], |_| n::UpgradeClusterRequest { validate_only: false }),
+    ]
+}
+
+fn access() -> Vec<Row> {
+    let describe = |users, acls, quotas| n::DescribeAccessRequest { users, acls, quotas };
+    let alter = |changes| n::AlterAccessRequest { changes, validate_only: false };
+    let add_acl = || AccessChange::AddAcl(allow(Read, Topic, "granted"));
+    let set_quota = || {
+        let entity =
+            QuotaEntity { user: Some(QuotaName::Named("added".to_owned())), client_id: None };
+        AccessChange::SetQuota(Quota {
+            entity,
+            key: QuotaKey::ProducerByteRate,
+            value: QuotaValue::new(1e6),
+        })
+    };
+    vec![
+        native(&[(Describe, Cluster)], move |_| describe(true, None, false)),
+        native(&[(Describe, Cluster)], move |_| describe(false, Some(AclFilter::default()), false)),
+        native(&[(DescribeConfigs, Cluster)], move |_| describe(false, None, true)),
+        native(&[(Alter, Cluster)], move |_| alter(vec![add_acl()])),
+        native(&[(Alter, Cluster)], move |_| {
+            alter(vec![AccessChange::AddUser {
+                user: "added".to_owned(),
+                password: "another password".into(),
+            }])
+        }),
+        native(&[(AlterConfigs, Cluster)], move |_| alter(vec![set_quota()])),
+        native(&[(Alter, Cluster), (AlterConfigs, Cluster)], move |_| {
+            alter(vec![add_acl(), set_quota()])
+        }),
+        native(&[(Describe, Cluster)], |_| n::ExplainAccessRequest {
+            user: USER.to_owned(),
+            host: None,
+            operation: Read,
+            resource: Topic,
+            name: "orders".to_owned(),
+        }),
+        native(&[(Describe, Cluster)], |_| n::SecurityStatusRequest {}),
+    ]
+}
+
+/// No ACL grants these requests.
+fn between_brokers() -> Vec<Row> {
+    let (broker, broker_epoch) = (ABSENT_BROKER, BrokerEpoch::new(1));
+    let rows = [
+        native(&[], |_| n::ProbeRequest {}),
+        native(&[], |_| n::ClusterCallRequest { body: Bytes::new() }),
+        native(&[], move |_| n::ReplicaSyncedRequest { broker, broker_epoch, topics: Vec::new() }),
+        native(&[], move |_| n::ReplicaFetchRequest {
+            broker,
+            broker_epoch,
+            session: 1,
+            sequence: 0,
+            wait_ms_max: 0,
+            bytes_max: 1_000,
+            catch_up_bytes_max: 1_000,
+            topics: Vec::new(),
+            forgotten: Vec::new(),
+        }),
+        native(&[], move |it| n::ReplicaReadRequest {
+            broker,
+            broker_epoch,
+            topic: it.id,
+            partition: FIRST,
+            leader_epoch: LeaderEpoch::FIRST,
+            from: Offset::ZERO,
+            bytes_max: 1_000,
+        }),
+    ];
+    rows.into_iter().map(|row| row.refusal(Refusal::Always)).collect()
+}

@@ -1,0 +1,158 @@
+//! A broker with an admin, and a user whose ACLs the tests replace.
+
+use bytes::Bytes;
+use thalweg_broker::config::{AccessMode, TlsMode};
+use thalweg_harness::until_async;
+use thalweg_protocol::access::{Acl, AclFilter, Operation, Pattern, ResourceKind};
+use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
+use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest};
+use thalweg_protocol::{
+    LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
+    TimestampMs, TopicId,
+};
+
+use crate::caller::Caller;
+use crate::support::{ADMIN_PASSWORD, Secured};
+
+pub const USER: &str = "billing";
+const PASSWORD: &str = "a password for tests";
+
+/// The only partition of each topic.
+pub const FIRST: PartitionIndex = PartitionIndex::new(0);
+
+pub struct Setup {
+    pub broker: Secured,
+    pub admin: Caller,
+    /// The user's connections. They stay open, so each test also shows that new ACLs apply to open connections.
+    pub kafka: Caller,
+    pub native: Caller,
+}
+
+impl Setup {
+    pub async fn start(mode: AccessMode) -> Self {
+        let broker = Secured::started(TlsMode::Off, mode);
+        let address = broker.address();
+        let mut admin = Caller::of_native(&address, "admin", ADMIN_PASSWORD).await;
+        let add = AccessChange::AddUser { user: USER.to_owned(), password: PASSWORD.into() };
+        admin
+            .native(&AlterAccessRequest { changes: vec![add], validate_only: false })
+            .await
+            .unwrap();
+        let kafka = Caller::of_kafka(&address, USER, PASSWORD).await;
+        let native = Caller::of_native(&address, USER, PASSWORD).await;
+        Self { broker, admin, kafka, native }
+    }
+
+    /// Replaces all ACLs.
+    pub async fn set_acls(&mut self, acls: impl IntoIterator<Item = Acl>) {
+        let mut changes = vec![AccessChange::RemoveAcls(AclFilter::default())];
+        changes.extend(acls.into_iter().map(AccessChange::AddAcl));
+        self.admin.native(&AlterAccessRequest { changes, validate_only: false }).await.unwrap();
+    }
+
+    pub fn topic_id(&self, name: &str) -> Option<TopicId> {
+        let (_, image) = self.broker.broker().cluster().unwrap();
+        image.topic_named(name).map(|topic| topic.id)
+    }
+
+    /// Creates a topic with one record, unless it exists.
+    pub async fn topic(&mut self, name: &str) -> TopicId {
+        if let Some(id) = self.topic_id(name) {
+            return id;
+        }
+        let mut created = self.admin.native(&create(name)).await.unwrap();
+        let id = created.topics.remove(0).id;
+        self.append(id).await;
+        id
+    }
+
+    pub async fn append(&mut self, topic: TopicId) {
+        let produced = self.admin.native(&produce(topic)).await.unwrap();
+        assert_eq!(produced.topics[0].partitions[0].error, None);
+    }
+
+    /// Commits an offset, which also creates the group.
+    pub async fn commit(&mut self, group: &str, topic: TopicId) {
+        self.admin
+            .native(&native::FindCoordinatorRequest { groups: vec![group.to_owned()] })
+            .await
+            .unwrap();
+        // The shard of the group may still be loading.
+        let request = commit(group, topic, 0);
+        until_async("the offset is committed", async || self.admin.native(&request).await.is_ok())
+            .await;
+    }
+}
+
+pub fn allow(operation: Operation, kind: ResourceKind, name: &str) -> Acl {
+    Acl::allow(USER, operation, Pattern::literal(kind, name))
+}
+
+pub fn batch() -> Bytes {
+    let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+    builder.try_append(TimestampMs::new(1), Some(b"key"), Some(b"value"), NO_HEADERS).unwrap();
+    builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE)
+}
+
+pub fn create(name: &str) -> native::CreateTopicsRequest {
+    let configs =
+        vec![native::ConfigEntry { key: "retention.ms".to_owned(), value: "-1".to_owned() }];
+    let topic =
+        native::NewTopic { name: name.to_owned(), partitions: 1, replication_factor: 1, configs };
+    native::CreateTopicsRequest { topics: vec![topic], validate_only: false }
+}
+
+pub fn produce(topic: TopicId) -> native::ProduceRequest {
+    let partition = native::ProducePartition {
+        partition: FIRST,
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        records: batch(),
+    };
+    let topics = vec![native::ProduceTopic { topic, partitions: vec![partition] }];
+    native::ProduceRequest { acks: native::Acks::All, topics }
+}
+
+pub fn fetch(topic: TopicId, offset: i64, wait_ms_max: u32) -> native::FetchRequest {
+    let partition = native::FetchPartition {
+        partition: FIRST,
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        last_epoch: LeaderEpoch::UNCHECKED,
+        offset: Offset::new(offset),
+        bytes_max: 1 << 20,
+    };
+    let topics = vec![native::FetchTopic { topic, partitions: vec![partition] }];
+    native::FetchRequest { wait_ms_max, bytes_min: 1, bytes_max: 1 << 20, topics }
+}
+
+pub fn commit(group: &str, topic: TopicId, offset: i64) -> native::CommitOffsetsRequest {
+    let partition = native::CommitPartition {
+        partition: FIRST,
+        offset: Offset::new(offset),
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        metadata: String::new(),
+    };
+    native::CommitOffsetsRequest {
+        group: group.to_owned(),
+        member: String::new(),
+        epoch: MemberEpoch::NONE,
+        topics: vec![native::CommitTopic { topic, partitions: vec![partition] }],
+    }
+}
+
+pub fn join(group: &str, names: &[&str], pattern: Option<&str>) -> native::GroupHeartbeatRequest {
+    let names = names.iter().map(|name| (*name).to_owned()).collect();
+    native::GroupHeartbeatRequest {
+        group: group.to_owned(),
+        member: "member".to_owned(),
+        instance: None,
+        epoch: MemberEpoch::JOIN,
+        session_timeout_ms: 0,
+        drain_timeout_ms: 0,
+        subscription: Some(native::GroupSubscription {
+            names,
+            pattern: pattern.map(str::to_owned),
+        }),
+        assignor: None,
+        owned: None,
+    }
+}
