@@ -117,9 +117,10 @@ fn refusal(opening: &Opening<'_>, user: Option<&str>, error: &ApiError) -> CallE
     let (problem, reason) = match (error.code, user) {
         (code, _) if code.is_retriable() => return opening.failed(format!("{error} ({code})")),
         (ErrorCode::TlsRequired, _) => return opening.tls_required(),
+        // Brokers give the same reason for every refused password.
         (_, Some(user)) => (
             SecurityProblem::PasswordRefused,
-            format!("{address} refused the login of user {user:?}: {error}"),
+            format!("{address} refused the login of user {user:?}: wrong user name or password"),
         ),
         (_, None) => {
             (SecurityProblem::TokenRefused, format!("{address} refused the token: {error}"))

@@ -73,6 +73,8 @@ struct PartitionQueue {
     leader: Option<(TopicId, LeaderEpoch)>,
     /// Since when the brokers report the topic as unknown.
     missing_since: Option<Instant>,
+    /// Whether a broker has acknowledged a batch, which shows that this client may write here.
+    is_acknowledged: bool,
     last_trouble: String,
 }
 
@@ -222,6 +224,7 @@ impl Sender {
                 lingers_until: None,
                 leader: None,
                 missing_since: None,
+                is_acknowledged: false,
                 last_trouble: String::new(),
             });
         }

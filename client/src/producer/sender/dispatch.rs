@@ -296,7 +296,7 @@ impl Sender {
             bytes: selected.iter().map(|selected| selected.bytes.len()).sum(),
             batches: batches.collect(),
         };
-        let request = self.request(selected);
+        let request = self.request(selected, connection);
         let answered = request.acks != Acks::None;
         let timeout = self.router.options().request_timeout;
         if let Some(broker) = self.brokers.get_mut(address) {
@@ -325,8 +325,8 @@ impl Sender {
         }
     }
 
-    fn request(&self, selected: Vec<SelectedBatch>) -> ProduceRequest {
-        let acks = self.acks(&selected);
+    fn request(&self, selected: Vec<SelectedBatch>, connection: &Connection) -> ProduceRequest {
+        let acks = self.acks(&selected, connection);
         let mut topics: Vec<ProduceTopic> = Vec::new();
         for selected in selected {
             let Some(queue) = self.queues.get(&selected.queue) else {
@@ -348,15 +348,19 @@ impl Sender {
         ProduceRequest { acks, topics }
     }
 
-    /// Without acknowledgements, a record above the topic's limit would be lost unnoticed: ask for
-    /// a response to its request.
-    fn acks(&self, selected: &[SelectedBatch]) -> Acks {
-        let is_above_limit = |batch: &SelectedBatch| {
-            let queue = self.queues.get(&batch.queue);
-            queue.is_some_and(|queue| batch.bytes.len() > queue.buffer.batch_limit.bytes())
+    /// Without acknowledgements, records would be lost unnoticed if they exceed the topic's limit,
+    /// or if the client lacks the right to write. So ask for a response to a request with a large
+    /// batch, and, where brokers have logins, with the first batch of a partition.
+    fn acks(&self, selected: &[SelectedBatch], connection: &Connection) -> Acks {
+        let has_logins = || connection.hello().login_mechanisms().next().is_some();
+        let may_be_refused = |batch: &SelectedBatch| {
+            self.queues.get(&batch.queue).is_some_and(|queue| {
+                batch.bytes.len() > queue.buffer.batch_limit.bytes()
+                    || (!queue.is_acknowledged && has_logins())
+            })
         };
         match self.options.acks {
-            Acks::None if selected.iter().any(is_above_limit) => Acks::Leader,
+            Acks::None if selected.iter().any(may_be_refused) => Acks::Leader,
             acks => acks,
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_protocol::native::{ApiError, ProduceResponse, ProducedPartition};
-use thalweg_protocol::{ErrorCode, Retry};
+use thalweg_protocol::{ErrorCode, Offset, Retry};
 
 use super::super::batch::{Batch, StoredAt};
 use super::super::receipt::Delivered;
@@ -141,7 +141,10 @@ impl Sender {
             return;
         };
         match result {
-            BatchResult::Stored(_) => queue.backoff.reset(),
+            BatchResult::Stored(at) => {
+                queue.is_acknowledged |= at.base_offset != Offset::NONE;
+                queue.backoff.reset();
+            }
             BatchResult::Error(error)
                 if error.code == ErrorCode::BatchTooLarge && queue.lower_limit(batch_id) =>
             {
