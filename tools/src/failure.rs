@@ -121,9 +121,13 @@ fn refusal(operation: &str, message: &str, code: ErrorCode) -> Failure {
     let is_part = |char: char| char.is_alphanumeric() || matches!(char, '.' | '_' | '-');
     let subject = operation.rsplit(' ').next().unwrap_or_default();
     let names_subject = message.split(|char| !is_part(char)).any(|word| word == subject);
+    let is_about_user = matches!(
+        code,
+        ErrorCode::AuthenticationFailed | ErrorCode::UnknownUser | ErrorCode::UserExists
+    );
     let text = match message {
         "" => format!("{operation}: {code}"),
-        _ if names_subject || code == ErrorCode::AuthenticationFailed => message.to_owned(),
+        _ if names_subject || is_about_user => message.to_owned(),
         _ => format!("{operation}: {message}"),
     };
     Failure::with_hint(&text, hint(code))
@@ -136,6 +140,12 @@ pub(crate) fn undelivered(error: &SendError) -> String {
             "a record of {bytes} bytes does not fit in a batch of {bytes_max}; `--batch-bytes` raises that, up to \
              max.message.bytes of the topic"
         );
+    }
+    // The broker names the right on the cluster that Kafka has for this, but the usual one is that on a topic.
+    if matches!(error, SendError::NoProducerId { .. })
+        && error.code() == Some(ErrorCode::NotAuthorized)
+    {
+        return "this user may write to no topic; an admin allows it with `thalweg user grant NAME --write TOPIC`".to_owned();
     }
     let SendError::DeadlinePassed { topic, partition, waited_ms, maybe_stored, last, .. } = error
     else {
@@ -182,10 +192,6 @@ fn hint(code: ErrorCode) -> Option<&'static str> {
             "`thalweg topic list` shows what there is, `thalweg topic create NAME` creates one",
         ),
         ErrorCode::TopicExists => Some("`thalweg topic describe NAME` shows it"),
-        ErrorCode::UnknownUser => Some("`thalweg user list` shows what there is"),
-        ErrorCode::UserExists => {
-            Some("`thalweg user grant` adds rights, `thalweg user password` sets a new password")
-        }
         ErrorCode::UnknownGroup => Some("`thalweg group list` shows what there is"),
         ErrorCode::GroupNotEmpty => Some("`thalweg group describe GROUP` shows its members"),
         ErrorCode::InstanceInUse => {

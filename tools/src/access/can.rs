@@ -61,13 +61,13 @@ impl CanArgs {
         } else {
             let reason = match &decision.acl {
                 _ if super_user => format!("user {user:?} is a super user"),
-                Some(acl) => format!("an ACL says: {acl}"),
+                Some(acl) => format!("an ACL says to {acl}"),
                 None => {
                     let resource = Pattern::literal(*kind, resource);
                     format!("no ACL allows user {user:?} to {operation} {resource}")
                 }
             };
-            console.line(&format!("{}, {reason}", if allowed { "yes" } else { "no" }))?;
+            console.line(&format!("{}: {reason}", if allowed { "allowed" } else { "denied" }))?;
         }
         if allowed { Ok(()) } else { Err(Failure::Logged(1)) }
     }

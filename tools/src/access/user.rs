@@ -1,7 +1,7 @@
 //! `thalweg user`: adds and removes users, and changes their passwords and roles.
 
 use clap::{Args, Subcommand};
-use thalweg_client::access::{ANONYMOUS, Acl, AclFilter, check_user_name};
+use thalweg_client::access::{ADMIN, ANONYMOUS, Acl, AclFilter, check_user_name};
 use thalweg_client::{AccessChange, Admin};
 
 use super::can::CanArgs;
@@ -114,6 +114,11 @@ impl UserCommand {
 impl Subject {
     /// Checks the name, and connects. Clients without a login can have ACLs, too.
     fn admin(&self) -> Result<Admin, Failure> {
+        if self.name == ADMIN {
+            return Err(Failure::usage(
+                "user admin is built in and has all rights; its password is in the brokers' `access.admin_password_file`",
+            ));
+        }
         if self.name != ANONYMOUS {
             check_user_name(&self.name).map_err(|error| Failure::usage(error.to_string()))?;
         }

@@ -15,7 +15,7 @@ use crate::failure::Failure;
 /// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
 const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 
-/// Runs until the receiver is dropped, or TLS or the login fails for good. The channel is bounded, so a slow screen slows the
+/// Runs until the receiver is dropped, or the brokers refuse this client. The channel is bounded, so a slow screen slows the
 /// rounds down.
 pub(super) async fn rounds(
     admin: Admin,
@@ -26,7 +26,12 @@ pub(super) async fn rounds(
     loop {
         let round = match timeout(deadline, sample(&admin, started)).await {
             Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
-            Ok(Err(error)) if error.code() == Some(ErrorCode::AuthenticationFailed) => {
+            Ok(Err(error))
+                if matches!(
+                    error.code(),
+                    Some(ErrorCode::AuthenticationFailed | ErrorCode::NotAuthorized)
+                ) =>
+            {
                 return Err(error);
             }
             Ok(Err(error)) => RoundResult::Silence { reason: error.to_string() },
