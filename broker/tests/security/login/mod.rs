@@ -1,5 +1,6 @@
 //! Logins and sessions, as each kind of client performs them.
 
+mod client;
 mod http;
 mod kafka;
 mod kcat;

@@ -8,6 +8,7 @@ use serde_json::Value;
 use thalweg_harness::{Broker, run, thalweg};
 
 use super::broker;
+use crate::access::Secured;
 
 const PAGE: &str = include_str!("../../../../docs/json-output.md");
 
@@ -197,4 +198,32 @@ fn page_names_every_printed_field() {
     let recovered = run(thalweg().args(recover).arg(&data), b"").good();
     compare("cluster recover", &recovered.json_lines(), &documented("cluster recover"));
     check_dump(&data);
+}
+
+#[test]
+fn page_names_every_field_about_access() {
+    let secured = Secured::start_set("optional", "report");
+    // An anonymous client without TLS and without rights fills the lists of the status.
+    secured.broker.run(&["topic", "create", "orders"]).good();
+    for (what, arguments) in [
+        ("user add", "ada --read orders"),
+        ("user password", "ada"),
+        ("user grant", "ada --write orders"),
+        ("user revoke", "ada --write orders"),
+        ("user can", "ada read orders"),
+        ("user list", ""),
+        ("acl add", "ada alter --cluster"),
+        ("acl list", ""),
+        ("quota set", "ada --produce 1MiB"),
+        ("quota list", ""),
+        ("security status", ""),
+        ("user remove", "ada --yes"),
+    ] {
+        let printed = secured.run(&format!("{what} {arguments} --output json")).good().json_lines();
+        let mut names = documented(what);
+        if names.contains("acls") || names.contains("acl") {
+            names.extend(documented("acl list"));
+        }
+        compare(what, &printed, &names);
+    }
 }

@@ -1,0 +1,91 @@
+//! Client commands against a secured broker process: connecting and its failures, users, ACLs, quotas and the status.
+
+mod connecting;
+mod quotas;
+mod users;
+
+use std::fs::OpenOptions;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::process::Command;
+
+use tempfile::TempDir;
+use thalweg_harness::{Broker, Ran, run, thalweg};
+use thalweg_tls::issuing::{Authority, always};
+
+pub const ADMIN_PASSWORD: &str = "the-admins-canary";
+
+/// A broker with a certificate and an admin, and a context for that admin. Commands run in the folder of its files.
+pub struct Secured {
+    pub broker: Broker,
+    pub authority: Authority,
+    folder: TempDir,
+}
+
+fn write(folder: &TempDir, name: &str, content: &[u8]) -> String {
+    let path = folder.path().join(name);
+    let mut options = OpenOptions::new();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    options.open(&path).unwrap().write_all(content).unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+impl Secured {
+    /// Requires TLS and enforces rights.
+    pub fn start() -> Self {
+        Self::start_set("required", "enforce")
+    }
+
+    pub fn start_set(tls_mode: &str, access_mode: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let authority = Authority::new("test", always()).unwrap();
+        let pem = authority.issue_broker(&["127.0.0.1"], always()).unwrap();
+        let files = [
+            ("tls.cert_file", "broker.pem", pem.certificate + &pem.key),
+            ("tls.ca_file", "ca.pem", authority.pem().certificate.clone()),
+            ("tls.client_ca_file", "ca.pem", authority.pem().certificate.clone()),
+            ("cluster_secret_file", "secret", thalweg_sasl::generate_password()),
+            ("access.admin_password_file", "admin.password", format!("{ADMIN_PASSWORD}\n")),
+        ];
+        let files = files
+            .map(|(key, name, text)| format!("{key}={}", write(&folder, name, text.as_bytes())));
+        let modes = [format!("tls.mode={tls_mode}"), format!("access.mode={access_mode}")];
+        let settings: Vec<&str> = files.iter().chain(&modes).map(String::as_str).collect();
+        let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
+        let secured = Self { broker, authority, folder };
+        let login = "--ca-file ca.pem --user admin --password-file admin.password";
+        secured
+            .run(&format!("context add here --broker {} {login}", secured.broker.address))
+            .good();
+        secured.run("context use here").good();
+        secured
+    }
+
+    /// Writes a file that only its owner can read.
+    pub fn write(&self, name: &str, content: impl AsRef<[u8]>) {
+        write(&self.folder, name, content.as_ref());
+    }
+
+    /// The command for a line of words.
+    pub fn command(&self, line: &str) -> Command {
+        let mut command = thalweg();
+        command.current_dir(self.folder.path()).env("XDG_CONFIG_HOME", self.folder.path());
+        command.args(line.split_whitespace());
+        command
+    }
+
+    /// Runs a command with one line of input.
+    pub fn run(&self, line: &str) -> Ran {
+        run(&mut self.command(line), b"hello\n")
+    }
+
+    /// Runs a command as a user that [`Self::add`] has added. It fails the test if it waits for its timeout.
+    pub fn run_as(&self, user: &str, line: &str) -> Ran {
+        self.run(&format!("{line} --user {user} --password-file {user}.password --timeout 1h"))
+    }
+
+    /// Adds a user with these roles.
+    pub fn add(&self, user: &str, roles: &str) {
+        self.run(&format!("user add {user} {roles} --settings-dir .")).good();
+    }
+}
