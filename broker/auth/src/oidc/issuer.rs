@@ -174,7 +174,7 @@ impl Refresher {
         match &failure {
             _ if failure == last.failure => {}
             Some(error) => {
-                tracing::warn!(%error, "cannot get the keys of oidc.issuer; trying again")
+                tracing::warn!(%error, "cannot get the keys of oidc.issuer; trying again");
             }
             None => tracing::info!("got the keys of oidc.issuer"),
         }

@@ -1,3 +1,5 @@
+//! Getting the keys of an issuer: when, and over HTTPS.
+
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
