@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::access::Operation::{All, Describe, DescribeConfigs, Read, Write};
+use thalweg_client::access::Operation::{All, Create, Describe, DescribeConfigs, Read, Write};
 use thalweg_client::access::ResourceKind::{Group, Topic, TransactionalId};
 use thalweg_client::access::{Acl, Pattern, Permission, ResourceKind, WILDCARD};
 
@@ -19,7 +19,7 @@ const HEADING: &str = "Roles";
 /// The roles on the command line.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct Roles {
-    /// Write to a topic; 'payments.*' stands for all with this prefix, '*' for all
+    /// Write to a topic, and create it; 'payments.*' stands for all with this prefix and '*' for all, without the right to create
     #[arg(long, value_name = "TOPIC", value_parser = topics, help_heading = HEADING, add = ArgValueCandidates::new(complete::topics))]
     write: Vec<String>,
     /// Read a topic, in the groups NAME and NAME.* or those of --group
@@ -64,6 +64,9 @@ impl Roles {
         let settings = |pattern| Acl::allow(user, DescribeConfigs, pattern);
         let topics = self.write.iter().chain(&self.read);
         let mut acls: Vec<Acl> = topics.map(|name| settings(pattern(Topic, name))).collect();
+        // A prefix would allow any number of topics.
+        let named = self.write.iter().filter(|name| !name.ends_with(WILDCARD));
+        acls.extend(named.map(|name| Acl::allow(user, Create, pattern(Topic, name))));
         if !self.write.is_empty() {
             acls.extend(own(TransactionalId, user).map(|it| Acl::allow(user, Write, it)));
         }
@@ -109,6 +112,7 @@ fn needs(main: &Acl, companion: &Acl) -> bool {
                 || (main.pattern.resource == Topic && matches!(main.operation, Read | Write));
             is_role && main.pattern == companion.pattern
         }
+        Create => main.operation == Write && main.pattern == companion.pattern,
         operation => main.pattern.resource == Topic && main.operation == operation,
     }
 }
@@ -201,6 +205,7 @@ mod tests {
             acls.iter().map(|it| it.to_string().replace("allow user \"ada\" to ", "")).collect();
         let expected = [
             r#"write topic "orders""#,
+            r#"create topic "orders""#,
             r#"describe-configs topic "orders""#,
             r#"read topics that start with "pay.""#,
             r#"describe-configs topics that start with "pay.""#,

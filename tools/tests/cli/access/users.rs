@@ -135,3 +135,13 @@ fn status_shows_what_remains_of_a_migration() {
     let done = Secured::start().run("security status").good().stdout;
     assert!(done.ends_with("All brokers require TLS and enforce rights.\n"), "{done}");
 }
+
+#[test]
+fn writer_may_create_only_topics_that_are_named_in_full() {
+    let secured = Secured::start();
+    secured.add("shop", "--write orders --write events.* --write *");
+    secured.run_as("shop", "topic create orders").good();
+    secured.run_as("shop", "topic create events.eu").failed(1, &["create", "events.eu"]);
+    secured.run("user revoke shop --write orders").good();
+    secured.run("user can shop create orders").failed(1, &[]);
+}
