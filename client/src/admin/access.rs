@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use thalweg_protocol::BrokerId;
 use thalweg_protocol::access::{Acl, AclFilter, Operation, Quota, ResourceKind};
 use thalweg_protocol::native::{
     AccessChange, AlterAccessRequest, DescribeAccessRequest, DescribeAccessResponse,
     DescribeClusterRequest, DescribedBroker, DescribedUser, ExplainAccessRequest,
     ExplainAccessResponse, SecurityStatusRequest, SecurityStatusResponse,
 };
+use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::time::{sleep, timeout};
 
 use super::Admin;
@@ -92,7 +92,7 @@ impl Admin {
     }
 
     /// Changes users, ACLs and quotas: in order, all together or not at all. Then waits up to five
-    /// seconds until all live brokers have the change.
+    /// seconds until all live brokers have the change, if the user may describe the cluster.
     ///
     /// If a response is lost, the retry may be refused because the first attempt has succeeded,
     /// such as with `UserExists`.
@@ -120,7 +120,11 @@ impl Admin {
             .map_err(|error| AdminError::after(operation, 0, Duration::ZERO, error))?;
         let target = private.as_deref().map_or(Target::Controller, Target::Among);
         // Before the change, which may end this client's own access.
-        let brokers = self.brokers(operation).await?;
+        let brokers = match self.brokers(operation).await {
+            // The right to change quotas does not include that to describe the cluster.
+            Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => Vec::new(),
+            brokers => brokers?,
+        };
         let request = AlterAccessRequest { changes, validate_only: false };
         let altered = self.router.ask_cluster(operation, target, &request, |it, _| Ok(it)).await?;
         let index = altered.metadata_index;
