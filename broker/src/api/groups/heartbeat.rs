@@ -28,7 +28,17 @@ impl Call for Heartbeat {
         for name in self.names.iter().flatten() {
             guard.require(Operation::Describe, Resource::Topic(name))?;
         }
-        Ok(Permit::whole())
+        let Some(view) = guard.view_to_check(Operation::Describe) else {
+            return Ok(Permit::whole());
+        };
+        // A heartbeat need not repeat the subscription, and may have the id of another user's member.
+        Ok(Permit::whole().amended(move |answer: &mut HeartbeatAnswer| {
+            for topic in answer.target.iter_mut().flatten() {
+                if !view.shows(&topic.name) {
+                    topic.name.clear();
+                }
+            }
+        }))
     }
 
     fn begin(

@@ -226,6 +226,22 @@ async fn group_reveals_no_forbidden_topic() {
 }
 
 #[tokio::test]
+async fn heartbeat_of_another_member_reveals_no_topic_name() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let secret = setup.topic("secret").await;
+    setup.commit("workers", secret).await;
+    setup.set_acls([allow(Read, Group, "workers")]).await;
+    let joined = setup.admin.native(&join("workers", &["secret"], None)).await.unwrap();
+    assert_eq!(joined.target.unwrap()[0].name, "secret");
+    let heartbeat = native::GroupHeartbeatRequest {
+        epoch: joined.epoch,
+        subscription: None,
+        ..join("workers", &[], None)
+    };
+    assert_eq!(setup.native.native(&heartbeat).await.unwrap().target.unwrap()[0].name, "");
+}
+
+#[tokio::test]
 async fn report_mode_audits_a_denial_and_serves_the_request() {
     let mut setup = Setup::start(AccessMode::Report).await;
     let topic = setup.topic("orders").await;
