@@ -73,7 +73,7 @@ struct User {
 /// The fate of a frame.
 pub(super) enum Screened {
     Passed(Bytes),
-    Answered(IncomingRequest),
+    Answered(Box<IncomingRequest>),
     /// The connection is closing.
     Dropped,
 }
@@ -140,7 +140,7 @@ impl Login {
                 Ok((request, responder)) => {
                     let step = self.answer(request).await;
                     let accept = |step: Step| responder.accept(&step, &self.applicant.mechanisms());
-                    (Some(responder), step.map(accept).map(Screened::Answered))
+                    (Some(responder), step.map(accept).map(Box::new).map(Screened::Answered))
                 }
                 Err(reason) => (None, Err(Closed::Protocol(self.frontend, reason))),
             },
@@ -152,7 +152,7 @@ impl Login {
         screened.unwrap_or_else(|closed| {
             let response = responder.and_then(|responder| self.refusal(responder, &closed));
             self.close(closed);
-            response.map_or(Screened::Dropped, Screened::Answered)
+            response.map(Box::new).map_or(Screened::Dropped, Screened::Answered)
         })
     }
 

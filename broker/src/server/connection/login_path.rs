@@ -26,7 +26,7 @@ impl Connection {
         }
         match screened {
             Screened::Passed(frame) => self.begin(frame),
-            Screened::Answered(incoming) => self.begin_decoded(incoming, bytes),
+            Screened::Answered(incoming) => self.begin_decoded(*incoming, bytes),
             Screened::Dropped => Ok(()),
         }
     }

@@ -34,6 +34,7 @@ use crate::server::limits::Limits;
 use crate::server::listener::accept;
 use crate::server::listener_context::ListenerContext;
 use crate::server::log_rate_limiter::LogRateLimiter;
+use crate::server::login_policy::LoginPolicy;
 use crate::server::requests::RequestCounts;
 use crate::server::tls::TlsAcceptor;
 use crate::transport::{PeerError, bind};
@@ -104,6 +105,7 @@ impl Called {
             name: "listener-0".into(),
             protocol: Protocol::Native,
             tls: TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security)),
+            logins: LoginPolicy::new(&config, config.http_logins(), [127, 0, 0, 1].into()),
             clients: Arc::new(SetOnce::new()),
             brokers: Arc::clone(&access),
             authorizer: Arc::new(Authorizer::new(&config, Audit::capturing().0)),
