@@ -39,6 +39,9 @@ pub enum Refusal {
     Always,
 }
 
+/// Makes the frame of a request in a version.
+type Encode = Box<dyn Fn(&Names, i16) -> Chunks>;
+
 pub struct Row {
     pub kind: Kind,
     pub versions: RangeInclusive<i16>,
@@ -51,7 +54,7 @@ pub struct Row {
     pub refusal: Refusal,
     /// The first version that names the topic by its id.
     pub first_with_id: i16,
-    pub encode: Box<dyn Fn(&Names, i16) -> Chunks>,
+    pub encode: Encode,
     /// Decodes the response to a text.
     pub decode: fn(i16, Bytes) -> String,
 }

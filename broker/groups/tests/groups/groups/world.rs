@@ -95,7 +95,7 @@ impl Topics for World {
     }
 
     fn may_describe(&self, user: &str, _address: IpAddr, topic: TopicId) -> bool {
-        self.describable.iter().any(|allowed| *allowed == (user, topic))
+        self.describable.contains(&(user, topic))
     }
 
     fn log_end(&self, at: TopicPartition) -> Option<Offset> {
