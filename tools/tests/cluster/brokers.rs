@@ -25,6 +25,8 @@ pub struct Cluster {
     files: Vec<(PathBuf, PathBuf)>,
     /// The settings of all brokers.
     settings: Vec<String>,
+    /// The configuration file of all brokers of this build.
+    config: Option<PathBuf>,
     /// One for each broker, or none.
     shims: Vec<Shim>,
     /// The binary with which each broker starts, if it is not the built binary.
@@ -84,6 +86,7 @@ impl Cluster {
             network: Network::new(BROKERS).unwrap(),
             files,
             settings: settings.iter().map(ToString::to_string).collect(),
+            config: None,
             shims,
             programs: vec![program.map(Path::to_owned); BROKERS],
             folder: None,
@@ -96,6 +99,11 @@ impl Cluster {
     /// Chooses the binary for the next starts of a broker; `None` is the built binary.
     pub fn install(&mut self, place: usize, program: Option<&Path>) {
         self.programs[place] = program.map(Path::to_owned);
+    }
+
+    /// Chooses the configuration file for the next starts of all brokers.
+    pub fn configure(&mut self, config: PathBuf) {
+        self.config = Some(config);
     }
 
     /// Starts the broker with this index, for the first time or again.
@@ -135,6 +143,7 @@ impl Cluster {
             // Tests fail the same broker again and again. Another release may not know these settings.
             command.args(["--set", "quarantine_ms=0"]);
             command.args(self.settings.iter().flat_map(|setting| ["--set", setting]));
+            command.args(self.config.iter().flat_map(|file| [Path::new("--config"), file]));
         }
         if place != CONTROLLER {
             command.args(["--join", &self.network.address(CONTROLLER)]);

@@ -23,7 +23,7 @@
 //! - `forming`: New brokers with the same `join` list form a cluster, but not while one of them is missing.
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be downgraded until the metadata version
-//!   is raised.
+//!   is raised. A cluster goes from open to enforced without a failed send.
 //! - `failover`: Writes continue after each of these faults; prints how soon.
 //!
 //! `N` is the number of faults in `chaos`, `leaders` and `failover`, and `MINUTES` the length of `chaos`. `SEED` determines

@@ -6,7 +6,7 @@ use thalweg_test::history::{Action, Journal, Operation, coverage};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-const GROUP: &str = "readers";
+pub const GROUP: &str = "readers";
 const MEMBERS: usize = 2;
 const TOPICS: [&str; 2] = ["synced", "replicated"];
 

@@ -6,6 +6,7 @@
 
 mod raising;
 mod rolling;
+mod securing;
 mod starts;
 
 use std::path::PathBuf;

@@ -1,0 +1,162 @@
+//! Three brokers of the earlier release go from open to enforced by the steps of `docs/security.md`, and then get new
+//! certificates and a new password for the admin. Producers run all the time, and fail the test if a send fails.
+
+use std::fs;
+use std::path::PathBuf;
+
+use serde_json::Value;
+use thalweg_client::{Admin, Client, Tls};
+use thalweg_harness::{Ran, run, thalweg, until};
+
+use super::{UPGRADE, old_program};
+use crate::brokers::{BROKERS, Cluster, in_sync, lead, voters};
+use crate::load::{COMPACTED, Load, TOPICS, create_topics};
+use crate::readers::{GROUP, Readers};
+use crate::stored::check;
+
+/// The topics of the clients before and after their move to TLS and a login.
+const OPEN_TOPICS: [&str; 1] = [COMPACTED];
+const SECURED_TOPICS: [&str; 2] = ["synced", "replicated"];
+
+/// A cluster with the files of `thalweg security init --migrate`. All brokers have one host, and so one folder.
+struct Migration {
+    cluster: Cluster,
+    keys: PathBuf,
+}
+
+impl Migration {
+    fn begin(mut cluster: Cluster) -> Self {
+        let keys = cluster.folder().join("keys");
+        let mut init = thalweg();
+        init.env("XDG_CONFIG_HOME", cluster.folder()).args(["security", "init"]).arg(&keys);
+        run(init.args(["--hosts", "127.0.0.1", "--migrate"]), b"").good();
+        cluster.configure(keys.join("127.0.0.1/broker.toml"));
+        Self { cluster, keys }
+    }
+
+    fn file_of_brokers(&self, name: &str) -> PathBuf {
+        self.keys.join("127.0.0.1").join(name)
+    }
+
+    /// Restarts one broker after the other with this build and the current configuration.
+    async fn roll(&mut self, admin: &Admin, load: &Load) {
+        for place in 0..BROKERS {
+            self.cluster.stop_one(place);
+            self.cluster.install(place, None);
+            self.cluster.start_one(place);
+            voters(admin).await;
+            for topic in TOPICS {
+                in_sync(admin, topic).await;
+            }
+            load.goes_on().await;
+        }
+    }
+
+    fn enforce(&self) {
+        let file = self.file_of_brokers("broker.toml");
+        let text = fs::read_to_string(&file).unwrap();
+        let text =
+            text.replace("\"optional\"", "\"required\"").replace("\"report\"", "\"enforce\"");
+        let lines = text.lines().filter(|line| !line.starts_with("cluster_secret_previous_file"));
+        fs::write(file, lines.collect::<Vec<_>>().join("\n")).unwrap();
+    }
+
+    fn as_admin(&self, args: &[&str]) -> Ran {
+        let (ca, password) = (self.keys.join("ca.pem"), self.file_of_brokers("admin.password"));
+        let files =
+            ["--ca-file", ca.to_str().unwrap(), "--password-file", password.to_str().unwrap()];
+        self.cluster.run(&[args, &files, &["--user", "admin"]].concat())
+    }
+
+    fn client(&self, user: &str, password: &str) -> Client {
+        let tls = Tls::new().ca_file(self.keys.join("ca.pem"));
+        let builder = Client::builder().bootstrap(self.cluster.addresses());
+        builder.tls(tls).password(user, password.trim()).build().unwrap()
+    }
+
+    fn admin(&self) -> Client {
+        self.client("admin", &fs::read_to_string(self.file_of_brokers("admin.password")).unwrap())
+    }
+
+    fn add_application(&self) -> Client {
+        let roles = SECURED_TOPICS.map(|topic| ["--write", topic, "--read", topic]).concat();
+        let add =
+            ["user", "add", "application", "--group", GROUP, "--output", "json", "--timeout", "1m"];
+        let added = self.as_admin(&[&add[..], &roles].concat()).good().json();
+        self.client("application", added["password"].as_str().unwrap())
+    }
+
+    /// A field of `thalweg security status` for each broker, or null where there is no answer.
+    fn status(&self, pointer: &str) -> [Value; BROKERS] {
+        let ran = self.as_admin(&["security", "status", "--output", "json", "--timeout", "1m"]);
+        let status: Value = serde_json::from_str(&ran.stdout).unwrap_or_default();
+        let field = |place| status.pointer(&format!("/brokers/{place}/status{pointer}")).cloned();
+        std::array::from_fn(|place| field(place).unwrap_or_default())
+    }
+
+    async fn status_until(&self, pointer: &str, holds: impl Fn(&Value) -> bool) -> Value {
+        until(&format!("all brokers report the right {pointer}"), || {
+            let fields = self.status(pointer);
+            if fields.iter().all(&holds) { Ok(fields[0].clone()) } else { Err(fields) }
+        })
+        .await
+    }
+
+    async fn renew_certificates(&self) {
+        let expiry = "/listeners/0/certificate_expires_at";
+        let before = self.status_until(expiry, |at| !at.is_null()).await;
+        let mut renew = thalweg();
+        renew.args(["security", "cert"]).arg(&self.keys).args(["--renew", "--days", "100"]);
+        run(&mut renew, b"").good();
+        self.status_until(expiry, |at| !at.is_null() && *at != before).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the earlier release"]
+async fn cluster_is_secured_under_load() {
+    let cluster = Cluster::start_release(&old_program());
+    let anonymous = cluster.client();
+    voters(&anonymous.admin()).await;
+    create_topics(&anonymous, &TOPICS).await;
+    let open_load = Load::start(&anonymous, &OPEN_TOPICS).await;
+
+    let mut migration = Migration::begin(cluster);
+    migration.roll(&anonymous.admin(), &open_load).await;
+    migration.as_admin(UPGRADE).good();
+    let application = migration.add_application();
+    let is_anonymous = |client: &Value| client["tls"] == false && client["user"] == "ANONYMOUS";
+    let lists_anonymous =
+        |all: &Value| all.as_array().is_some_and(|all| all.iter().any(is_anonymous));
+    until("the status names the plain clients", || {
+        let clients = migration.status("/clients");
+        if clients.iter().any(lists_anonymous) { Ok(()) } else { Err(clients) }
+    })
+    .await;
+    let load = Load::start(&application, &SECURED_TOPICS).await;
+    let readers = Readers::start(&application, &load.journal);
+    let sent_openly = open_load.finish().await;
+
+    migration.enforce();
+    migration.roll(&migration.admin().admin(), &load).await;
+    migration.status_until("/access_mode", |mode| mode == "enforce").await;
+    migration.status_until("/tls_mode", |mode| mode == "required").await;
+    migration.cluster.run(&["topic", "list"]).failed(1, &["--ca-file"]);
+
+    migration.renew_certificates().await;
+    fs::write(migration.file_of_brokers("admin.password"), "a password for a lost one\n").unwrap();
+    migration.status_until("/caller", |caller| !caller.is_null()).await;
+    // Brokers and clients open new connections, and so check the new certificates.
+    let admin = migration.admin();
+    migration.roll(&admin.admin(), &load).await;
+
+    let sent = load.finish().await;
+    readers.finish().await;
+    for place in 0..BROKERS {
+        // Consumers read from leaders, so this checks the copy of each broker.
+        lead(&admin.admin(), &TOPICS, place).await;
+        check(&admin, &sent_openly).await;
+        check(&application, &sent).await;
+    }
+    migration.cluster.stop();
+}
