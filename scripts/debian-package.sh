@@ -4,8 +4,9 @@
 #   scripts/debian-package.sh prometheus prometheus promtool         fails (exit 1) when it cannot be had
 #   scripts/debian-package.sh --if-available kcat kcat               says so, and ends with exit 0
 #
-# Uses the programs on PATH. Otherwise unpacks the package, with the libraries that it lacks, into target/PACKAGE, where the
-# tests look next. Nothing is installed, because that may need other rights or start a service.
+# Uses the programs on PATH. Otherwise unpacks the package, with the libraries that it lacks, into target/PACKAGE, and
+# leaves a script for each program in target/programs, which slow-tests.sh puts on PATH. Nothing is installed, because that may
+# need other rights or start a service.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -27,6 +28,10 @@ runs() {
     for program; do
         [ -x "$folder/usr/bin/$program" ] || return 1
         LD_LIBRARY_PATH=$libraries ldd "$folder/usr/bin/$program" 2> /dev/null | grep "not found" && return 1
+        mkdir -p target/programs
+        printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$libraries" "$folder/usr/bin/$program" \
+            > "target/programs/$program"
+        chmod +x "target/programs/$program"
     done
     return 0
 }

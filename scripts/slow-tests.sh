@@ -21,6 +21,7 @@ lacks() {
         "needs root") has_rights_of_root || echo "run as root, with loop devices, mkfs.ext4 and control groups" ;;
         "needs Prometheus") scripts/debian-package.sh prometheus prometheus promtool >&2 || echo "put prometheus and promtool on PATH" ;;
         "needs kcat") scripts/debian-package.sh kcat kcat >&2 || echo "put kcat on PATH" ;;
+        "needs openssl") scripts/debian-package.sh openssl openssl >&2 || echo "put openssl on PATH" ;;
         "needs the earlier release") [ -n "$OLD_THALWEG" ] || echo "run 'git fetch --unshallow', or name its binary in OLD_THALWEG" ;;
         *) echo "unknown reason; use one that $0 lists" ;;
     esac
@@ -53,6 +54,7 @@ while read -r reason; do
 done < <(cut -f 1 <<<"$reasons" | sort -u)
 
 status=0
+PATH=$PATH:$PWD/target/programs
 tests --tests --no-fail-fast -- --ignored --exact "${skips[@]}" "${names[@]}" || status=$?
 if [ -z "$left_out" ]; then
     echo "No test was left out."

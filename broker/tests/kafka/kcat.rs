@@ -1,10 +1,8 @@
 //! The unmodified kcat, with the old librdkafka 2.0 of Debian 12.
 //!
-//! `scripts/debian-package.sh kcat kcat` provides it.
+//! `make test-slow` provides it.
 
-use std::ffi::OsString;
 use std::io::Write;
-use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use thalweg_broker::base::Millis;
@@ -15,26 +13,12 @@ use crate::support::{Fixture, create, numbered, publish, read, values};
 
 /// Runs kcat for one broker.
 struct Kcat {
-    program: PathBuf,
-    /// The folders with its libraries, if the package was only unpacked.
-    libraries: OsString,
     broker: String,
 }
 
 impl Kcat {
     fn for_broker(fixture: &Fixture) -> Self {
-        let unpacked = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/kcat/usr");
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let mut folders = std::env::split_paths(&path).chain([unpacked.join("bin")]);
-        let found = folders.find(|folder| folder.join("kcat").is_file());
-        let folder = found.expect("kcat is missing; `scripts/debian-package.sh kcat kcat` gets it");
-        let libraries = std::fs::read_dir(unpacked.join("lib")).into_iter().flatten();
-        let libraries = libraries.map(|entry| entry.unwrap().path());
-        Self {
-            program: folder.join("kcat"),
-            libraries: std::env::join_paths(libraries).unwrap(),
-            broker: fixture.address(),
-        }
+        Self { broker: fixture.address() }
     }
 
     /// Runs kcat to its end, and returns what it writes.
@@ -46,8 +30,7 @@ impl Kcat {
     }
 
     async fn output(&self, options: &str, input: &str) -> Output {
-        let mut kcat = Command::new(&self.program)
-            .env("LD_LIBRARY_PATH", &self.libraries)
+        let mut kcat = Command::new("kcat")
             .args(["-b", &self.broker])
             .args(options.split_whitespace())
             .stdin(Stdio::piped())
