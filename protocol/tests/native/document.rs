@@ -82,8 +82,8 @@ fn wire_type(kind: &str) -> (String, Option<String>) {
         "ProducerEpoch" => "i16",
         "ErrorCode" | "KeyPartitioning" => "u16",
         "Acks" => "i8",
-        "Purpose" | "ConfigSource" | "GroupKind" | "GroupState" => "u8",
-        "Operation" | "ResourceKind" | "ScramHash" => "u8",
+        "Purpose" | "ConfigSource" | "GroupKind" | "GroupState" | "Operation" | "ResourceKind"
+        | "ScramHash" => "u8",
         "Acl" => "acl",
         "AclFilter" => "filter",
         "Quota" => "quota",

@@ -13,10 +13,10 @@ pub(crate) struct Adoption {
 }
 
 /// Returns the name, and how commands use the context.
-pub(crate) fn adopt(name: &str, context: Context, adoption: Adoption) -> Result<String, Failure> {
+pub(crate) fn adopt(name: &str, context: &Context, adoption: Adoption) -> Result<String, Failure> {
     let mut contexts = Contexts::load()?;
     let former = contexts.insert(name, context.clone())?;
-    if !adoption.replaces && former.is_some_and(|former| former != context) {
+    if !adoption.replaces && former.is_some_and(|former| former != *context) {
         return Err(Failure::failed(format!(
             "{name} exists already; `thalweg context add` stores a context with another name"
         )));

@@ -126,7 +126,7 @@ impl InitArgs {
         let name = folder.path().file_name().unwrap_or_default().to_string_lossy();
         let name = self.context.clone().unwrap_or_else(|| file_stem(&name));
         let adoption = Adoption { replaces: self.context.is_some(), may_be_default: !self.migrate };
-        let adopted = context::adopt(&name, folder.admin_context(&addresses), adoption);
+        let adopted = context::adopt(&name, &folder.admin_context(&addresses), adoption);
         let created = Created {
             ca_file: folder.ca(),
             admin_password_file: folder.admin_password(),

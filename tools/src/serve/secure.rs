@@ -103,7 +103,7 @@ pub(super) fn introduce(folder: &Folder, config: &BrokerConfig, bound: &[SocketA
             return Err(Failure::failed("no listener speaks the protocol of the command line"));
         }
         let adoption = Adoption { replaces: true, may_be_default: true };
-        context::adopt(CONTEXT, folder.admin_context(&native), adoption)
+        context::adopt(CONTEXT, &folder.admin_context(&native), adoption)
     };
     match introduce() {
         Ok(context) => format!(

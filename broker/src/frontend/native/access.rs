@@ -70,13 +70,13 @@ impl Translate for native::ExplainAccessRequest {
 
 impl Translate for native::SecurityStatusRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(status::Request, security_status)
+        context.read(status::Request, |status| security_status(&status))
     }
 }
 
-fn security_status(status: status::Response) -> Reply<native::SecurityStatusResponse> {
+fn security_status(status: &status::Response) -> Reply<native::SecurityStatusResponse> {
     let config = &status.config;
-    let listener = |(index, listener)| listener_security(&status, index, listener);
+    let listener = |(index, listener)| listener_security(status, index, listener);
     let message = native::SecurityStatusResponse {
         broker: status.broker,
         caller: status.caller.name().to_owned(),

@@ -221,13 +221,13 @@ impl AsyncWrite for Watched {
         if !matches!(self.state, State::Open(_)) {
             return Poll::Ready(Ok(()));
         }
-        self.transfer(task, |stream, task| stream.poll_flush(task))
+        self.transfer(task, AsyncWrite::poll_flush)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, task: &mut Context<'_>) -> Poll<io::Result<()>> {
         if !matches!(self.state, State::Open(_)) {
             return Poll::Ready(Ok(()));
         }
-        self.transfer(task, |stream, task| stream.poll_shutdown(task))
+        self.transfer(task, AsyncWrite::poll_shutdown)
     }
 }

@@ -1,7 +1,7 @@
 //! Kafka's requests about ACLs.
 
 use thalweg_protocol::access::{Acl, Operation, Pattern, ResourceKind};
-use thalweg_protocol::kafka::create_acls::{AclCreation, CreateAclsRequest};
+use thalweg_protocol::kafka::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest};
 use thalweg_protocol::kafka::delete_acls::{DeleteAclsFilter, DeleteAclsRequest, DeletedAcl};
 use thalweg_protocol::kafka::describe_acls::DescribeAclsRequest;
 use thalweg_protocol::kafka::{ApiKey, ErrorCode};
@@ -88,7 +88,7 @@ async fn acl_is_created_described_and_deleted_in_each_version() {
     for version in ApiKey::CreateAcls.versions() {
         let request = CreateAclsRequest { creations: vec![creation.clone(); 2] };
         let results = setup.kafka.kafka(version, &request).await.results;
-        assert_eq!(results, [Default::default(), Default::default()]);
+        assert_eq!(results, [AclCreationResult::default(), AclCreationResult::default()]);
         assert_eq!(setup.stored().await.acls, stored);
 
         let resources = setup.kafka.kafka(version, &all()).await.resources;
