@@ -3,6 +3,7 @@
 #
 #   scripts/bench-peers.sh                   the same client drives both: librdkafka, in one row Kafka's Java client
 #   CLIENTS=own scripts/bench-peers.sh       Kafka's Java client drives Kafka, `thalweg bench` drives Thalweg
+#   TLS=1 scripts/bench-peers.sh             librdkafka's rows with TLS, also between brokers; needs OpenSSL's headers
 #   ROWS='flushed' scripts/bench-peers.sh    the rows whose names match
 #   THALWEG=PATH scripts/bench-peers.sh      this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=300 WARM_UPS_MAX=1 scripts/bench-peers.sh    less of everything: to see whether it works
@@ -65,6 +66,7 @@ compare() {
         IFS='|' read -r client kind name size count batch flushed partitions <<<"$row"
         [[ $name =~ ${ROWS:-.} ]] || continue
         case $clients/$client in same/own | own/java) continue ;; esac
+        [[ -z ${TLS:-} || $client = c ]] || continue
         if [ ${#kafka_pids[@]} = 0 ]; then
             start_kafka "$brokers"
             start_thalweg "$brokers"
@@ -79,7 +81,21 @@ compare() {
     stop_kafka
 }
 
+# Both sides get the same certificate, and AES-128-GCM, which is Thalweg's choice and faster than Java's.
+use_tls() {
+    local keys=$work/keys
+    XDG_CONFIG_HOME=$work "$thalweg" security init "$keys" --hosts 127.0.0.1 >/dev/null
+    export CA_FILE=$keys/ca.pem
+    local trust=(ssl.truststore.type=PEM "ssl.truststore.location=$CA_FILE")
+    kafka_protocol=SSL kafka_client_settings=(security.protocol=SSL "${trust[@]}")
+    kafka_settings+=("${trust[@]}" ssl.keystore.type=PEM "ssl.keystore.location=$keys/127.0.0.1/broker.pem"
+        inter.broker.listener.name=SSL ssl.cipher.suites=TLS_AES_128_GCM_SHA256
+        "listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT")
+    thalweg_options=(--set "tls.cert_file=$keys/127.0.0.1/broker.pem" --set "tls.ca_file=$CA_FILE")
+}
+
 [[ $clients =~ ^(same|own)$ ]] || { echo "bench-peers: CLIENTS is \"$clients\"; allowed is same or own" >&2; exit 2; }
+[[ -z ${TLS:-} || $clients = same ]] || { echo "bench-peers: TLS needs CLIENTS=same" >&2; exit 2; }
 fetch_kafka || { echo "bench-peers: did not run: $missing" >&2; exit 1; }
 [ -n "${NO_BUILD:-}${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
 thalweg=${THALWEG:-target/release/thalweg}
@@ -91,6 +107,7 @@ work=$(mktemp -d "$results/run-XXXXXX")
 trap 'stop_thalweg; stop_kafka; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
+[ -z "${TLS:-}" ] || use_tls
 build_clients
 compare 1 "${one_broker[@]}"
 compare 3 "${three_brokers[@]}"

@@ -7,11 +7,17 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of bench-peers.sh share its variables
 
 build_clients() {
+    local libraries=()
     javac -nowarn -proc:none -cp "$kafka_jars/*" -d "$work/classes" scripts/bench-peers/Workload.java
     [ "$clients" = same ] || return 0
-    build_librdkafka "$librdkafka"
+    if [ -n "${TLS:-}" ]; then
+        librdkafka+=-tls libraries=(-lssl -lcrypto)
+        build_librdkafka "$librdkafka" --enable-ssl --disable-zstd
+    else
+        build_librdkafka "$librdkafka"
+    fi
     cc -O2 "-I$librdkafka/src" -o "$work/workload" scripts/bench-peers/workload.c "$librdkafka/src/librdkafka.a" \
-        -lm -lz -ldl -lpthread -lrt
+        "${libraries[@]}" -lm -lz -ldl -lpthread -lrt
 }
 
 # drive kafka|thalweg

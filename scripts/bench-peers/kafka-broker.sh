@@ -4,6 +4,7 @@ kafka_pids=()
 # The options of the JVM and further settings, as the benchmarks need them. Other scripts may replace them.
 kafka_options=(-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35)
 kafka_settings=(message.max.bytes=8388608 log.segment.delete.delay.ms=100 log.initial.task.delay.ms=100)
+kafka_protocol=PLAINTEXT kafka_client_settings=()
 
 # A port on which nobody listens.
 free_port() {
@@ -32,8 +33,8 @@ start_kafka_broker() {
 process.roles=broker$([ "$1" = 1 ] && echo ,controller)
 node.id=$1
 controller.quorum.voters=1@127.0.0.1:$2
-listeners=PLAINTEXT://$address$([ "$1" = 1 ] && echo ",CONTROLLER://127.0.0.1:$2")
-advertised.listeners=PLAINTEXT://$address
+listeners=$kafka_protocol://$address$([ "$1" = 1 ] && echo ",CONTROLLER://127.0.0.1:$2")
+advertised.listeners=$kafka_protocol://$address
 controller.listener.names=CONTROLLER
 log.dirs=$work/kafka-$1
 offsets.topic.replication.factor=1
@@ -52,12 +53,13 @@ END
 # await_kafka <brokers>: until a topic with a replica on each can be made.
 await_kafka() {
     local pid
+    printf '%s\n' "${kafka_client_settings[@]}" >"$work/client.properties"
     for _ in $(seq 120); do
         for pid in "${kafka_pids[@]}"; do
             kill -0 "$pid" 2>/dev/null || { echo "Kafka ended:"; tail -n 20 "$work"/kafka-*.txt; exit 1; }
         done
         if kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$kafka_address" \
-            --create --topic ready --replication-factor "$1" >/dev/null 2>&1; then
+            --command-config "$work/client.properties" --create --topic ready --replication-factor "$1" >/dev/null 2>&1; then
             return
         fi
         sleep 0.5

@@ -43,6 +43,7 @@ add_row() {
 write_tables() {
     local driven="librdkafka $librdkafka_version drove both, unless a row names another client"
     [ "$clients" = same ] || driven="each had its own client"
+    [ -z "${TLS:-}" ] || driven="librdkafka $librdkafka_version drove both over TLS"
     if [ -n "$throughput_rows" ]; then
         echo "| workload | Kafka, MB/s | Thalweg, MB/s | Thalweg / Kafka | Kafka's CPU, s/GB | Thalweg's CPU, s/GB | warm-up rounds |"
         echo "|---|--:|--:|--:|--:|--:|--:|"

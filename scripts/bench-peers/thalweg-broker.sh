@@ -2,7 +2,7 @@
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of bench-peers.sh share its variables
 
-thalweg_pids=()
+thalweg_pids=() thalweg_options=()
 
 # start_thalweg <brokers>: sets thalweg_pids, thalweg_address and, for the first broker, thalweg_http.
 start_thalweg() {
@@ -11,7 +11,7 @@ start_thalweg() {
     for number in $(seq "$1"); do
         address=127.0.0.1:$(free_port) http=127.0.0.1:$(free_port)
         "$thalweg" serve --listen "$address" --http "$http" --data-dir "$work/thalweg-$number" "${join[@]}" \
-            >"$work/thalweg-$number.txt" 2>&1 &
+            "${thalweg_options[@]}" >"$work/thalweg-$number.txt" 2>&1 &
         thalweg_pids+=($!)
         thalweg_address+=${thalweg_address:+,}$address
         [ "$number" != 1 ] || thalweg_http=$http join=(--join "$address")

@@ -141,6 +141,10 @@ static rd_kafka_t *client(rd_kafka_type_t type, ...) {
     va_end(args);
     if (rd_kafka_conf_set(conf, "bootstrap.servers", setting("address"), error, sizeof(error)))
         fail("%s", error);
+    const char *ca_file = getenv("CA_FILE");
+    if (ca_file && (rd_kafka_conf_set(conf, "security.protocol", "SSL", error, sizeof(error)) ||
+                    rd_kafka_conf_set(conf, "ssl.ca.location", ca_file, error, sizeof(error))))
+        fail("%s", error);
     if (type == RD_KAFKA_PRODUCER)
         rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
     rd_kafka_t *made = rd_kafka_new(type, conf, error, sizeof(error));

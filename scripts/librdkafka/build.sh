@@ -43,7 +43,7 @@ logged() {
     }
 }
 
-# build_librdkafka <folder> <options of configure>...: the library for C, without TLS and SASL, which we do not need.
+# build_librdkafka <folder> <options of configure>...: the library for C; without TLS unless an option asks for it.
 build_librdkafka() {
     local folder=$1
     shift
