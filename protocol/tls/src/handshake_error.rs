@@ -119,6 +119,7 @@ impl From<Error> for HandshakeError {
                 ),
             ),
             Error::AlertReceived(alert) => explain_alert(alert),
+            Error::General(text) => (Cause::Other, text),
             error => (Cause::Other, format!("TLS failed: {error}")),
         };
         Self { cause, text }

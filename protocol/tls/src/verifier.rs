@@ -27,6 +27,10 @@ use crate::key_file::KeyFile;
 use crate::provider::PROVIDER;
 use crate::trust::Trust;
 
+/// The most certificates that a client may send with its own. `rustls` keeps all of them, also
+/// thousands of empty certificates, and before the client has proved that it has the key.
+const INTERMEDIATES_MAX: usize = 16;
+
 /// Verifies the certificates of clients.
 #[derive(Clone, Debug)]
 pub struct ClientVerifier {
@@ -79,6 +83,11 @@ impl ClientVerifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
+        if intermediates.len() > INTERMEDIATES_MAX {
+            return Err(Error::General(format!(
+                "the client sent more than {INTERMEDIATES_MAX} certificates with its own; it must send only its chain"
+            )));
+        }
         let verifier = if self.trust.pins(leaf) { &self.by_pinned } else { &self.by_authorities };
         let verifier = verifier.as_ref().ok_or(CertificateError::UnknownIssuer)?;
         verifier.verify_client_cert(leaf, intermediates, now)

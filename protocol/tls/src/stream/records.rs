@@ -24,17 +24,24 @@ const READ_BYTES_MIN: usize = 17 * 1024;
 /// The most room for one read from the socket.
 const READ_BYTES_MAX: usize = 128 * 1024;
 
+/// The most ciphertext that a client may send for its handshake, and later without any plaintext.
+/// rustls would keep several messages of 64 KiB for a client that has not logged in. With this
+/// limit, its receive buffer stays at the 32 KiB to which a whole record makes it grow.
+const OVERHEAD_BYTES_MAX: usize = 24 * 1024;
+
 /// The state of TLS on one connection.
 pub(super) struct Records {
     connection: Connection,
     /// Ciphertext that rustls has not taken yet. Empty once all of it is taken.
     received: Cursor<Vec<u8>>,
+    /// Ciphertext that rustls has taken since the last plaintext, or since the end of the handshake.
+    overhead_bytes: usize,
 }
 
 impl Records {
     pub(super) fn new(mut connection: Connection) -> Box<Mutex<Self>> {
         connection.set_buffer_limit(Some(WRITE_BYTES_MAX));
-        Box::new(Mutex::new(Self { connection, received: Cursor::default() }))
+        Box::new(Mutex::new(Self { connection, received: Cursor::default(), overhead_bytes: 0 }))
     }
 
     pub(super) const fn connection(&self) -> &Connection {
@@ -50,6 +57,7 @@ impl Records {
         loop {
             ready!(self.poll_flush(socket.as_ref(), context))?;
             if !self.connection.is_handshaking() {
+                self.overhead_bytes = 0;
                 return Poll::Ready(Ok(()));
             }
             let has_input = self.has_ciphertext()
@@ -124,10 +132,19 @@ impl Records {
         if self.received.fill_buf()?.is_empty() {
             self.received = Cursor::default();
         }
-        if let Err(error) = self.connection.process_new_packets() {
+        let state = self.connection.process_new_packets().map_err(|error| {
             // An alert tells the other side why.
             drop(self.connection.write_tls(&mut Nonblocking(socket)));
-            return Err(invalid(error));
+            invalid(error)
+        })?;
+        let has_plaintext = state.plaintext_bytes_to_read() > 0;
+        self.overhead_bytes = if has_plaintext { 0 } else { self.overhead_bytes + count };
+        if self.overhead_bytes > OVERHEAD_BYTES_MAX
+            && matches!(self.connection, Connection::Server(_))
+        {
+            return Err(invalid(rustls::Error::General(format!(
+                "the client's TLS handshake exceeds {OVERHEAD_BYTES_MAX} bytes; it must send fewer certificates"
+            ))));
         }
         Ok(count)
     }

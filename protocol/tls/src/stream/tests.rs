@@ -10,12 +10,17 @@ async fn sockets() -> (TcpStream, TcpStream) {
     (client, listener.accept().await.unwrap().0)
 }
 
-/// The results of a handshake, the client's first. The server's certificate is for `localhost`.
-async fn handshake(name: &'static str) -> (io::Result<Stream>, io::Result<Stream>) {
+/// The server's certificate is for `localhost`.
+fn configs() -> (Arc<ClientConfig>, Arc<ServerConfig>) {
     let authority = Authority::new("test", always()).unwrap();
     let identity = authority.issue_broker(&["localhost"], always()).unwrap().identity().unwrap();
     let server = server_config(&identity, ClientCertificates::Ignored).unwrap();
-    let client = client_config(&authority.trust(), None);
+    (client_config(&authority.trust(), None), server)
+}
+
+/// The results of a handshake, the client's first.
+async fn handshake(name: &'static str) -> (io::Result<Stream>, io::Result<Stream>) {
+    let (client, server) = configs();
     let (near, far) = sockets().await;
     tokio::join!(
         Stream::connect(near, client, name.try_into().unwrap()),
@@ -155,4 +160,16 @@ async fn both_sides_learn_why_a_handshake_failed() {
     let (client, server) = handshake("other.example").await;
     assert!(matches!(cause(client), rustls::Error::InvalidCertificate(_)));
     assert!(matches!(cause(server), rustls::Error::AlertReceived(_)));
+}
+
+#[tokio::test]
+async fn server_refuses_a_large_handshake() {
+    let (mut client, server) = sockets().await;
+    // Three records of 16 KiB, which begin a `ClientHello` of 60 KiB.
+    let mut record = vec![0; 5 + 0x4000];
+    record[..9].copy_from_slice(&[0x16, 3, 3, 0x40, 0, 1, 0, 0xf0, 0]);
+    let send = async move { client.write_all(&record.repeat(3)).await };
+    let (_, accepted) = tokio::join!(send, Stream::accept(server, configs().1));
+    let error = accepted.unwrap_err();
+    assert!(error.to_string().contains("exceeds 24576 bytes"), "{error}");
 }

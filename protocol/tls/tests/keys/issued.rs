@@ -65,6 +65,16 @@ fn revocation_hits_only_the_listed_certificate() {
 }
 
 #[test]
+fn client_chain_has_a_limit() {
+    let authority = authority();
+    let client = authority.issue_client("billing", always()).unwrap().identity().unwrap();
+    let verifier = ClientVerifier::new(&authority.trust(), None).unwrap();
+    let verify = |length| verifier.verify(&vec![client.chain()[0].clone(); length], now());
+    assert_eq!(verify(17), Ok(()));
+    assert!(verify(18).unwrap_err().to_string().contains("only its chain"));
+}
+
+#[test]
 #[ignore = "needs openssl"]
 fn strict_openssl_accepts_the_certificates() {
     let authority = authority();
