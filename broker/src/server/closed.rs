@@ -44,6 +44,9 @@ pub(super) enum Closed {
     /// The other side could not prove that it is a broker of this cluster.
     #[error("not accepted as a broker of this cluster: {0}")]
     NotAccepted(String),
+    /// The caller looks for another broker, and tries each address that it knows.
+    #[error("{0}")]
+    OtherBroker(String),
     /// A newer connection has evicted this one before its handshake.
     #[error(
         "evicted before its handshake: as many newer connections are open without one as handshakes_max allows"
@@ -71,7 +74,7 @@ impl Closed {
     /// The reason as a metric's label.
     pub(super) const fn label(&self) -> &'static str {
         match self {
-            Self::ByClient => "client",
+            Self::ByClient | Self::OtherBroker(_) => "client",
             Self::Socket(_) => "socket",
             Self::Protocol(..) => "protocol",
             Self::Idle(_) => "idle",

@@ -269,6 +269,7 @@ fn report(
         Closed::ByClient
         | Closed::Stopping
         | Closed::TurnedAway
+        | Closed::OtherBroker(_)
         | Closed::Idle(_)
         | Closed::SessionEnded(_)
         | Closed::Socket(_) => {

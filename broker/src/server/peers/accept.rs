@@ -73,9 +73,12 @@ async fn authenticate(
                 ));
             }
             Err(failure) => {
-                let message = failure.message.clone();
+                let is_for_another =
+                    failure.code == ErrorCode::NotAuthorized && caller.acceptor.is_expected();
+                let closed = if is_for_another { Closed::OtherBroker } else { Closed::NotAccepted };
+                let closed = closed(failure.message.clone());
                 socket.send(encode_failure(header.correlation, failure)).await?;
-                return Err(Closed::NotAccepted(message));
+                return Err(closed);
             }
         }
     }

@@ -79,7 +79,8 @@ impl Failed {
 
 const fn tls_advice(cause: Cause) -> &'static str {
     match cause {
-        Cause::NotTls | Cause::Closed => {
+        Cause::Closed => "; it is restarting, or its release has no TLS",
+        Cause::NotTls => {
             "; while some brokers have no certificate, the others need tls.mode = \"optional\""
         }
         Cause::UnknownIssuer => "; tls.ca_file must have the CA of every broker",
