@@ -180,6 +180,17 @@ async fn new_certificate_leaves_connections_open() {
     assert!(is_served(&mut early).await);
 }
 
+/// Under `mutual`, other brokers would refuse every new connection of this broker.
+#[tokio::test]
+async fn calls_to_brokers_do_not_take_an_expired_certificate() {
+    let (log, keys) = (Log::of_process(), Keys::new());
+    let _broker = broker(|it| keys.secure(it, TlsMode::Mutual));
+    let past = always().start..always().start + Duration::from_hours(24);
+    let expired = keys.ca.issue_broker(&[HOST], past).unwrap();
+    let file = keys.write("broker.pem", &(expired.certificate + &expired.key));
+    logged(&log, &["cannot reload", "calls to other brokers", file.to_str().unwrap()]).await;
+}
+
 #[tokio::test]
 async fn revocation_closes_only_the_revoked_client() {
     let keys = Keys::new();

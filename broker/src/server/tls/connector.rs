@@ -5,7 +5,8 @@ use std::sync::Arc;
 use thalweg_auth::Reloader;
 use thalweg_tls::{ClientConfig, Trust, client_config};
 
-use super::files::{Reloaded, TlsError, read_identity, read_trust, reloaded};
+use super::files::{Reloaded, TlsError, read_identity, read_trust, reloaded, wall_time};
+use crate::base::SystemClock;
 use crate::config::{KeyFiles, TlsConfig, TlsMode, TrustFile};
 
 /// Has the current CAs of other brokers, and this broker's current certificate.
@@ -61,6 +62,7 @@ fn read_configs(
         Some(cas) => Ok(read_trust("tls.ca_file", cas)?),
         None => Trust::system().map_err(|error| TlsError::of_trust("tls.ca_file is unset", error)),
     };
+    identity.check_dates(wall_time(&SystemClock::new())).map_err(TlsError::of_identity)?;
     Ok(trust.map(|trust| Configs {
         anonymous: client_config(&trust, None),
         with_certificate: client_config(&trust, Some(&identity)),
