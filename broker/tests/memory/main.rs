@@ -1,7 +1,7 @@
-//! The heap of a cluster levels off while topics are created, used and deleted.
+//! The heap of a cluster levels off while topics are created, used and deleted, and connections take little before their login.
 //!
-//! Three brokers run in this process, whose allocator counts the bytes that are not freed. Other tests would be counted too, so
-//! there is only one. `N=20` runs long enough to fill every bounded list of past changes, and then allows almost no growth.
+//! The brokers run in this process, whose allocator counts the bytes that are not freed. Other tests would be counted too, so
+//! they take turns. `N=20` runs long enough to fill every bounded list of past changes, and then allows almost no growth.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -12,6 +12,9 @@
     reason = "tests fail by panicking"
 )]
 
+mod before_login;
+#[path = "../security/support.rs"]
+mod secured;
 #[path = "../cluster/support.rs"]
 mod support;
 
@@ -25,6 +28,8 @@ use thalweg_harness::until_async;
 
 #[global_allocator]
 static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;
+
+static TURN: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 const BROKERS: u16 = 3;
 
@@ -88,6 +93,7 @@ async fn until_forgotten(cluster: &Cluster) {
 #[tokio::test]
 #[ignore = "slow: takes seconds"]
 async fn heap_levels_off_while_topics_come_and_go() {
+    let _turn = TURN.lock().await;
     let topics = TOPICS * usize::try_from(thalweg_harness::number("N").unwrap_or(1)).unwrap();
     let mut cluster = Cluster::start(0);
     for broker in 1..=BROKERS {

@@ -7,17 +7,25 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
+use thalweg_broker::base::Millis;
 use thalweg_broker::config::{AccessMode, Address, BrokerConfig, TlsMode};
 use thalweg_broker::{RecoverError, StoppedBroker};
 use thalweg_client::NewTopic;
-use thalweg_harness::{until_async, within};
+use thalweg_harness::{Log, until, until_async, within};
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::native::{AuthenticateRequest, ProbeRequest, Purpose};
+use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
+use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
+use thalweg_protocol::native::{
+    AuthenticateRequest, HandshakeRequest, PREFACE, ProbeRequest, Purpose,
+};
 use thalweg_tls::issuing::{Authority, always};
-use tokio::net::TcpSocket;
+use tokio::io::AsyncWriteExt;
+use tokio::net::{TcpSocket, TcpStream};
 
+use crate::caller::{Caller, kafka_frame, native_frame};
 use crate::cluster::{Cluster, in_sync, read_values, start, voters_until};
 use crate::sockets::{HOST, Keys, Raw};
+use crate::support::ADMIN_PASSWORD;
 
 const OLD: &str = "the old secret of the test";
 const NEW: &str = "the new secret of the test";
@@ -50,6 +58,13 @@ async fn call_in_plain(at: &Address, secret: &str, expected: i32) -> Result<(), 
     let mut raw = Raw::plain(at).await;
     raw.handshake(Purpose::Broker).await.unwrap().unwrap();
     authenticate(&mut raw, secret, expected, &[]).await
+}
+
+/// Connects from another address than the brokers have.
+async fn connect_as_stranger(at: &Address) -> TcpStream {
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(SocketAddr::from(([127, 0, 0, 2], 0))).unwrap();
+    socket.connect(SocketAddr::from(([127, 0, 0, 1], at.port))).await.unwrap()
 }
 
 fn with_secrets(
@@ -100,6 +115,18 @@ async fn proof_for_another_broker_is_refused() {
     assert_eq!(call_in_plain(&at, NEW, 2).await, Err(ErrorCode::NotAuthorized));
 }
 
+/// While a broker restarts, the others look for it at each address of `join`.
+#[tokio::test]
+async fn search_for_another_broker_causes_no_warning() {
+    let (log, cluster) = (Log::of_process(), Cluster::start(1));
+    let mut raw = Raw::plain(&cluster.address(1)).await;
+    raw.handshake(Purpose::Broker).await.unwrap().unwrap();
+    let name = raw.name();
+    authenticate(&mut raw, "", 2, &[]).await.unwrap_err();
+    until("the end is logged", || log.has_line(&[&name, "not broker 2"])).await;
+    assert!(!log.has_line(&[&name, "not broker 2", "WARN"]));
+}
+
 #[tokio::test]
 async fn proof_over_tls_fits_one_connection_and_purpose() {
     let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
@@ -128,13 +155,67 @@ async fn connections_of_one_host_do_not_evict_a_broker() {
     let mut broker = Raw::plain(&at).await;
     let mut silent = Vec::new();
     for _ in 0..8 {
-        let socket = TcpSocket::new_v4().unwrap();
-        socket.bind(SocketAddr::from(([127, 0, 0, 2], 0))).unwrap();
-        silent.push(socket.connect(SocketAddr::from(([127, 0, 0, 1], at.port))).await.unwrap());
+        silent.push(connect_as_stranger(&at).await);
     }
     assert_eq!(within(silent[0].peek(&mut [0])).await.unwrap(), 0, "the oldest is evicted");
     broker.handshake(Purpose::Broker).await.unwrap().unwrap();
     broker.call(&ProbeRequest {}).await.unwrap().unwrap();
+}
+
+/// The first bytes of connections that never log in: silence, the start of TLS, a wrong password, and a broker without a proof.
+fn fruitless_openings() -> [Vec<u8>; 4] {
+    let mechanism = kafka_frame(1, &SaslHandshakeRequest { mechanism: "PLAIN".to_owned() });
+    let auth_bytes = "\0admin\0a wrong password".to_owned().into();
+    let password = kafka_frame(1, &SaslAuthenticateRequest { auth_bytes });
+    let (client_name, client_version, features) = Default::default();
+    let claim =
+        HandshakeRequest { client_name, client_version, purpose: Purpose::Broker, features };
+    [
+        Vec::new(),
+        vec![0x16, 3, 3, 1, 0],
+        [mechanism.concat(), password.concat()].concat(),
+        [PREFACE.to_vec(), native_frame(0, &claim).concat()].concat(),
+    ]
+}
+
+async fn until_unfenced(cluster: &Cluster, count: usize) {
+    let unfenced = || cluster.image(1).brokers().filter(|broker| !broker.fenced).count();
+    until("all brokers are unfenced", || unfenced() == count).await;
+}
+
+/// The limits are a tenth of the defaults, so that the test needs few descriptors. No connection reaches its deadline.
+#[tokio::test]
+#[ignore = "slow: opens 5,000 connections"]
+async fn flood_from_one_host_keeps_out_no_user_and_no_broker() {
+    let (keys, mut cluster) = (Keys::new(), Cluster::start(0));
+    let start_broker = |cluster: &mut Cluster, number| {
+        let mut config = with_secrets(&keys, cluster.config(number), NEW, None);
+        config.access.mode = Some(AccessMode::Enforce);
+        config.access.admin_password_file = Some(keys.write("admin", ADMIN_PASSWORD));
+        config.broker_session_timeout_ms = Millis::seconds(10);
+        config.limits.handshake_ms_max = Millis::minutes(5);
+        (config.limits.handshakes_max, config.limits.connections_per_address_max) = (100, 100);
+        cluster.start_with(number, keys.secure(config, TlsMode::Optional));
+    };
+    start_broker(&mut cluster, 1);
+    start_broker(&mut cluster, 2);
+    until_unfenced(&cluster, 2).await;
+    let (at, openings) = (cluster.address(1), fruitless_openings());
+    for round in 0..25 {
+        let mut flood = Vec::new();
+        for _ in 0..200 {
+            let mut socket = connect_as_stranger(&at).await;
+            // The broker may have closed the connection already.
+            drop(socket.write_all(&openings[round % openings.len()]).await);
+            flood.push(socket);
+        }
+        Caller::of_kafka(&at.to_string(), "admin", ADMIN_PASSWORD).await;
+        assert!(cluster.image(1).brokers().all(|broker| !broker.fenced), "round {round}");
+        if round == 23 {
+            start_broker(&mut cluster, 3);
+            until_unfenced(&cluster, 3).await;
+        }
+    }
 }
 
 #[tokio::test]
