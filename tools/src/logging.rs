@@ -1,9 +1,11 @@
 //! Log output: on standard error, as text or JSON.
 
-use std::io;
+use std::{fmt, io};
 
 use thalweg_broker::config::{LogConfig, LogFormat};
+use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::{LevelFilter, ParseError, Targets};
+use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -11,6 +13,7 @@ use crate::colour;
 
 /// The modules of `thalweg_broker` whose code lies in other packages, each with the paths under which it logs there.
 const PACKAGES: &[(&str, &[&str])] = &[
+    ("thalweg_broker::auth", &["thalweg_auth"]),
     ("thalweg_broker::base", &["thalweg_base"]),
     ("thalweg_broker::config", &["thalweg_base::config"]),
     ("thalweg_broker::metrics", &["thalweg_base::metrics"]),
@@ -49,6 +52,23 @@ fn with_packages(wanted: Targets) -> Targets {
     all.with_targets(wanted)
 }
 
+/// Keeps each event on one line. Otherwise a client id or a group's name could forge lines, also those of the audit log.
+struct EscapedFields;
+
+impl<'writer> FormatFields<'writer> for EscapedFields {
+    fn format_fields<R: RecordFields>(&self, mut line: Writer<'writer>, fields: R) -> fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        text.chars().try_for_each(|char| {
+            if char.is_control() {
+                write!(line, "{}", char.escape_debug())
+            } else {
+                line.write_char(char)
+            }
+        })
+    }
+}
+
 /// The log of a broker, as configured. If `log.level` is invalid, the default level applies.
 pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     // The Raft library reports normal elections as errors. `log.level` can name it to show them.
@@ -61,7 +81,10 @@ pub(crate) fn for_broker(config: &LogConfig) -> Result<(), ParseError> {
     let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let registry = tracing_subscriber::registry().with(wanted);
     match config.format {
-        LogFormat::Human => registry.with(lines.with_ansi(colour::is_wanted(&io::stderr()))).init(),
+        LogFormat::Human => {
+            let lines = lines.fmt_fields(EscapedFields).with_ansi(colour::is_wanted(&io::stderr()));
+            registry.with(lines).init();
+        }
         LogFormat::Json => {
             registry.with(lines.json().flatten_event(true)).init();
             std::panic::set_hook(Box::new(|panic| tracing::error!("{panic}")));

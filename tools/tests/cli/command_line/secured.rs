@@ -1,9 +1,13 @@
 //! Brokers that run with `--secure`, or with the files of `thalweg security init`.
 
 use std::fs;
+use std::io::Write;
+use std::net::TcpStream;
 
 use serde_json::Value;
 use thalweg_harness::{Broker, ClosedPort, run, until_blocking};
+use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
+use thalweg_protocol::kafka::request_frame;
 
 use super::security_files::Desk;
 
@@ -50,6 +54,19 @@ fn secure_broker_keeps_its_files_and_admits_the_admin() {
     let _broker = start(&desk, "second", &options);
     assert_eq!(desk.run("consume orders").good().stdout, "paid\n");
     assert_eq!(desk.private_files("thalweg-security"), files);
+}
+
+#[test]
+fn client_id_cannot_forge_a_line_of_the_log() {
+    let desk = Desk::new();
+    let broker = start(&desk, "broker", "--listen 127.0.0.1:0");
+    let client_id = Some("a\nINFO audit: \u{1b}[2J");
+    let request = request_frame(0, 1, client_id, &ApiVersionsRequest::default()).concat();
+    let mut socket = TcpStream::connect(broker.address.as_str()).unwrap();
+    // The length of the next frame is refused, which the broker logs.
+    socket.write_all(&[request, vec![0x7f; 4]].concat()).unwrap();
+    until_blocking("the client is logged", || broker.log().contains("[2J"));
+    assert!(broker.log().contains(r"peer=a\nINFO audit: \u{1b}[2J"), "{}", broker.log());
 }
 
 #[test]
