@@ -2,6 +2,7 @@
 
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::StatusCode;
+use axum::http::header::AUTHORIZATION;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 
@@ -14,12 +15,11 @@ const ALWAYS_SERVED: [&str; 2] = ["/healthz", "/readyz"];
 pub(super) async fn require_tls(
     State(mode): State<TlsMode>,
     ConnectInfo(peer): ConnectInfo<HttpPeer>,
-    request: Request,
+    mut request: Request,
     next: Next,
 ) -> Response {
     let channel = peer.channel();
     let refusal = match mode {
-        _ if ALWAYS_SERVED.contains(&request.uri().path()) => None,
         TlsMode::Required | TlsMode::Mutual if !channel.is_encrypted => {
             Some("this broker requires TLS: use https://\n")
         }
@@ -28,8 +28,12 @@ pub(super) async fn require_tls(
         }
         _ => None,
     };
-    match refusal {
-        Some(reason) => (StatusCode::FORBIDDEN, reason).into_response(),
-        None => next.run(request).await,
+    if let Some(reason) = refusal {
+        if !ALWAYS_SERVED.contains(&request.uri().path()) {
+            return (StatusCode::FORBIDDEN, reason).into_response();
+        }
+        // Otherwise a health check would be a way to log in, and to guess passwords, without TLS or a certificate.
+        request.headers_mut().remove(AUTHORIZATION);
     }
+    next.run(request).await
 }

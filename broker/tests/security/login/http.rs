@@ -80,12 +80,23 @@ async fn report_mode_records_an_anonymous_scrape() {
 }
 
 #[tokio::test]
-async fn reasons_for_not_being_ready_need_the_right() {
-    let mut broker = Secured::new(TlsMode::Required, AccessMode::Enforce);
-    broker.start().unwrap();
+async fn health_check_is_no_way_around_mutual_tls() {
+    let broker = with_full_disk(TlsMode::Mutual);
+    assert!(get(&broker, "/readyz", Some(ADMIN), Some("alice")).await.contains("read-only"));
+    assert!(get(&broker, "/readyz", Some(ADMIN), None).await.ends_with("ready\n"));
+}
+
+fn with_full_disk(tls: TlsMode) -> Secured {
+    let mut broker = Secured::started(tls, AccessMode::Enforce);
     broker.stop();
     broker.config.storage.free_bytes_min = ByteSize::gib(1 << 20);
     broker.start().unwrap();
+    broker
+}
+
+#[tokio::test]
+async fn reasons_for_not_being_ready_need_the_right() {
+    let broker = with_full_disk(TlsMode::Required);
     for path in ["/readyz", "/readyz?format=json"] {
         let shown = get(&broker, path, Some(ADMIN), None).await;
         assert!(shown.contains("read-only"), "{shown}");
