@@ -9,8 +9,9 @@ use hyper::header::{ACCEPT, HOST, USER_AGENT};
 use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
-use thalweg_tls::{ClientConfig, HandshakeError, Stream, server_name};
+use thalweg_tls::{HandshakeError, Stream, Trust, client_config, server_name};
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 
 use super::key_set::KeySet;
 
@@ -24,7 +25,7 @@ pub(super) struct Download {
     pub(super) issuer: String,
     /// `None`: the issuer's discovery document names the URL.
     pub(super) keys_url: Option<String>,
-    pub(super) tls: Arc<ClientConfig>,
+    pub(super) trust: watch::Receiver<Arc<Trust>>,
 }
 
 #[derive(Deserialize)]
@@ -77,7 +78,8 @@ impl Download {
         let name = server_name(host).map_err(|error| error.to_string())?;
         let socket = TcpStream::connect((host.trim_matches(['[', ']']), port)).await;
         let socket = socket.map_err(|error| format!("cannot connect: {error}"))?;
-        Stream::connect(socket, Arc::clone(&self.tls), name).await.map_err(|error| {
+        let config = client_config(&self.trust.borrow(), None);
+        Stream::connect(socket, config, name).await.map_err(|error| {
             let error = HandshakeError::from(error);
             let hint = if error.is_about_certificate() { "; see oidc.ca_file" } else { "" };
             format!("{error}{hint}")

@@ -7,7 +7,7 @@ use std::time::Duration;
 use thalweg_base::Clock;
 use thalweg_base::config::OidcConfig;
 use thalweg_base::metrics::SecurityMetrics;
-use thalweg_tls::{KeyFile, Trust, client_config};
+use thalweg_tls::{KeyFile, Trust};
 use tokio::sync::{Notify, watch};
 use tokio::time::sleep;
 
@@ -50,7 +50,7 @@ impl Issuer {
             let files = vec![file.clone()];
             Keys::File(reloader.watch("the keys of oidc.issuer", files, move || read_keys(&file))?)
         } else {
-            let download = download(issuer, config)?;
+            let download = download(issuer, config, reloader)?;
             let (keys, refresher) = DownloadedKeys::new(Arc::clone(&options.metrics));
             options.spawn("oidc", async move { refresher.run(|| download.keys()).await });
             Keys::Downloaded(keys)
@@ -80,12 +80,16 @@ fn read_keys(file: &Path) -> Result<KeySet, String> {
     keys.map_err(|error| failed(&format!("{}: {error}", file.display())))
 }
 
-fn download(issuer: &str, config: &OidcConfig) -> Result<Download, String> {
-    let trust =
-        config.ca_file.as_deref().map_or_else(Trust::system, |file| Trust::read(file, None));
-    let trust = trust.map_err(|error| format!("oidc.ca_file: {error}"))?;
+fn download(issuer: &str, config: &OidcConfig, reloader: &Reloader) -> Result<Download, String> {
+    let file = config.ca_file.clone();
+    let files = file.iter().cloned().collect();
+    let read = move || {
+        let trust = file.as_deref().map_or_else(Trust::system, |file| Trust::read(file, None));
+        trust.map_err(|error| format!("oidc.ca_file: {error}"))
+    };
+    let trust = reloader.watch("the CAs of oidc.issuer", files, read)?;
     let keys_url = config.jwks_url.as_deref().map(str::to_owned);
-    Ok(Download { issuer: issuer.to_owned(), keys_url, tls: client_config(&trust, None) })
+    Ok(Download { issuer: issuer.to_owned(), keys_url, trust })
 }
 
 /// The result of the downloads so far.

@@ -9,9 +9,10 @@ use thalweg_base::config::BrokerConfig;
 use thalweg_base::metrics::Metrics;
 use thalweg_harness::TokenSigner;
 use thalweg_tls::issuing::{Authority, always};
-use thalweg_tls::{ClientCertificates, Stream, client_config, server_config};
+use thalweg_tls::{ClientCertificates, Stream, server_config};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::{NOW, claims, key_set, rules};
@@ -112,7 +113,7 @@ async fn serve(host: &str, respond: fn(&str, &str) -> (u16, String)) -> Download
             let _ = stream.flush().await;
         }
     });
-    Download { issuer, keys_url: None, tls: client_config(&authority.trust(), None) }
+    Download { issuer, keys_url: None, trust: watch::channel(Arc::new(authority.trust())).1 }
 }
 
 fn discovery(issuer: &str, keys_url: &str) -> (u16, String) {
@@ -133,6 +134,18 @@ async fn keys_are_found_by_discovery_or_url() {
     assert!(!download.keys().await.unwrap().is_empty());
     download.keys_url = Some(format!("{}/keys?v=1", download.issuer));
     download.issuer = "no URL".to_owned();
+    assert!(!download.keys().await.unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn each_download_uses_the_current_cas() {
+    let download = serve("127.0.0.1", proper).await;
+    let right = Arc::clone(&download.trust.borrow());
+    let (reloaded, trust) =
+        watch::channel(Arc::new(Authority::new("old", always()).unwrap().trust()));
+    let download = Download { trust, ..download };
+    assert!(download.keys().await.unwrap_err().contains("oidc.ca_file"));
+    reloaded.send_replace(right);
     assert!(!download.keys().await.unwrap().is_empty());
 }
 
