@@ -120,7 +120,8 @@ impl Audit {
 
     fn enqueue(&self, line: String, is_change: bool) {
         if self.0.file.is_none() {
-            return log(&line);
+            tracing::info!(target: "audit", "{line}");
+            return;
         }
         let mut queue = self.0.queue.locked();
         if queue.len() < QUEUE_LINES_MAX {
@@ -129,7 +130,7 @@ impl Audit {
         } else if is_change {
             drop(queue);
             self.0.metrics.audit_write_failures.increment(1);
-            log(&line);
+            divert(&line);
         } else {
             self.0.metrics.audit_dropped.increment(1);
         }
@@ -147,15 +148,16 @@ impl Audit {
             }
             self.0.metrics.audit_write_failures.increment(lines.len() as u64);
             for line in &lines {
-                log(line);
+                divert(line);
             }
         }
         *is_failing = written.is_err();
     }
 }
 
-fn log(line: &str) {
-    tracing::info!(target: "audit", "{line}");
+/// Logs a line that the file could not take. It is a warning, so that `log.level = "warn"` does not lose it.
+fn divert(line: &str) {
+    tracing::warn!(target: "audit", "{line}");
 }
 
 /// The lines of [`Audit::capturing`].

@@ -8,6 +8,7 @@ use tempfile::TempDir;
 use thalweg_base::config::BrokerConfig;
 use thalweg_base::metrics::Metrics;
 use thalweg_base::{Clock, ManualClock};
+use thalweg_harness::Log;
 use thalweg_protocol::TimestampMs;
 
 use super::handle::QUEUE_LINES_MAX;
@@ -135,8 +136,10 @@ fn file_may_be_moved_torn_or_lost() {
     fixture.record(AuditOutcome::Changed, "a");
     assert!(fixture.text().starts_with("{\"time\n{\"time"));
 
+    let log = Log::of_thread();
     fs::remove_dir_all(fixture.folder.path()).unwrap();
     fixture.record(AuditOutcome::Changed, "a");
     fixture.audit.flush();
+    assert!(log.has_line(&["WARN", "changed"]), "{}", log.text());
     assert!(fixture.has_metric("thalweg_audit_write_failures_total 1"));
 }
