@@ -122,6 +122,10 @@ pub(crate) fn failure(address: &str, error: &HandshakeError) -> CallError {
                 restarting, or its release has no TLS";
             return CallError::Handshake { address: address.to_owned(), reason: reason.to_owned() };
         }
+        // Such as a timeout of the socket, when the broker's machine has gone down.
+        Cause::Other => {
+            return CallError::Handshake { address: address.to_owned(), reason: error.to_string() };
+        }
         Cause::NotTls => {
             let reason = format!("{address} does not offer TLS");
             return CallError::security(address, SecurityProblem::TlsNotOffered, reason);
@@ -133,4 +137,21 @@ pub(crate) fn failure(address: &str, error: &HandshakeError) -> CallError {
         _ => SecurityProblem::Tls,
     };
     CallError::security(address, problem, format!("TLS with {address} failed: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{self, ErrorKind};
+
+    use thalweg_protocol::Retry;
+
+    use super::*;
+
+    #[test]
+    fn failure_of_the_network_is_retried() {
+        for kind in [ErrorKind::ConnectionReset, ErrorKind::TimedOut, ErrorKind::HostUnreachable] {
+            let error = failure("a:1", &io::Error::from(kind).into());
+            assert_ne!(error.retry(), Retry::Never, "{error}");
+        }
+    }
 }

@@ -32,7 +32,7 @@ const fn option(problem: SecurityProblem) -> &'static str {
             "add --user NAME or --token-file FILE; a context stores them, but --broker and THALWEG_BROKER bypass contexts"
         }
         SecurityProblem::LoginNotOffered => {
-            "leave out --user and --token-file, also in the context, or set the broker's `access.mode` to report or enforce"
+            "leave out --user and --token-file, also in the context, or set the broker's `access.mode` to report or enforce and check its listener's `logins`"
         }
         SecurityProblem::MechanismNotOffered => {
             "choose another mechanism with --mechanism; tokens need the broker's `oidc.issuer`"

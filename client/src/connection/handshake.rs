@@ -21,6 +21,7 @@ use super::login::log_in;
 use super::opening::{Opening, opening_frame};
 use super::renewal::Renewal;
 use super::socket::set_options;
+use crate::auth::Credentials;
 use crate::clock::{millis, now};
 use crate::config::ClientOptions;
 use crate::error::{CallError, SecurityProblem};
@@ -48,11 +49,13 @@ pub(crate) async fn open(
         }
         opened
     });
+    let has_provider = matches!(options.credentials, Some(Credentials::Token(_)));
+    let silent = if has_provider { " from the broker or the token provider" } else { "" };
     match timeout_at(deadline, opening).await {
         Ok(opened) => opened,
         Err(_) => Err(CallError::Connect {
             address: address.to_string(),
-            reason: format!("no response within {} ms", millis(options.connect_timeout)),
+            reason: format!("no response within {} ms{silent}", millis(options.connect_timeout)),
         }),
     }
 }

@@ -61,7 +61,7 @@ fn check_offer(
         }
         Some(_) if offered.is_empty() => (
             SecurityProblem::LoginNotOffered,
-            format!("{address} offers no login: it is open to everybody"),
+            format!("{address} offers no login with a password or token on this connection"),
         ),
         Some(mechanism) if mechanism.sends_secret() && !may_send_secret => (
             SecurityProblem::Cleartext,

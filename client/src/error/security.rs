@@ -78,7 +78,7 @@ impl SecurityProblem {
             }
             Self::LoginRequired => "log in with `ClientBuilder::password` or `token_provider`",
             Self::LoginNotOffered => {
-                "leave out the password or token, or set the broker's `access.mode` to report or enforce"
+                "leave out the password or token, or set the broker's `access.mode` to report or enforce and check its listener's `logins`"
             }
             Self::MechanismNotOffered => {
                 "choose another mechanism with `ClientBuilder::mechanism`; tokens need the broker's `oidc.issuer`"
