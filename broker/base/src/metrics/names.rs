@@ -366,7 +366,7 @@ metrics! {
     ACLS = Gauge, "thalweg_acls", Count, [],
         "ACLs in the cluster.";
     QUOTAS = Gauge, "thalweg_quotas", Count, [],
-        "Users and client ids with quotas in the cluster.";
+        "Quotas in the cluster: each limit of a user or client id counts.";
     THROTTLED = Counter, "thalweg_throttled_responses_total", Count, ["quota"],
         "Responses with a throttle time.";
     THROTTLED_SECONDS = Counter, "thalweg_throttled_seconds_total", Seconds, ["quota"],
