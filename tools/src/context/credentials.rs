@@ -89,10 +89,11 @@ impl Credentials {
         self.tls || self.ca_file.is_some() || self.cert_file.is_some()
     }
 
-    /// These options, completed by those of a context. Another user, token or certificate replaces the stored one with all
-    /// that belongs to it.
+    /// These options, completed by those of a context. Another user, token or certificate replaces the stored login with all
+    /// that belongs to it: at the broker, a stored password would take precedence over the certificate.
     pub(super) fn over(self, stored: Self) -> Self {
-        let has_login = self.user.is_some() || self.token_file.is_some();
+        let has_login =
+            self.user.is_some() || self.token_file.is_some() || self.cert_file.is_some();
         let login = if has_login { Self::default() } else { stored.clone() };
         let certificate = if self.cert_file.is_some() { &self } else { &stored };
         Self {
@@ -247,7 +248,8 @@ mod tests {
         let ca_file = stored().ca_file;
         let user = Credentials { user: Some("billing".to_owned()), ..Credentials::default() };
         let token = Credentials { token_file: Some("token".into()), ..Credentials::default() };
-        for given in [user, token] {
+        let certificate = Credentials { cert_file: Some("a.pem".into()), ..Credentials::default() };
+        for given in [user, token, certificate] {
             assert_eq!(
                 given.clone().over(stored()),
                 Credentials { ca_file: ca_file.clone(), ..given }

@@ -107,11 +107,12 @@ fn client_certificate_identifies_a_user() {
     secured.write("ada.pem", &pem.certificate);
     secured.write("ada.key", &pem.key);
     let certificate = "--cert-file ada.pem --key-file ada.key";
-    let granted = secured.run(&format!("user grant ada --manage a* {certificate}")).good();
+    let admin = "--user admin --password-file admin.password";
+    let granted = secured.run(&format!("user grant ada --manage a* {certificate} {admin}")).good();
     assert!(granted.stderr.contains("certificates and tokens"), "{granted:?}");
-    let as_ada = format!("--broker {} --ca-file ca.pem {certificate}", secured.broker.address);
-    secured.run(&format!("topic create apples {as_ada}")).good();
-    secured.run(&format!("topic create pears {as_ada}")).failed(1, &["ada", "pears"]);
+    // The certificate replaces the context's login as admin.
+    secured.run(&format!("topic create apples {certificate}")).good();
+    secured.run(&format!("topic create pears {certificate}")).failed(1, &["ada", "pears"]);
 }
 
 #[test]
