@@ -65,6 +65,10 @@ impl Raw {
     /// The next frame without its length. `None` if the broker has closed the connection.
     pub fn frame(&mut self) -> io::Result<Option<Bytes>> {
         loop {
+            // A client that speaks TLS gets an alert before the connection is closed.
+            if self.frames.peek() == thalweg_tls::REFUSAL {
+                self.frames.skip(thalweg_tls::REFUSAL.len());
+            }
             if let Some(frame) = self.frames.next_frame().map_err(io::Error::other)? {
                 return Ok(Some(frame));
             }
