@@ -202,7 +202,9 @@ impl Check<'_> {
             };
         };
         partition.replica(stop)?;
-        let others = partition.replicas.len().saturating_sub(1);
+        // A replica that a move is still copying is not missing.
+        let is_expected = |one: &BrokerId| !partition.is_added(*one) || partition.isr.contains(one);
+        let others = partition.brokers().filter(|one| *one != stop).filter(is_expected).count();
         let counted = partition.replicas.iter().filter(|it| self.replica_counts(partition, it));
         match counted.count() {
             counted if counted >= minimum => None,

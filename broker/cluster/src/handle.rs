@@ -18,7 +18,6 @@ use crate::controller::{
 use crate::job::{Answer, Job, JobState, Work};
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
 use crate::metadata::image::Image;
-use crate::metadata::record::OPERATIONS_SINCE;
 use crate::metadata::request_id::RequestId;
 use crate::metadata_error::MetadataError;
 use crate::peers::ControllerLink;
@@ -160,11 +159,6 @@ impl MetadataHandle {
         validate_only: bool,
         timeout: Duration,
     ) -> Result<Each<Vec<Acl>>, MetadataError> {
-        // A controller of an earlier release could not decode the request.
-        let found = self.image.load().metadata_version();
-        if found < OPERATIONS_SINCE {
-            return Err(Refusal::NotUpgraded { found, needed: OPERATIONS_SINCE }.into());
-        }
         // A request that is too large for a frame would only time out.
         check_edit_count(&lists)?;
         self.execute(AlterAccess { lists, validate_only }, timeout).await

@@ -51,10 +51,11 @@ pub use cold_start::ColdStart;
 pub use controller::recover as plan_recovery;
 pub use controller::{
     ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, EDITS_MAX,
-    Each, IsrChange, IsrMember, NewTopic, OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal,
-    RegisteredDirectory, Registration, RemovalReason, ReplicaReport, Rules, SettingChange,
-    TopicChange, TopicSelector, TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection,
-    check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
+    EPOCHS_SKIPPED, Each, IsrChange, IsrMember, MoveAction, MoveOrder, MoveWait, NewTopic,
+    OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal, RegisteredDirectory, Registration,
+    RemovalReason, ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, TopicSettings,
+    USERS_MAX, UpgradeTimer, VoterSelection, check_finish, check_upgrade, directory_for,
+    first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
@@ -76,20 +77,22 @@ pub use membership::{
     Reports, choose_voters, copy_metadata, find_other_controller, find_unreachable,
     hand_over_control, join_cluster, register_voter, take_part_in_elections, watch_brokers,
 };
+pub use metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
 pub use metadata::delta::Delta;
 pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
 pub use metadata::image::{
-    Broker, Configs, Endpoint, Image, Partition, PartitionEpoch, RemovedBroker, Replica,
+    Broker, Configs, Endpoint, Factor, Image, Partition, PartitionEpoch, RemovedBroker, Replica,
     ReplicaEnd, Topic,
 };
+pub use metadata::moves::{Move, MoveReason};
 pub use metadata::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
     BrokerRemoved, ClusterCreated, ClusterRecovered, ControllerChanged, CredentialsChanged,
-    DirectoryAssigned, DirectoryRegistered, LeaderEpochsRaised, METADATA_VERSION,
-    MetadataVersionRaised, OPERATIONS_SINCE, PartitionChanged, PartitionsAdded,
+    DirectoryAssigned, DirectoryRegistered, DrainChanged, FactorChanged, LeaderEpochsRaised,
+    METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, PartitionChanged, PartitionsAdded,
     ProducerIdsReserved, QUORUM_SINCE, QuotaChanged, Record, RequestsAnswered, SaltKeyChosen,
-    SicknessChanged, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VotersChanged,
-    VotersChosen,
+    SettingsChanged, SicknessChanged, TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone,
+    VotersChanged, VotersChosen,
 };
 pub use metadata::record_error::RecordError;
 pub use metadata::replay_error::ReplayError;

@@ -10,14 +10,15 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId,
 use thalweg_storage::defects::{Defect, planted};
 
 use crate::controller::{
-    self, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, Each, IsrChange, NewTopic,
-    Placement, Plan, ProducerIdBlock, Refusal, Registration, ReplicaReport, Rules, TopicChange,
-    TopicSelector,
+    self, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, Each, FactorChange, IsrChange,
+    MoveOrder, NewTopic, Placement, Plan, ProducerIdBlock, Refusal, Registration, ReplicaReport,
+    Rules, TopicChange, TopicSelector,
 };
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
+use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::field::{Field, variants};
-use crate::metadata::image::Image;
-use crate::metadata::record::{ControllerChanged, METADATA_VERSION, Record};
+use crate::metadata::image::{Image, PartitionEpoch};
+use crate::metadata::record::{ControllerChanged, METADATA_VERSION, OPERATIONS_SINCE, Record};
 use crate::metadata::sickness::Sickness;
 
 /// Random numbers for new ids, from the system or from a test's seed.
@@ -214,13 +215,56 @@ requests! {
             /// The brokers, each with the epoch of its registration.
             starts: Vec<(BrokerId, BrokerEpoch)>,
         } = 26 -> Done {},
-        /// Changes users, ACLs and quotas. Since metadata version 4.
+        /// Changes users, ACLs and quotas.
         AlterAccess {
             /// Each list takes effect completely or not at all.
             lists: Vec<Vec<AccessEdit>>,
             /// Only validates the request.
             validate_only: bool,
         } = 27 -> AccessAltered { removed: Each<Vec<Acl>> },
+        /// Starts and cancels moves, and unpins partitions. Each order succeeds or fails separately.
+        MoveReplicas {
+            orders: Vec<MoveOrder>,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 28 -> Changed { changed: Each<bool> },
+        /// Finishes the moves of these partitions, unless they must still wait.
+        FinishMoves {
+            partitions: Vec<TopicPartition>,
+        } = 29 -> Changed { changed: Each<bool> },
+        /// Like `AlterTopics` for one topic, but changes its replication factor by moves.
+        ChangeFactor {
+            /// Without a `replication_factor`, the factor becomes automatic.
+            change: TopicChange,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 30 -> Done {},
+        /// Like `Rebuild`, but only while `min.insync.replicas` other replicas are in sync.
+        RebuildInPlace {
+            broker: BrokerId,
+            /// The partitions, each with the epoch on which the decision is based.
+            partitions: Vec<(TopicPartition, PartitionEpoch)>,
+        } = 31 -> Rebuilding { partitions: Each<TopicPartition> },
+        /// Begins or cancels the drain of a broker.
+        Drain {
+            broker: BrokerId,
+            is_draining: bool,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 32 -> Done {},
+        /// Changes settings of the cluster: all of them, or none.
+        ChangeSettings {
+            edits: Vec<SettingEdit>,
+            /// Only validates the request.
+            validate_only: bool,
+        } = 33 -> Done {},
+        /// Like `Elect`, with a leader for each partition.
+        ElectLeaders {
+            leaders: Vec<(TopicPartition, BrokerId)>,
+            unclean: bool,
+            /// Whether a named leader becomes the preferred leader, and its partition is pinned.
+            pin: bool,
+        } = 34 -> Elected { leaders: Each<BrokerId> },
     }
 }
 
@@ -272,10 +316,36 @@ variants! {
             /// The ACLs that each list has removed.
             removed: Each<Vec<Acl>>,
         } = 11,
+        /// Moves were started, cancelled or finished.
+        Changed {
+            /// Whether each partition has changed.
+            changed: Each<bool>,
+        } = 12,
     }
 }
 
 impl ControllerRequest {
+    /// Refuses a request that the cluster's metadata version lacks. The sender checks this, too, because a controller of an
+    /// earlier release could not decode the request.
+    pub(crate) const fn check_version(&self, image: &Image) -> Result<(), Refusal> {
+        let found = image.metadata_version();
+        match self {
+            Self::MoveReplicas { .. }
+            | Self::FinishMoves { .. }
+            | Self::ChangeFactor { .. }
+            | Self::RebuildInPlace { .. }
+            | Self::Drain { .. }
+            | Self::ChangeSettings { .. }
+            | Self::ElectLeaders { .. }
+            | Self::AlterAccess { .. }
+                if found < OPERATIONS_SINCE =>
+            {
+                Err(Refusal::NotUpgraded { found, needed: OPERATIONS_SINCE })
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Plans the request: returns the records that change `image`, and the response for when they are committed.
     #[expect(clippy::too_many_lines, reason = "a flat table with one arm for each request")]
     pub fn plan(
@@ -284,6 +354,7 @@ impl ControllerRequest {
         rules: &Rules,
         random: Random<'_>,
     ) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
+        self.check_version(image)?;
         let done = |records| (records, ControllerResponse::Done);
         match self {
             Self::Register { registration } | Self::RegisterOlderCopy { registration, .. } => {
@@ -327,12 +398,12 @@ impl ControllerRequest {
             }
             Self::ChangeIsr { leader, broker_epoch, changes } => {
                 let (records, results) =
-                    controller::change_isr(image, *leader, *broker_epoch, changes)?;
+                    controller::change_isr(image, *leader, *broker_epoch, changes, rules)?;
                 Ok((records, ControllerResponse::Each { results }))
             }
             Self::ReserveProducerIds { broker } => reserve_producer_ids(image, *broker),
             Self::Elect { partitions, leader, unclean } => {
-                let (records, leaders) = controller::elect(image, partitions, *leader, *unclean);
+                let (records, leaders) = controller::elect(image, partitions, *leader, *unclean)?;
                 Ok((records, ControllerResponse::Elected { leaders }))
             }
             Self::TakeControl { broker } => {
@@ -357,11 +428,43 @@ impl ControllerRequest {
             }
             Self::AlterAccess { lists, validate_only } => {
                 let (records, removed) = controller::alter_access(image, lists, random)?;
-                let records = if *validate_only { Vec::new() } else { records };
-                Ok((records, ControllerResponse::AccessAltered { removed }))
+                Ok((unless(*validate_only, records), ControllerResponse::AccessAltered { removed }))
+            }
+            Self::MoveReplicas { orders, validate_only } => {
+                let (records, changed) = controller::move_replicas(image, orders, rules)?;
+                Ok((unless(*validate_only, records), ControllerResponse::Changed { changed }))
+            }
+            Self::FinishMoves { partitions } => {
+                let (records, changed) = controller::finish_moves(image, partitions, rules)?;
+                Ok((records, ControllerResponse::Changed { changed }))
+            }
+            Self::ChangeFactor { change, validate_only } => {
+                let (how, load) = (FactorChange::ByMoves, &mut Placement::new(image));
+                let records = controller::alter(image, change, how, rules, load)?;
+                Ok(done(unless(*validate_only, records)))
+            }
+            Self::RebuildInPlace { broker, partitions } => {
+                let (records, partitions) =
+                    controller::rebuild_in_place(image, *broker, partitions)?;
+                Ok((records, ControllerResponse::Rebuilding { partitions }))
+            }
+            Self::Drain { broker, is_draining, validate_only } => {
+                Ok(done(unless(*validate_only, controller::drain(image, *broker, *is_draining)?)))
+            }
+            Self::ChangeSettings { edits, validate_only } => {
+                Ok(done(unless(*validate_only, controller::change_settings(image, edits)?)))
+            }
+            Self::ElectLeaders { leaders, unclean, pin } => {
+                let (records, leaders) = controller::elect_leaders(image, leaders, *unclean, *pin)?;
+                Ok((records, ControllerResponse::Elected { leaders }))
             }
         }
     }
+}
+
+/// The records of a request, or none if it is only validated.
+fn unless(validate_only: bool, records: Vec<Record>) -> Vec<Record> {
+    if validate_only { Vec::new() } else { records }
 }
 
 fn create_topics(
@@ -380,7 +483,7 @@ fn create_topics(
         }
         Ok((records, created))
     })?;
-    let records = if validate_only { Vec::new() } else { plan.into_records() };
+    let records = unless(validate_only, plan.into_records());
     Ok((records, ControllerResponse::TopicsCreated { topics }))
 }
 
@@ -391,9 +494,10 @@ fn alter_topics(
     validate_only: bool,
 ) -> Result<(Vec<Record>, ControllerResponse), Refusal> {
     let (mut plan, mut load) = (Plan::on(image), Placement::new(image));
-    let results = plan
-        .each(changes, |now, change| Ok((controller::alter(now, change, rules, &mut load)?, ())))?;
-    let records = if validate_only { Vec::new() } else { plan.into_records() };
+    let results = plan.each(changes, |now, change| {
+        Ok((controller::alter(now, change, FactorChange::AtOnce, rules, &mut load)?, ()))
+    })?;
+    let records = unless(validate_only, plan.into_records());
     Ok((records, ControllerResponse::Each { results }))
 }
 

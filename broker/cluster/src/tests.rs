@@ -64,7 +64,7 @@ fn random_requests_keep_the_invariants() {
     }
     // If a kind of record never occurred, the run did not test it.
     let never = ["LeaderEpochsRaised", "MetadataVersionRaised", "ControllerChanged"];
-    assert_eq!(accepted.len(), 15 - never.len(), "{accepted:?}");
+    assert_eq!(accepted.len(), 16 - never.len(), "{accepted:?}");
 }
 
 /// Checks that the encoded request can be decoded, and that truncated ones are refused.

@@ -192,6 +192,14 @@ defects! {
     ElectWithoutComparison = "elect-without-comparison",
     /// Elect a restarted replica that has waited in vain for a comparison, even if it may have lost records.
     TrustUncomparedLog = "trust-uncompared-log",
+    /// Finish a move before its new replicas are in sync.
+    FinishBeforeInSync = "finish-before-in-sync",
+    /// Finish a move although too few of the remaining replicas are in sync.
+    FinishBelowMinimum = "finish-below-minimum",
+    /// Remove the leaving replicas of a move without a new leader epoch.
+    FinishInSameEpoch = "finish-in-same-epoch",
+    /// Delete the folder of a replica that was moved while its broker was down, whatever the other replicas have.
+    DeleteMovedFolderEarly = "delete-moved-folder-early",
     /// Count a sync that ended before a truncation after it.
     CountOldSync = "count-old-sync",
     /// Acknowledge records by a high watermark of an earlier epoch.

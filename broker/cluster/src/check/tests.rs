@@ -47,6 +47,7 @@ impl Cluster {
             internal: false,
             configs: Configs::from([(MIN_INSYNC_REPLICAS.to_owned(), minimum.to_string())]),
             partitions: vec![Arc::new(partition)],
+            factor: None,
         };
         image.replay(&topic.into()).unwrap();
         let mut cluster =

@@ -126,7 +126,7 @@ fn take_report(
         (report.last_epoch, report.lacks_records) = (LeaderEpoch::UNCHECKED, true);
     }
     let entry = draft.entry();
-    let is_only = entry.replicas.len() == 1 && entry.isr.contains(&broker);
+    let is_only = entry.is_only_copy(broker) && entry.isr.contains(&broker);
     if report.lacks_records && !entry.unclean.contains(&broker) {
         if is_only {
             draft.lead_uncleanly(broker);

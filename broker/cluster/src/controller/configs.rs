@@ -49,21 +49,23 @@ pub(super) fn of_new_topic(
     owner.change(settings, values.collect(), rules)
 }
 
-/// Checks the settings that `topic` has after a request which leaves it `replicas` replicas, and returns them as they are
-/// stored.
+/// Checks the settings that `topic` has after a request which gives it the replicas of `after`, and returns them as they
+/// are stored.
 pub(super) fn altered(
     image: &Image,
     topic: &Topic,
-    replicas: usize,
+    after: &Topic,
     asked: &TopicChange,
     rules: &Rules,
 ) -> Result<Configs, Refusal> {
     let (internal, metadata_version) = (topic.internal, image.metadata_version());
-    let mut minimum_max = replicas;
+    // Writes must go on while partitions lack replicas. `raise_minimum` does the rest.
+    let replicas = after.replication_factor();
+    let mut minimum_max = replicas.min(after.replicas_min().max(topic.insync_replicas_min()));
     if internal {
-        // Groups must go on while new replicas catch up. `raise_internal_minimum` does the rest.
+        // Groups must go on while new replicas catch up.
         let in_sync = topic.partitions.iter().map(|partition| partition.isr.len()).min();
-        minimum_max = replicas.min(in_sync.unwrap_or(1).max(topic.insync_replicas_min()));
+        minimum_max = minimum_max.min(in_sync.unwrap_or(1).max(topic.insync_replicas_min()));
     }
     let owner = Owner { name: &topic.name, internal, replicas, minimum_max, metadata_version };
     let settings = if asked.replaces_configs {

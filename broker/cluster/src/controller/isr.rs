@@ -8,7 +8,7 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
-use super::{Each, Refusal, brokers, election, replicas, trouble};
+use super::{Each, OFFSETS_TOPIC, Refusal, Rules, brokers, election, replicas, trouble};
 use crate::metadata::field::{fields, variants};
 use crate::metadata::image::{Image, Partition, PartitionEpoch, Topic};
 use crate::metadata::record::Record;
@@ -57,9 +57,10 @@ pub(crate) fn change_isr(
     leader: BrokerId,
     broker_epoch: BrokerEpoch,
     changes: &[IsrChange],
+    rules: &Rules,
 ) -> Result<(Vec<Record>, Each<()>), Refusal> {
     brokers::check_epoch(image, leader, broker_epoch)?;
-    let (mut records, mut seen) = (Vec::new(), BTreeSet::new());
+    let (mut records, mut seen) = (Vec::new(), BTreeSet::<TopicPartition>::new());
     let mut results = Vec::with_capacity(changes.len());
     for asked in changes {
         let current = check_current(image, leader, asked);
@@ -81,7 +82,10 @@ pub(crate) fn change_isr(
     }
     let mut plan = Plan::on(image);
     plan.add(records)?;
-    replicas::raise_internal_minimum(&mut plan)?;
+    let internal = image.topic_named(OFFSETS_TOPIC).map(|topic| topic.id);
+    for topic in seen.iter().map(|at| at.topic).chain(internal).collect::<BTreeSet<_>>() {
+        replicas::raise_minimum(&mut plan, topic, rules)?;
+    }
     Ok((plan.into_records(), results))
 }
 

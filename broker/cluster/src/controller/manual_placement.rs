@@ -6,7 +6,7 @@ use thalweg_protocol::{BrokerId, PartitionIndex, TopicName};
 
 use super::placement::{Placement, index};
 use super::{NewTopic, Refusal};
-use crate::metadata::image::Partition;
+use crate::metadata::image::{Image, Partition};
 
 /// The brokers of each partition of a new topic, in the order of the partitions.
 pub(super) fn of_new_topic(
@@ -38,8 +38,9 @@ pub(super) fn check_count(name: &TopicName, added: usize, lists: usize) -> Resul
     Err(refuse(name, index(0), reason))
 }
 
-/// Creates the partitions from number `from` on. Each needs as many `replicas` as the others, and a live broker.
+/// Creates the partitions from number `from` on, and pins them. Each needs as many `replicas` as the others, and a live broker.
 pub(super) fn place(
+    image: &Image,
     name: &TopicName,
     placement: &Placement,
     from: usize,
@@ -50,25 +51,42 @@ pub(super) fn place(
     let mut partitions = Vec::with_capacity(lists.len());
     for (at, brokers) in (from..).zip(lists) {
         let refuse = |reason: String| refuse(name, index(at), reason);
-        let twice = (1..).zip(brokers).find(|(next, one)| brokers[*next..].contains(one));
-        let unknown = brokers.iter().find(|one| !placement.knows(**one));
-        if brokers.is_empty() {
-            return Err(refuse("it needs at least one broker".to_owned()));
-        } else if let Some((_, broker)) = twice {
-            return Err(refuse(format!("broker {broker} is named twice")));
-        } else if let Some(broker) = unknown {
-            return Err(refuse(format!("there is no broker {broker}")));
-        } else if brokers.len() != replicas {
+        check_brokers(image, brokers, |_| false).map_err(refuse)?;
+        if brokers.len() != replicas {
             let has = brokers.len();
             return Err(refuse(format!("it has {has} replicas, but the others have {replicas}")));
         }
-        let partition = placement.place_on(index(at), brokers);
+        let mut partition = placement.place_on(index(at), brokers);
         if partition.leader == BrokerId::NONE {
             return Err(refuse("none of its brokers is alive and has space".to_owned()));
         }
+        Arc::make_mut(&mut partition).pinned = true;
         partitions.push(partition);
     }
     Ok(partitions)
+}
+
+/// Checks that the brokers can hold the replicas of one partition. A draining broker can if it `has_replica` already.
+pub(super) fn check_brokers(
+    image: &Image,
+    brokers: &[BrokerId],
+    has_replica: impl Fn(BrokerId) -> bool,
+) -> Result<(), String> {
+    if brokers.is_empty() {
+        return Err("it needs at least one broker".to_owned());
+    }
+    for (position, &broker) in brokers.iter().enumerate() {
+        if brokers[..position].contains(&broker) {
+            return Err(format!("broker {broker} is named twice"));
+        } else if image.broker(broker).is_none() {
+            return Err(format!("there is no broker {broker}"));
+        } else if image.is_draining(broker) && !has_replica(broker) {
+            return Err(format!(
+                "broker {broker} is draining: name another broker, or run `thalweg cluster drain {broker} --cancel`"
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn refuse(name: &TopicName, partition: PartitionIndex, reason: String) -> Refusal {

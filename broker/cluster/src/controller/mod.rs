@@ -5,11 +5,16 @@
 
 mod access;
 mod brokers;
+mod cluster_settings;
 mod configs;
 mod coordinators;
+mod drain;
 mod election;
+mod factor;
 mod isr;
 mod manual_placement;
+mod move_requests;
+mod moves;
 mod new_cluster;
 mod partition_draft;
 mod placement;
@@ -34,7 +39,10 @@ pub use access::{ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, EDITS_MAX, QUOTAS_MAX, 
 pub use brokers::{CreatedReplica, ReplicaReport};
 pub use election::is_healthy;
 pub use isr::{IsrChange, IsrMember, RemovalReason};
+pub use move_requests::{MoveAction, MoveOrder};
+pub use moves::{MoveWait, check_finish};
 pub use new_cluster::plan_new_cluster;
+pub use partition_draft::EPOCHS_SKIPPED;
 pub use placement::directory_for;
 pub use producer_ids::{ProducerIdBlock, first_producer_id};
 pub use recovery::recover;
@@ -54,14 +62,17 @@ pub(crate) use access::{alter_access, check_edit_count};
 pub(crate) use brokers::{
     assign_directories, change_fence, fence_together, register_directory, report_directories, stop,
 };
+pub(crate) use cluster_settings::change_settings;
+pub(crate) use drain::drain;
 pub(crate) use isr::change_isr;
+pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use placement::Placement;
 pub(crate) use plan::Plan;
 pub(crate) use producer_ids::reserve;
 pub(crate) use registration::{is_older_copy, predecessor, register};
 pub(crate) use removal::remove_broker;
-pub(crate) use replicas::{elect, rebuild, replace_lost};
-pub(crate) use topics::{alter, create, delete};
+pub(crate) use replicas::{elect, elect_leaders, rebuild, rebuild_in_place, replace_lost};
+pub(crate) use topics::{FactorChange, alter, create, delete};
 pub(crate) use trouble::report_sickness;
 pub(crate) use versions::upgrade;
 pub(crate) use voters::choose_voters;

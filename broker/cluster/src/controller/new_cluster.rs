@@ -54,6 +54,8 @@ fn keep_only(broker: BrokerId, draft: &mut PartitionDraft<'_>) {
     let empty = Replica { broker, directory: DirectoryId::NONE };
     let replica = draft.entry().replica(broker).cloned().unwrap_or(empty);
     draft.set_replicas(vec![replica]);
+    draft.set_move(None);
+    draft.set_pinned(false);
     draft.recover(BrokerId::NONE);
     draft.lead_uncleanly(broker);
 }

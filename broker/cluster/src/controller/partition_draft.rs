@@ -17,10 +17,11 @@ use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, planted};
 
 use crate::metadata::image::{Partition, Replica, ReplicaEnd, Topic};
+use crate::metadata::moves::Move;
 use crate::metadata::record::{PartitionChanged, Record};
 
 /// Added to the leader epoch at a recovery: more epochs than the lost metadata changes can have started.
-const EPOCHS_SKIPPED: i32 = 1_000_000;
+pub const EPOCHS_SKIPPED: i32 = 1_000_000;
 
 /// The planned entry of one partition.
 #[derive(Debug)]
@@ -105,7 +106,7 @@ impl<'a> PartitionDraft<'a> {
     /// Handles an unclean stop if the topic does not wait for syncs. A replica that was electable is compared with the
     /// other unclean ones once no replica is electable.
     pub(super) fn stopped_uncleanly(&mut self, broker: BrokerId) {
-        let was_listed = self.new.is_electable(broker) || self.new.unclean.contains(&broker);
+        let was_listed = self.new.is_listed(broker);
         self.expel(broker);
         if was_listed {
             self.new.unclean.push(broker);
@@ -232,8 +233,40 @@ impl<'a> PartitionDraft<'a> {
             self.expel(*broker);
         }
         self.new.replicas = replicas;
+        if planted(Defect::FinishInSameEpoch) {
+            return;
+        }
         if !gone.is_empty() {
             self.begin_epoch();
+        }
+    }
+
+    /// Like [`set_replicas`](Self::set_replicas). A broker that has a replica keeps its directory.
+    pub(super) fn set_brokers(&mut self, brokers: &[BrokerId]) {
+        let replica = |&broker: &BrokerId| {
+            let directory = self.new.replica(broker).map_or(DirectoryId::NONE, |it| it.directory);
+            Replica { broker, directory }
+        };
+        let replicas = brokers.iter().map(replica).collect();
+        self.set_replicas(replicas);
+    }
+
+    /// Replaces the move. The replicas must include both of its lists.
+    pub(super) fn set_move(&mut self, moving: Option<Move>) {
+        self.new.moving = moving;
+    }
+
+    pub(super) const fn set_pinned(&mut self, pinned: bool) {
+        self.new.pinned = pinned;
+    }
+
+    /// Makes the leader the preferred leader, also for the time after a move. The other replicas keep their order.
+    pub(super) fn prefer_leader(&mut self) {
+        let leader = self.new.leader;
+        self.new.replicas.sort_by_key(|replica| replica.broker != leader);
+        if let Some(Move { from, to, .. }) = &mut self.new.moving {
+            from.sort_by_key(|broker| *broker != leader);
+            to.sort_by_key(|broker| *broker != leader);
         }
     }
 

@@ -44,7 +44,7 @@ impl Placement {
     /// The load according to the image, for placing the partitions of a new topic. Counts all partitions, so a request for many
     /// topics calls it once and continues with [`recount`](Self::recount).
     pub(crate) fn new(image: &Image) -> Self {
-        let brokers = image.brokers().map(|broker| Load::none(image, broker)).collect();
+        let brokers = image.staying_brokers().map(|broker| Load::none(image, broker)).collect();
         let mut placement = Self { brokers, successions: BTreeMap::new() };
         for topic in image.topics.values() {
             placement.recount(&[], &topic.partitions);
@@ -80,14 +80,10 @@ impl Placement {
         }
     }
 
-    /// The number of brokers, including fenced ones: a broker that is only restarting gets replicas if there are too
-    /// few others.
+    /// The number of brokers that are not draining, including fenced ones: a broker that is only restarting gets replicas
+    /// if there are too few others.
     pub(super) const fn broker_count(&self) -> usize {
         self.brokers.len()
-    }
-
-    pub(super) fn knows(&self, broker: BrokerId) -> bool {
-        self.find(broker).is_some()
     }
 
     /// Whether any broker can lead.

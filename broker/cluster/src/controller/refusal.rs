@@ -71,6 +71,11 @@ pub enum Refusal {
     /// The brokers that the request names for a partition cannot hold it.
     #[error("topic {name}, partition {partition}: {reason}")]
     Placement { name: TopicName, partition: PartitionIndex, reason: String },
+    /// A move would change the number of replicas, and its request forbids that.
+    #[error(
+        "topic {name}, partition {partition}: the number of replicas would change from {has} to {asked}, which the request does not allow"
+    )]
+    OtherFactor { name: TopicName, partition: PartitionIndex, has: usize, asked: usize },
     /// A setting is unknown, out of range, repeated, or contradicts another one.
     #[error("topic {name}: {reason}")]
     Config {
@@ -102,6 +107,20 @@ pub enum Refusal {
         "broker {broker} is live, at {addresses}: stop it first; if it has just stopped, try again in a few seconds"
     )]
     LiveBroker { broker: BrokerId, addresses: String },
+    #[error("broker {broker} cannot be drained: {reason}")]
+    Drain { broker: BrokerId, reason: String },
+    /// The cluster still needs the draining broker.
+    #[error(
+        "broker {broker} is not drained yet: {reason}; `thalweg cluster drain {broker}` waits until it is"
+    )]
+    NotDrained { broker: BrokerId, reason: String },
+    #[error(
+        "without broker {broker}, all brokers would be draining: add a broker, or run `thalweg cluster drain {draining} --cancel`"
+    )]
+    OnlyDrainingLeft { broker: BrokerId, draining: BrokerId },
+    /// A setting of the cluster is unknown or repeated, or its value is invalid.
+    #[error("cannot change the setting {name:?}: {reason}")]
+    ClusterSetting { name: String, reason: String },
     /// The broker was removed from the cluster.
     #[error(
         "broker {broker} was removed from this cluster, and others have taken over its replicas: to join again as a new broker, start with an empty data folder and `--join`"
@@ -230,6 +249,11 @@ pub enum Refusal {
         "partition {partition}: broker {broker} has the last replica that may be elected; let another one catch up first"
     )]
     LastReplica { partition: TopicPartition, broker: BrokerId },
+    /// Only an operator may give up a replica while few others have its records.
+    #[error(
+        "partition {partition}: its replica on broker {broker} is rebuilt only with a leader and at least {needed} other replicas in sync"
+    )]
+    TooFewCopies { partition: TopicPartition, broker: BrokerId, needed: usize },
     /// Without a leader it is unknown which replica has all records.
     #[error(
         "topic {name}: partition {partition} has no leader, and a replica to remove may be the only one with its last records: start its brokers first, or elect a leader"
@@ -297,14 +321,22 @@ impl Refusal {
             Self::TooManyTopics { .. } | Self::TooManyPartitions { .. } => {
                 ErrorCode::TooManyPartitions
             }
-            Self::ReplicationFactor { .. } => ErrorCode::InvalidReplicationFactor,
+            Self::ReplicationFactor { .. } | Self::OtherFactor { .. } => {
+                ErrorCode::InvalidReplicationFactor
+            }
             Self::Placement { .. } => ErrorCode::InvalidPlacement,
-            Self::Config { .. } | Self::ConfigNotUpgraded { .. } => ErrorCode::InvalidConfig,
+            Self::Config { .. } | Self::ConfigNotUpgraded { .. } | Self::ClusterSetting { .. } => {
+                ErrorCode::InvalidConfig
+            }
             Self::Internal { .. }
             | Self::ForeignCluster { .. }
             | Self::BrokerId { .. }
             | Self::UnknownBroker { .. }
             | Self::LiveBroker { .. }
+            | Self::Drain { .. }
+            | Self::NotDrained { .. }
+            | Self::OnlyDrainingLeft { .. }
+            | Self::TooFewCopies { .. }
             | Self::RemovedBroker { .. }
             | Self::UpgradeWithout { .. }
             | Self::Voters { .. }

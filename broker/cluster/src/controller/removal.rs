@@ -6,9 +6,10 @@ use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
 use super::plan::Plan;
 use super::versions::require_version;
-use super::{Refusal, Rules, election, replicas};
+use super::{Refusal, Rules, drain, election, replicas};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Image, Partition, RemovedBroker, Replica};
+use crate::metadata::moves::Move;
 use crate::metadata::record::{BrokerRemoved, QUORUM_SINCE, Record, VotersChosen};
 
 fields! {
@@ -26,7 +27,7 @@ fields! {
     }
 }
 
-/// Removes a fenced broker. If records would be lost, changes nothing unless `accept_loss`.
+/// Removes a broker that is fenced or drained. If records would be lost, changes nothing unless `accept_loss`.
 pub(crate) fn remove_broker(
     image: &Image,
     broker: BrokerId,
@@ -41,7 +42,16 @@ pub(crate) fn remove_broker(
         return repeated.ok_or(Refusal::UnknownBroker { broker });
     };
     if !known.fenced || broker == image.controller() {
-        return Err(Refusal::LiveBroker { broker, addresses: known.addresses() });
+        if !image.is_draining(broker) {
+            return Err(Refusal::LiveBroker { broker, addresses: known.addresses() });
+        }
+        drain::check_drained(image, broker)?;
+    }
+    // Otherwise a partition could be left without any replica.
+    if let Some(&draining) = image.draining().iter().find(|other| **other != broker)
+        && image.staying_brokers().all(|other| other.id == broker)
+    {
+        return Err(Refusal::OnlyDrainingLeft { broker, draining });
     }
     let lost = image.partitions().filter(|(_, partition)| is_last_copy(partition, broker));
     let last_copies: Vec<TopicPartition> =
@@ -65,10 +75,8 @@ pub(crate) fn remove_broker(
 
 /// Whether the broker may have committed records that no other replica is known to have. If there is a leader, it has all.
 fn is_last_copy(partition: &Partition, broker: BrokerId) -> bool {
-    let Partition { isr, eligible, unclean, .. } = partition;
-    let mut others = isr.iter().chain(eligible).filter(|one| **one != broker);
-    let may_have_more = partition.brokers().eq([broker])
-        || [isr, eligible, unclean].into_iter().any(|list| list.contains(&broker));
+    let mut others = partition.isr.iter().chain(&partition.eligible).filter(|one| **one != broker);
+    let may_have_more = partition.is_only_copy(broker) || partition.is_listed(broker);
     may_have_more && others.next().is_none()
 }
 
@@ -82,8 +90,10 @@ fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Re
         if placed_topic.replace(topic.id) != Some(topic.id) {
             placement.turn_to(topic);
         }
-        let successor = placement.extend(partition, 1).pop();
-        if successor.is_some() {
+        // A move has a successor already for a replica that is leaving.
+        let needed = usize::from(!partition.is_leaving(removed));
+        let successor = placement.extend(partition, needed).pop();
+        if successor.is_some() || partition.leaving().next().is_some() {
             replaced += 1;
         } else {
             not_replaced += 1;
@@ -94,6 +104,7 @@ fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Re
         };
         let mut draft = PartitionDraft::new(topic, partition);
         draft.set_replicas(partition.replicas.iter().filter_map(replace).collect());
+        draft.set_move(move_without(partition, removed, successor.as_ref()));
         if is_last_copy(partition, removed)
             && let Some(leader) = heir(&image, partition, successor.as_ref())
         {
@@ -104,6 +115,24 @@ fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Re
     }
     plan.add(records)?;
     Ok((replaced, not_replaced))
+}
+
+/// The move of the partition without the removed broker. The successor, or else a replica that was to leave, takes its place in
+/// the target. A successor counts as added, so the move does not finish before the successor is in sync.
+fn move_without(
+    partition: &Partition,
+    removed: BrokerId,
+    successor: Option<&Replica>,
+) -> Option<Move> {
+    let Move { mut from, to, reason } = partition.moving.clone()?;
+    let successor = successor.map(|it| it.broker).or_else(|| partition.leaving().next());
+    let replace = |broker| if broker == removed { successor } else { Some(broker) };
+    let to: Vec<BrokerId> = to.into_iter().filter_map(replace).collect();
+    from.retain(|broker| *broker != removed);
+    if from.is_empty() {
+        from.clone_from(&to);
+    }
+    (!to.is_empty()).then_some(Move { from, to, reason })
 }
 
 /// The broker with which a partition continues whose last complete copy is lost: one that has some of the records, or the new

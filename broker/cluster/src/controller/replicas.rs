@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use thalweg_base::config::TopicOverrides;
-use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
+use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
 
 use super::partition_draft::PartitionDraft;
 use super::placement::Placement;
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;
 use super::{Each, OFFSETS_TOPIC, Refusal, Rules, configs, election};
-use crate::metadata::image::{Configs, Image, Partition, Replica, Topic};
-use crate::metadata::record::{OPERATIONS_SINCE, Record};
+use crate::metadata::image::{Configs, Factor, Image, Partition, PartitionEpoch, Replica, Topic};
+use crate::metadata::record::{FactorChanged, OPERATIONS_SINCE, Record};
 
 /// Refuses to remove replicas of a partition without a leader: the ones to remove may have records that the others lack.
 pub(super) fn check_removal(topic: &Topic, factor: usize) -> Result<(), Refusal> {
@@ -23,22 +23,25 @@ pub(super) fn check_removal(topic: &Topic, factor: usize) -> Result<(), Refusal>
     }
 }
 
-/// Gives each partition of a topic `factor` replicas. New ones start empty and join the ISR once they have caught up.
-pub(super) fn set_factor(image: &Image, topic: &Topic, factor: usize) -> Vec<Record> {
+/// Gives each partition that `concerns` selects `factor` replicas at once, without a move. New replicas start empty and join
+/// the ISR once they have caught up.
+pub(super) fn set_factor(
+    image: &Image,
+    topic: &Topic,
+    factor: usize,
+    concerns: impl Fn(&Partition) -> bool,
+) -> Vec<Record> {
     let mut placement = Placement::of_topic(image, topic);
     let mut records = Vec::new();
-    for partition in &topic.partitions {
+    for partition in topic.partitions.iter().filter(|it| concerns(it)) {
         let has = partition.replicas.len();
-        if has == factor {
-            continue;
-        }
         let mut draft = PartitionDraft::new(topic, partition);
         if has < factor {
             let mut replicas = partition.replicas.clone();
             replicas.extend(placement.extend(partition, factor - has));
             draft.set_replicas(replicas);
         } else {
-            draft.set_replicas(kept(image, partition, factor));
+            draft.set_brokers(&kept(image, partition, factor));
         }
         election::elect(image, &mut draft);
         records.extend(draft.finish());
@@ -47,48 +50,75 @@ pub(super) fn set_factor(image: &Image, topic: &Topic, factor: usize) -> Vec<Rec
 }
 
 /// Chooses the replicas that remain, in their order. Prefers the leader, then electable replicas, then live ones.
-fn kept(image: &Image, partition: &Partition, factor: usize) -> Vec<Replica> {
-    let mut ranked: Vec<&Replica> = partition.replicas.iter().collect();
-    ranked.sort_by_key(|replica| {
-        let is_in = |list: &[BrokerId]| list.contains(&replica.broker);
+pub(super) fn kept(image: &Image, partition: &Partition, factor: usize) -> Vec<BrokerId> {
+    let mut ranked: Vec<BrokerId> = partition.target().collect();
+    ranked.sort_by_key(|broker| {
         (
-            replica.broker != partition.leader,
-            !is_in(&partition.isr),
-            !is_in(&partition.eligible),
-            !is_in(&partition.unclean),
-            !election::is_live(image, replica),
+            *broker != partition.leader,
+            !partition.isr.contains(broker),
+            !partition.eligible.contains(broker),
+            !partition.unclean.contains(broker),
+            !partition.replica(*broker).is_some_and(|it| election::is_live(image, it)),
         )
     });
     ranked.truncate(factor);
-    partition.replicas.iter().filter(|one| ranked.contains(one)).cloned().collect()
+    partition.target().filter(|broker| ranked.contains(broker)).collect()
+}
+
+/// The record that stores the factor of a topic; `None` if the topic has that factor.
+pub(super) fn factor_record(topic: &Topic, factor: Factor) -> Option<Record> {
+    (topic.factor != Some(factor)).then(|| FactorChanged { topic: topic.id, factor }.into())
 }
 
 /// Gives internal topics as many replicas as new topics get, once there are enough brokers.
 pub(super) fn grow_internal_topics(plan: &mut Plan, rules: &Rules) -> Result<(), Refusal> {
     let Some(topic) = plan.image().topic_named(OFFSETS_TOPIC).cloned() else { return Ok(()) };
-    let factor = rules.replication_factor(Placement::new(plan.image()).broker_count());
-    let has = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
-    if has >= factor {
+    let brokers = plan.image().staying_brokers().count();
+    let factor = rules.replication_factor(brokers);
+    let is_short = |it: &Partition| it.moving.is_none() && it.replicas.len() < factor;
+    if !topic.partitions.iter().any(|partition| is_short(partition)) {
         return Ok(());
     }
-    plan.add(set_factor(plan.image(), &topic, factor))?;
-    // `raise_internal_minimum` follows, once the new replicas are in sync.
+    plan.add(set_factor(plan.image(), &topic, factor, is_short))?;
+    if let Some(old) = topic.factor {
+        let replicas = factor.min(brokers).max(topic.replication_factor());
+        plan.add(Vec::from_iter(factor_record(&topic, Factor::new(replicas, old.is_automatic))))?;
+    }
+    // `raise_minimum` follows, once the new replicas are in sync.
     let mut settings = TopicSettings::of(&topic, &rules.topic_defaults);
     settings.keep_defaults(factor);
     let configs = settings.to_stored(topic.insync_replicas_min(), plan.image().metadata_version());
     plan.add(configs::record(&topic, &configs).into_iter().collect())
 }
 
-/// Raises `min.insync.replicas` of an internal topic that got more replicas, as far as every partition has in-sync
-/// replicas. Earlier, writes would be refused.
-pub(super) fn raise_internal_minimum(plan: &mut Plan) -> Result<(), Refusal> {
-    let Some(topic) = plan.image().topic_named(OFFSETS_TOPIC) else { return Ok(()) };
-    // Only the stored settings matter here.
-    let mut settings = TopicSettings::of(topic, &TopicOverrides::new());
-    settings.raise_minimum(Rules::insync_replicas_min(topic.replication_factor()));
+/// Raises the `min.insync.replicas` in force of a topic that got more replicas, as far as every partition has in-sync replicas.
+/// Earlier, writes would be refused. The default of an internal or automatic topic rises with its replicas.
+pub(super) fn raise_minimum(plan: &mut Plan, id: TopicId, rules: &Rules) -> Result<(), Refusal> {
+    let may_rise = |it: &&Arc<Topic>| it.internal || it.factor.is_some();
+    let Some(topic) = plan.image().topic(id).filter(may_rise) else { return Ok(()) };
+    let (in_force, factor) = (topic.insync_replicas_min(), topic.replication_factor());
+    if in_force >= factor {
+        return Ok(());
+    }
+    // Only the stored settings of an internal topic matter here.
+    let no_defaults = TopicOverrides::new();
+    let defaults = if topic.internal { &no_defaults } else { &rules.topic_defaults };
+    let mut settings = TopicSettings::of(topic, defaults);
+    let is_derived = topic.internal || topic.is_automatic() && settings.derives_minimum();
+    if in_force >= settings.minimum() && !is_derived {
+        return Ok(());
+    }
+    let replicas = topic.replicas_min().min(factor);
+    if is_derived {
+        settings.raise_minimum(Rules::insync_replicas_min(replicas));
+    }
+    // A default leaves a replica to spare, so it waits for the whole factor.
+    if replicas < factor && !topic.internal && settings.derives_minimum() {
+        return Ok(());
+    }
     let in_sync = topic.partitions.iter().map(|partition| partition.isr.len());
-    let minimum = in_sync.fold(settings.minimum(), usize::min);
-    if topic.insync_replicas_min() >= minimum {
+    let minimum = in_sync.fold(settings.minimum().min(replicas), usize::min);
+    if in_force >= minimum {
         return Ok(());
     }
     let configs = settings.to_stored(minimum, plan.image().metadata_version());
@@ -108,7 +138,7 @@ pub(super) fn limit_minimums(
     }
     let mut records = Vec::new();
     for topic in plan.image().topics() {
-        let factor = topic.replication_factor();
+        let factor = topic.partitions.iter().map(|it| it.target().count()).max().unwrap_or(1);
         if let Some(old) = before.topic(topic.id).filter(|_| topic.insync_replicas_min() > factor) {
             let configs = TopicSettings::of(old, &rules.topic_defaults).to_stored(factor, version);
             records.extend(reconfigure(topic, configs, rules));
@@ -178,6 +208,33 @@ pub(crate) fn replace_lost(
     Ok((plan.into_records(), results))
 }
 
+/// Like [`rebuild`], without an operator: only if the partition has not changed since the decision, and has
+/// `min.insync.replicas` other replicas that are in sync and healthy.
+pub(crate) fn rebuild_in_place(
+    image: &Image,
+    broker: BrokerId,
+    partitions: &[(TopicPartition, PartitionEpoch)],
+) -> Result<(Vec<Record>, Each<TopicPartition>), Refusal> {
+    let mut plan = Plan::on(image);
+    let results = plan.each(partitions, |now, &(partition, found)| {
+        let (topic, entry) = find(now, partition)?;
+        let current = entry.partition_epoch;
+        if found != current {
+            return Err(Refusal::StalePartition { partition, found, current });
+        }
+        let is_copy = |it: &&Replica| {
+            it.broker != broker && entry.isr.contains(&it.broker) && election::is_healthy(now, it)
+        };
+        let (has, needed) =
+            (entry.replicas.iter().filter(is_copy).count(), topic.insync_replicas_min());
+        if has < needed || entry.leader == BrokerId::NONE {
+            return Err(Refusal::TooFewCopies { partition, broker, needed });
+        }
+        Ok((rebuild_one(now, broker, partition, false)?, partition))
+    })?;
+    Ok((plan.into_records(), results))
+}
+
 /// Removes the replica from all lists before its broker deletes its records. Refuses this for the last electable one.
 fn rebuild_one(
     image: &Image,
@@ -190,7 +247,7 @@ fn rebuild_one(
         return Err(Refusal::NotReplica { partition: at, broker });
     }
     let mut others = partition.isr.iter().chain(&partition.eligible).filter(|one| **one != broker);
-    let begins_empty = accept_loss && topic.internal && partition.replicas.len() == 1;
+    let begins_empty = accept_loss && topic.internal && partition.is_only_copy(broker);
     if !begins_empty && (partition.leader == broker || others.next().is_none()) {
         return Err(Refusal::LastReplica { partition: at, broker });
     }
@@ -218,21 +275,35 @@ pub(crate) fn elect(
     partitions: &[TopicPartition],
     leader: BrokerId,
     unclean: bool,
-) -> (Vec<Record>, Each<BrokerId>) {
+) -> Result<(Vec<Record>, Each<BrokerId>), Refusal> {
     let all = image.partitions();
     let all = all.map(|(topic, partition)| TopicPartition::new(topic.id, partition.index));
     let asked = if partitions.is_empty() { all.collect() } else { partitions.to_vec() };
-    let mut records = Vec::new();
-    let results = asked.iter().map(|at| {
-        let (topic, partition) = find(image, *at)?;
+    let leaders: Vec<_> = asked.into_iter().map(|at| (at, leader)).collect();
+    elect_leaders(image, &leaders, unclean, false)
+}
+
+/// Like [`elect`], with a leader for each partition. With `pin`, a named leader also becomes the preferred leader, so that the
+/// balancer does not undo the election.
+pub(crate) fn elect_leaders(
+    image: &Image,
+    leaders: &[(TopicPartition, BrokerId)],
+    unclean: bool,
+    pin: bool,
+) -> Result<(Vec<Record>, Each<BrokerId>), Refusal> {
+    let mut plan = Plan::on(image);
+    let results = plan.each(leaders, |now, &(at, leader)| {
+        let (topic, partition) = find(now, at)?;
         let mut draft = PartitionDraft::new(topic, partition);
-        elect_one(image, leader, unclean, &mut draft)?;
+        elect_one(now, leader, unclean, &mut draft)?;
+        if pin && leader != BrokerId::NONE {
+            draft.prefer_leader();
+            draft.set_pinned(true);
+        }
         let elected = draft.entry().leader;
-        records.extend(draft.finish());
-        Ok(elected)
-    });
-    let results = results.collect();
-    (records, results)
+        Ok((Vec::from_iter(draft.finish()), elected))
+    })?;
+    Ok((plan.into_records(), results))
 }
 
 fn elect_one(
@@ -290,7 +361,10 @@ pub(super) fn furthest<'a>(image: &Image, partition: &'a Partition) -> Option<&'
     live.max_by_key(|replica| partition.reported_end(replica.broker))
 }
 
-fn find(image: &Image, at: TopicPartition) -> Result<(&Arc<Topic>, &Arc<Partition>), Refusal> {
+pub(super) fn find(
+    image: &Image,
+    at: TopicPartition,
+) -> Result<(&Arc<Topic>, &Arc<Partition>), Refusal> {
     let found = image.topic(at.topic).zip(image.partition(at));
     found.ok_or(Refusal::UnknownPartition { partition: at })
 }

@@ -3,6 +3,8 @@
 use thalweg_base::config::{BrokerConfig, TopicOverrides};
 use thalweg_protocol::ProducerId;
 
+use crate::metadata::cluster_settings::Balance;
+use crate::metadata::image::{Image, Topic};
 use crate::metadata::record::METADATA_VERSION;
 
 /// The maximum number of partitions of one topic.
@@ -33,6 +35,8 @@ pub struct Rules {
     pub producer_id_first: ProducerId,
     /// The metadata version if the cluster is new.
     pub metadata_version_first: u16,
+    /// The mode of the balancer if the cluster is new. An upgraded cluster gets at most [`Balance::Heal`].
+    pub balance_first: Balance,
 }
 
 impl Rules {
@@ -52,12 +56,22 @@ impl Rules {
             topic_defaults: config.topic_defaults.clone(),
             producer_id_first: ProducerId::new(0),
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
+            balance_first: Balance::default(),
         }
     }
 
     /// The default replication factor in a cluster of `brokers` brokers.
     pub fn replication_factor(&self, brokers: usize) -> usize {
         self.replication_factor_default.unwrap_or(brokers.clamp(1, REPLICATION_FACTOR_DEFAULT_MAX))
+    }
+
+    /// The number of replicas up to which the balancer fills the partitions of a topic.
+    pub fn wanted_factor(&self, image: &Image, topic: &Topic) -> usize {
+        if !topic.is_automatic() {
+            return topic.replication_factor();
+        }
+        let brokers = image.brokers().len() - image.draining().len();
+        self.replication_factor(brokers).min(brokers).max(topic.replication_factor())
     }
 
     /// The default `min.insync.replicas`. With three replicas, one may be offline.

@@ -2,9 +2,13 @@
 
 mod access;
 mod brokers;
+mod cluster_settings;
 mod comparisons;
+mod drain;
 mod elections;
+mod factor;
 mod isr;
+mod moves;
 mod new_cluster;
 mod placement;
 mod recovery;

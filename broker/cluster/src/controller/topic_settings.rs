@@ -87,6 +87,16 @@ impl TopicSettings {
         usize::try_from(self.sources.resolve().min_insync_replicas).unwrap_or(1)
     }
 
+    /// Whether the topic itself sets `min.insync.replicas`.
+    pub(super) fn sets_minimum(&self) -> bool {
+        self.sources.own.contains_key(MIN_INSYNC_REPLICAS)
+    }
+
+    /// Whether `min.insync.replicas` is derived from the number of replicas: neither the topic nor the broker sets it.
+    pub(super) fn derives_minimum(&self) -> bool {
+        !self.sets_minimum() && !self.sources.broker.contains_key(MIN_INSYNC_REPLICAS)
+    }
+
     /// Replaces a lower `min.insync.replicas` by the default `minimum`.
     pub(super) fn raise_minimum(&mut self, minimum: usize) {
         if self.minimum() < minimum {

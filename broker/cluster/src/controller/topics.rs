@@ -10,8 +10,8 @@ use super::plan::Plan;
 use super::topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
-use super::{Refusal, Rules, configs, manual_placement, replicas};
-use crate::metadata::image::{Image, Partition, Topic};
+use super::{Refusal, Rules, configs, factor, manual_placement, replicas};
+use crate::metadata::image::{Factor, Image, MIN_INSYNC_REPLICAS, Partition, Topic};
 use crate::metadata::record::{PartitionsAdded, Record, TopicCreated, TopicDeleted};
 
 /// Creates a topic with the id `id`. `load` is that of the image, and then includes the topic.
@@ -50,9 +50,9 @@ pub(crate) fn create(
         let lists = manual_placement::of_new_topic(&name, asked)?;
         let count = i32::try_from(lists.len()).unwrap_or(i32::MAX);
         check_partitions(image, &name, 0, count, rules)?;
-        manual_placement::place(&name, &placement, 0, &lists, None)?
+        manual_placement::place(image, &name, &placement, 0, &lists, None)?
     };
-    let replicas = replication_factor(&partitions);
+    let replicas = partitions.first().map_or(1, |partition| partition.replicas.len());
     let configs = configs::of_new_topic(image, &name, replicas, asked, rules)?;
     load.recount(&[], &partitions);
     let created = CreatedTopic {
@@ -62,20 +62,29 @@ pub(crate) fn create(
         replication_factor: i16::try_from(replicas).unwrap_or(i16::MAX),
         configs: configs.clone(),
     };
-    let record = TopicCreated { topic: id, name, internal: asked.internal, configs, partitions };
+    let (internal, factor) = (asked.internal, Some(Factor::new(replicas, is_automatic(asked))));
+    let record = TopicCreated { topic: id, name, internal, configs, partitions, factor };
     Ok((vec![record.into()], created))
 }
 
+/// Whether the request leaves both the number of replicas and their minimum to the cluster.
+fn is_automatic(asked: &NewTopic) -> bool {
+    asked.replication_factor.is_none()
+        && asked.replicas.is_empty()
+        && asked.configs.iter().all(|(name, _)| name != MIN_INSYNC_REPLICAS)
+}
+
 /// The replication factor that the request names, or the default. While brokers of the `join` list are still to register, the
-/// topic waits for those that it needs: it would keep fewer replicas for good.
+/// topic waits for those that it needs: it would begin with fewer replicas, and might keep them.
 fn factor_of_new_topic(
     image: &Image,
     name: &TopicName,
     asked: &NewTopic,
     rules: &Rules,
 ) -> Result<i16, Refusal> {
-    let brokers = image.brokers().len();
-    let expected = rules.brokers_listed.saturating_sub(image.removed_brokers().len()).max(brokers);
+    let brokers = image.staying_brokers().count();
+    let gone = image.removed_brokers().len() + image.draining().len();
+    let expected = rules.brokers_listed.saturating_sub(gone).max(brokers);
     let default = i16::try_from(rules.replication_factor(expected)).unwrap_or(i16::MAX);
     let factor = asked.replication_factor.unwrap_or(default);
     if usize::try_from(factor).is_ok_and(|factor| brokers < factor && factor <= expected) {
@@ -102,10 +111,20 @@ fn with_same_metric_name<'a>(image: &'a Image, name: &TopicName) -> Option<&'a T
     starts.iter().find_map(|whole| first_from(whole).filter(|it| it.as_str() == whole))
 }
 
+/// How a request changes the replication factor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FactorChange {
+    /// The partitions have their new replicas when the request returns, as clients of earlier releases expect.
+    AtOnce,
+    /// The request starts moves. Without a number, it makes the factor automatic.
+    ByMoves,
+}
+
 /// Changes a topic. Returns no records if nothing changes. `load` is that of the image, and then includes the change.
 pub(crate) fn alter(
     image: &Image,
     asked: &TopicChange,
+    how: FactorChange,
     rules: &Rules,
     load: &mut Placement,
 ) -> Result<Vec<Record>, Refusal> {
@@ -116,8 +135,17 @@ pub(crate) fn alter(
     let mut plan = Plan::on_topic(image, topic);
     if let Some(factor) = asked.replication_factor {
         let factor = check_replication_factor(&topic.name, factor, load)?;
-        replicas::check_removal(topic, factor)?;
-        plan.add(replicas::set_factor(image, topic, factor))?;
+        if how == FactorChange::ByMoves || topic.partitions.iter().any(|it| it.moving.is_some()) {
+            plan.add(factor::start_moves(image, topic, factor))?;
+        } else {
+            replicas::check_removal(topic, factor)?;
+            plan.add(replicas::set_factor(image, topic, factor, |it| it.replicas.len() != factor))?;
+        }
+        let stored = topic.factor.map(|_| Factor::new(factor, false));
+        plan.add(Vec::from_iter(stored.and_then(|it| replicas::factor_record(topic, it))))?;
+    } else if how == FactorChange::ByMoves {
+        let automatic = Factor::new(topic.replication_factor(), true);
+        plan.add(Vec::from_iter(replicas::factor_record(topic, automatic)))?;
     }
     if let Some(partitions) = asked.partitions {
         let changed = find(plan.image(), &asked.name)?;
@@ -128,8 +156,11 @@ pub(crate) fn alter(
     }
     // Plan this even if no settings change: the minimum in force depends on the number of replicas.
     let altered = Arc::clone(find(plan.image(), &asked.name)?);
-    let configs = configs::altered(image, topic, altered.replication_factor(), asked, rules)?;
+    let configs = configs::altered(image, topic, &altered, asked, rules)?;
     plan.add(replicas::reconfigure(&altered, configs, rules))?;
+    if how == FactorChange::ByMoves {
+        replicas::raise_minimum(&mut plan, topic.id, rules)?;
+    }
     load.recount(&topic.partitions, &altered.partitions);
     Ok(plan.into_records())
 }
@@ -173,7 +204,7 @@ fn find<'a>(image: &'a Image, name: &str) -> Result<&'a Arc<Topic>, Refusal> {
     image.topic_named(name).ok_or_else(|| Refusal::UnknownTopic { name: name.to_owned() })
 }
 
-/// Adds partitions up to `count`, with as many replicas as the first one.
+/// Adds partitions up to `count`, each with the topic's factor or a replica on every broker.
 fn grow(
     image: &Image,
     topic: &Topic,
@@ -190,7 +221,7 @@ fn grow(
     if to == has && asked.new_replicas.is_empty() {
         return Ok(None);
     }
-    let replicas = replication_factor(&topic.partitions);
+    let replicas = topic.replication_factor().min(placement.broker_count());
     placement.turn_to(topic);
     let partitions = if asked.new_replicas.is_empty() {
         let factor = i16::try_from(replicas).unwrap_or(i16::MAX);
@@ -199,13 +230,9 @@ fn grow(
     } else {
         manual_placement::check_count(&topic.name, to - has, asked.new_replicas.len())?;
         let lists = &asked.new_replicas;
-        manual_placement::place(&topic.name, &placement, has, lists, Some(replicas))?
+        manual_placement::place(image, &topic.name, &placement, has, lists, Some(replicas))?
     };
     Ok(Some(PartitionsAdded { topic: topic.id, partitions }.into()))
-}
-
-fn replication_factor(partitions: &[Arc<Partition>]) -> usize {
-    partitions.first().map_or(1, |partition| partition.replicas.len())
 }
 
 /// Checks the requested number of partitions for a topic that has `has`, and returns it.

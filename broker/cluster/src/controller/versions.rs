@@ -13,9 +13,11 @@ use thalweg_protocol::BrokerId;
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;
 use super::{Refusal, Rules, configs, replicas};
-use crate::metadata::image::{Broker, Image};
+use crate::metadata::cluster_settings::Balance;
+use crate::metadata::image::{Broker, Factor, Image};
 use crate::metadata::record::{
-    ControllerChanged, METADATA_VERSION, MetadataVersionRaised, QUORUM_SINCE, Record,
+    ControllerChanged, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, QUORUM_SINCE,
+    Record, SettingsChanged,
 };
 
 /// Raises the version, at most to [`QUORUM_SINCE`], when `broker` registers with support for versions up to `supported`.
@@ -70,8 +72,20 @@ pub(crate) fn upgrade(image: &Image, version: u16, rules: &Rules) -> Result<Vec<
     check_upgrade(image, version)?;
     let mut plan = Plan::on(image);
     plan.add(vec![MetadataVersionRaised { version }.into()])?;
+    if image.metadata_version() < OPERATIONS_SINCE && version >= OPERATIONS_SINCE {
+        plan.add(keep_placement(image, rules))?;
+    }
     replicas::limit_minimums(&mut plan, image, rules)?;
     Ok(plan.into_records())
+}
+
+/// Earlier versions did not record which factors and placements an operator had chosen, so an upgrade keeps all of them.
+fn keep_placement(image: &Image, rules: &Rules) -> Vec<Record> {
+    let factors = image.topics().filter_map(|topic| {
+        replicas::factor_record(topic, Factor::new(topic.replication_factor(), false))
+    });
+    let edits = vec![rules.balance_first.min(Balance::Heal).edit()];
+    factors.chain([SettingsChanged { edits }.into()]).collect()
 }
 
 /// Checks that all brokers run and support `version`. A broker that does not run may be in the middle of a downgrade.

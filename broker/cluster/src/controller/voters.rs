@@ -10,8 +10,9 @@
 //! | an operator has chosen voters | these |
 //!
 //! A voter stays until its broker is removed, or a live broker can take its place and either the voter has been fenced for
-//! [`REPLACED_AFTER`] or the other broker spreads the voters better over racks. A voter may restart without its disk and then
-//! needs a new Raft log, so the same set is returned again after each restart of a voter.
+//! [`REPLACED_AFTER`] or the other broker spreads the voters better over racks. A draining broker gives up its vote as soon as
+//! the remaining brokers can do without it. A voter may restart without its disk and then needs a new Raft log, so the same set
+//! is returned again after each restart of a voter.
 //!
 //! Invariants: only live brokers become voters; more than half of a new set is live.
 
@@ -97,14 +98,17 @@ impl VoterSelection {
             let since = self.fenced_since.get(&broker.id);
             since.is_some_and(|since| now.since(*since) >= REPLACED_AFTER)
         };
-        let live = image.brokers().filter(|it| is_available(it)).count();
+        let may_join = |broker: &Broker| is_available(broker) && !image.is_draining(broker.id);
+        let live = image.brokers().filter(|it| may_join(it)).count();
         let mut open: Vec<&Arc<Broker>> =
-            image.brokers().filter(|it| is_voter(it) || is_available(it)).collect();
-        let count = voter_count(live).max(current.len()).min(VOTERS_MAX).min(open.len());
+            image.brokers().filter(|it| is_voter(it) || may_join(it)).collect();
+        let count_max = VOTERS_MAX.min(open.len()).min(image.staying_brokers().count());
+        let count = voter_count(live).max(current.len()).min(count_max);
         let mut chosen: Vec<&Arc<Broker>> = Vec::new();
         while chosen.len() < odd(count) {
             let cost = |(_, one): &(usize, &&Arc<Broker>)| {
                 let rank = match (is_voter(one), is_lost(one)) {
+                    _ if image.is_draining(one.id) => 4,
                     _ if one.id == image.controller() => 0,
                     (true, false) => 1,
                     (false, _) if one.troubled.is_empty() => 1,
@@ -185,6 +189,9 @@ fn check_choice(image: &Image, brokers: &[BrokerId], accept_single: bool) -> Res
             None => return Err(Refusal::UnknownBroker { broker: *broker }),
             Some(known) if known.fenced => {
                 return refuse(format!("broker {broker} is fenced: start it first"));
+            }
+            Some(_) if image.is_draining(*broker) => {
+                return refuse(format!("broker {broker} is draining: choose another broker"));
             }
             Some(_) => {}
         }

@@ -17,6 +17,7 @@ impl MetadataHandle {
         request: ControllerRequest,
         timeout: Duration,
     ) -> Result<ControllerResponse, MetadataError> {
+        request.check_version(&self.image())?;
         let id = self.next_request();
         let Some(link) = &self.controller else {
             return self.submit_as(id, request, timeout).await;

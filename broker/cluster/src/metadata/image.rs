@@ -12,8 +12,10 @@ use thalweg_protocol::{
     TopicId, TopicName, TopicPartition, number,
 };
 
+use super::cluster_settings::ClusterSettings;
 use super::entry_id::{MetadataIndex, Term};
 use super::field::fields;
+use super::moves::Move;
 use super::request_id::{AnsweredRequest, RequestId};
 use super::sickness::Sickness;
 use super::voters::Voters;
@@ -71,10 +73,18 @@ fields! {
         pub directories: Vec<DirectoryId>,
     }
 
+    /// The number of replicas that each partition of a topic is to have.
+    #[derive(Copy)]
+    pub struct Factor {
+        pub replicas: u16,
+        /// Whether it follows the default upwards as brokers join.
+        pub is_automatic: bool,
+    }
+
     /// One partition of a topic.
     ///
     /// Invariants: `isr`, `eligible` and `unclean` are disjoint subsets of the replicas; the ISR is empty only while
-    /// there is no leader.
+    /// there is no leader; the replicas include both lists of a move.
     pub struct Partition {
         pub index: PartitionIndex,
         /// All replicas, the preferred leader first. No broker appears twice.
@@ -102,6 +112,15 @@ fields! {
         /// Whether electable replicas may have unsynced committed records, because the topic was `replicated` before. Until
         /// the leader reports that they have synced them, an unclean stop has the same effect as in a `replicated` topic.
         pub awaits_sync: bool = since 2 else false,
+        pub moving: Option<Move> = since 4 else None,
+        /// Whether an operator has chosen the replicas. The balancer then moves them only to heal or to drain.
+        pub pinned: bool = since 4 else false,
+    }
+}
+
+impl Factor {
+    pub fn new(replicas: usize, is_automatic: bool) -> Self {
+        Self { replicas: u16::try_from(replicas).unwrap_or(u16::MAX), is_automatic }
     }
 }
 
@@ -122,6 +141,8 @@ impl Partition {
             unclean_ends: Vec::new(),
             unclean_epoch: LeaderEpoch::UNCHECKED,
             awaits_sync: false,
+            moving: None,
+            pinned: false,
         }
     }
 
@@ -137,6 +158,11 @@ impl Partition {
     /// Whether the broker's replica is in sync or eligible.
     pub fn is_electable(&self, broker: BrokerId) -> bool {
         self.isr.contains(&broker) || self.eligible.contains(&broker)
+    }
+
+    /// Whether the broker's replica is electable or unclean, so that an election may depend on it.
+    pub fn is_listed(&self, broker: BrokerId) -> bool {
+        self.is_electable(broker) || self.unclean.contains(&broker)
     }
 
     /// Whether the next leader depends on the log ends of recovering replicas.
@@ -156,9 +182,51 @@ impl Partition {
         self.brokers().find(|other| self.reported_end(*other) > Some(own))
     }
 
-    /// Whether a replica is missing from the ISR.
+    /// Whether a replica is missing from the ISR. A replica that a move has added does not count.
     pub fn is_under_replicated(&self) -> bool {
         self.isr.len() < self.replicas.len()
+            && self.brokers().any(|one| !self.isr.contains(&one) && !self.is_added(one))
+    }
+
+    /// The brokers that hold replicas once the move, if there is one, has finished. The preferred leader is first.
+    pub fn target(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        let (moved, unmoved) = match &self.moving {
+            Some(moving) => (moving.to.as_slice(), [].as_slice()),
+            None => ([].as_slice(), self.replicas.as_slice()),
+        };
+        moved.iter().copied().chain(unmoved.iter().map(|replica| replica.broker))
+    }
+
+    /// The brokers of the move's target that had no replica before the move.
+    pub fn adding(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        self.target().filter(|broker| self.is_added(*broker))
+    }
+
+    /// The brokers that lose their replicas when the move finishes.
+    pub fn leaving(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        self.brokers().filter(|broker| self.is_leaving(*broker))
+    }
+
+    /// Whether the broker has a replica that the move has added. After a cancellation that replica is also leaving.
+    pub fn is_added(&self, broker: BrokerId) -> bool {
+        self.moving.as_ref().is_some_and(|moving| !moving.from.contains(&broker))
+            && self.replica(broker).is_some()
+    }
+
+    pub fn is_leaving(&self, broker: BrokerId) -> bool {
+        self.moving.as_ref().is_some_and(|moving| !moving.to.contains(&broker))
+            && self.replica(broker).is_some()
+    }
+
+    /// The number of replicas without those that a move has added.
+    pub fn settled_count(&self) -> usize {
+        self.moving.as_ref().map_or(self.replicas.len(), |moving| moving.from.len())
+    }
+
+    /// Whether the broker has the only replica, apart from those that a move is still copying.
+    pub fn is_only_copy(&self, broker: BrokerId) -> bool {
+        let is_copy = |one: &BrokerId| !self.is_added(*one) || self.is_listed(*one);
+        self.brokers().filter(is_copy).eq([broker])
     }
 }
 
@@ -217,6 +285,8 @@ pub struct Topic {
     /// Whether it belongs to the brokers, like `__consumer_offsets`.
     pub internal: bool,
     pub configs: Arc<Configs>,
+    /// Always `None` below metadata version 4.
+    pub factor: Option<Factor>,
     /// Its partitions; the position equals the index.
     pub partitions: Vec<Arc<Partition>>,
 }
@@ -229,9 +299,22 @@ impl Topic {
         stored.and_then(|text| text.parse().ok()).unwrap_or(1)
     }
 
-    /// The number of replicas of each partition. After the removal of a broker, some partitions may have fewer.
+    /// The number of replicas that each partition is to have. A partition has fewer after the removal of a broker, and more
+    /// during a move.
     pub fn replication_factor(&self) -> usize {
-        self.partitions.iter().map(|partition| partition.replicas.len()).max().unwrap_or(1)
+        let longest = || self.partitions.iter().map(|partition| partition.target().count()).max();
+        self.factor.map(|factor| usize::from(factor.replicas)).or_else(longest).unwrap_or(1)
+    }
+
+    /// Whether the factor follows the default upwards as brokers join.
+    pub fn is_automatic(&self) -> bool {
+        self.factor.is_some_and(|factor| factor.is_automatic)
+    }
+
+    /// The number of replicas that every partition has for certain, whether its move finishes or is cancelled.
+    pub(crate) fn replicas_min(&self) -> usize {
+        let counts = self.partitions.iter().map(|it| it.settled_count().min(it.target().count()));
+        counts.min().unwrap_or(1)
     }
 
     pub fn partition(&self, index: PartitionIndex) -> Option<&Arc<Partition>> {
@@ -258,6 +341,9 @@ pub struct Image {
     pub(crate) brokers: Arc<BTreeMap<BrokerId, Arc<Broker>>>,
     /// In order of removal. An operator removes each, so they are few.
     pub(crate) removed: Arc<Vec<RemovedBroker>>,
+    /// In ascending order. It is not part of [`Broker`], which each registration replaces.
+    pub(crate) draining: Vec<BrokerId>,
+    pub(crate) settings: Arc<ClusterSettings>,
     pub(crate) topics: Arc<BTreeMap<TopicId, Arc<Topic>>>,
     pub(crate) names: Arc<BTreeMap<TopicName, TopicId>>,
     /// The ids of recently deleted topics, in order of deletion.
@@ -286,6 +372,8 @@ impl Default for Image {
             changed: MetadataIndex::ZERO,
             brokers: Arc::default(),
             removed: Arc::default(),
+            draining: Vec::new(),
+            settings: Arc::default(),
             topics: Arc::default(),
             names: Arc::default(),
             deleted: Arc::default(),
@@ -390,8 +478,26 @@ impl Image {
         self.brokers.get(&id)
     }
 
+    /// The brokers whose replicas and votes are to go to other brokers, in ascending order.
+    pub fn draining(&self) -> &[BrokerId] {
+        &self.draining
+    }
+
+    pub fn is_draining(&self, broker: BrokerId) -> bool {
+        self.draining.contains(&broker)
+    }
+
+    /// The brokers that are not draining, by id.
+    pub fn staying_brokers(&self) -> impl Iterator<Item = &Arc<Broker>> {
+        self.brokers.values().filter(|broker| !self.is_draining(broker.id))
+    }
+
+    pub fn settings(&self) -> &ClusterSettings {
+        &self.settings
+    }
+
     /// The brokers that were removed from the cluster, in order of removal.
-    pub(crate) fn removed_brokers(&self) -> &[RemovedBroker] {
+    pub fn removed_brokers(&self) -> &[RemovedBroker] {
         &self.removed
     }
 
@@ -428,6 +534,11 @@ impl Image {
         self.topics
             .values()
             .flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)))
+    }
+
+    /// Every move with its topic and partition. Visits all partitions.
+    pub fn moves(&self) -> impl Iterator<Item = (&Arc<Topic>, &Arc<Partition>, &Move)> {
+        self.partitions().filter_map(|(topic, it)| Some((topic, it, it.moving.as_ref()?)))
     }
 
     /// The first producer id that is not reserved yet.

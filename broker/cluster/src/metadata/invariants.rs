@@ -26,6 +26,7 @@ impl Image {
                 (self.topic(at.topic), before.partition(at), self.partition(at))
             {
                 check_change(topic, old, new)?;
+                check_move(topic, old, new)?;
             }
         }
         if cfg!(debug_assertions) && self.partition_count != before.partition_count {
@@ -53,6 +54,24 @@ fn check_change(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), V
     let commits = new.leader != BrokerId::NONE && new.isr.len() >= topic.insync_replicas_min();
     if commits && (new.leader != old.leader || new.isr != old.isr) {
         invariant!(new.eligible.is_empty(), "an ISR that commits ends eligibility", name, old, new);
+    }
+    Ok(())
+}
+
+/// Checks that a move has removed replicas only while the partition could spare them.
+fn check_move(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), Violation> {
+    let name = &topic.name;
+    if old.moving.is_none() {
+        return Ok(());
+    }
+    if old.brokers().any(|broker| new.replica(broker).is_none()) {
+        let has_new_epoch = new.leader_epoch > old.leader_epoch;
+        invariant!(has_new_epoch, "the removal of a replica begins an epoch", name, old, new);
+    }
+    if new.moving.is_none() {
+        let needed = topic.insync_replicas_min().min(old.isr.len()).min(new.replicas.len());
+        let is_available = new.leader != BrokerId::NONE && new.isr.len() >= needed;
+        invariant!(is_available, "a move finishes with a leader and its minimum", name, old, new);
     }
     Ok(())
 }

@@ -1,10 +1,12 @@
 //! The metadata as values: its records, the image that results from them, and their encoding. Pure.
 
+pub(crate) mod cluster_settings;
 pub(crate) mod delta;
 pub(crate) mod entry_id;
 pub(crate) mod field;
 pub(crate) mod image;
 mod invariants;
+pub(crate) mod moves;
 pub(crate) mod record;
 pub(crate) mod record_error;
 pub(crate) mod replay;

@@ -15,17 +15,20 @@ use thalweg_protocol::{
     TopicId, TopicName,
 };
 
+use super::cluster_settings::SettingEdit;
 use super::field::{Field, fields};
 use super::image::{
-    Configs, Endpoint, Partition, PartitionEpoch, RemovedBroker, Replica, ReplicaEnd,
+    Configs, Endpoint, Factor, Partition, PartitionEpoch, RemovedBroker, Replica, ReplicaEnd,
 };
+use super::moves::Move;
 use super::record_error::RecordError;
 use super::request_id::AnsweredRequest;
 use super::sickness::Sickness;
 use super::voters::Voters;
 
 /// The newest version of the metadata's records that this release supports. Version 1 was for single brokers; 2
-/// supports several, 3 a quorum of voters, 4 the handling of sick brokers and damaged replicas, and users, ACLs and quotas.
+/// supports several, 3 a quorum of voters, 4 moves, the handling of sick brokers and damaged replicas, and users, ACLs and
+/// quotas.
 pub const METADATA_VERSION: u16 = 4;
 
 /// The first version for several brokers.
@@ -34,7 +37,7 @@ pub(crate) const SEVERAL_BROKERS_SINCE: u16 = 2;
 /// The first version in which a quorum can keep the metadata.
 pub const QUORUM_SINCE: u16 = 3;
 
-/// The first version for the handling of sick brokers and damaged replicas, and for users, ACLs and quotas. While the
+/// The first version for moves, the handling of sick brokers and damaged replicas, and users, ACLs and quotas. While the
 /// cluster's version is lower, a broker of an earlier release may join or return, and must be able to read all that is
 /// stored or sent.
 pub const OPERATIONS_SINCE: u16 = 4;
@@ -168,6 +171,10 @@ kinds! {
     QuotaChanged = 27, versions [4];
     /// The cluster has got its first user.
     SaltKeyChosen = 28, versions [4];
+    FactorChanged = 29, versions [4];
+    /// A broker is draining, or its drain was cancelled.
+    DrainChanged = 30, versions [4];
+    SettingsChanged = 31, versions [4];
 }
 
 fields! {
@@ -238,6 +245,7 @@ fields! {
         pub configs: Configs,
         /// Its partitions, numbered from 0 without gaps.
         pub partitions: Vec<Arc<Partition>>,
+        pub factor: Option<Factor> = since 4 else None,
     }
 
     pub struct PartitionsAdded {
@@ -294,6 +302,8 @@ fields! {
         pub awaits_sync: bool = since 2 else false,
         /// The replicas, if they have changed.
         pub replicas: Option<Vec<Replica>> = since 2 else None,
+        pub moving: Option<Move> = since 4 else None,
+        pub pinned: bool = since 4 else false,
     }
 
     /// A broker has created and synced the folders of replicas.
@@ -399,6 +409,22 @@ fields! {
     pub struct SaltKeyChosen {
         pub key: Secret,
     }
+
+    /// A topic is to have another number of replicas. Other records change its partitions.
+    pub struct FactorChanged {
+        pub topic: TopicId,
+        pub factor: Factor,
+    }
+
+    pub struct DrainChanged {
+        pub broker: BrokerId,
+        pub is_draining: bool,
+    }
+
+    /// Settings of the cluster have changed.
+    pub struct SettingsChanged {
+        pub edits: Vec<SettingEdit>,
+    }
 }
 
 impl PartitionChanged {
@@ -418,6 +444,8 @@ impl PartitionChanged {
             unclean_epoch: new.unclean_epoch,
             awaits_sync: new.awaits_sync,
             replicas: (new.replicas != old.replicas).then(|| new.replicas.clone()),
+            moving: new.moving.clone(),
+            pinned: new.pinned,
         }
     }
 }

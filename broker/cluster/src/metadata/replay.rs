@@ -8,9 +8,9 @@ use super::entry_id::{MetadataIndex, Term};
 use super::image::{Broker, Image, Partition, RemovedBroker, Topic};
 use super::record::{
     AclsChanged, AssignedReplica, BrokerChanged, BrokerFenceChanged, BrokerRegistered,
-    ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, METADATA_VERSION,
-    PartitionChanged, PartitionsAdded, ProducerIdsReserved, Record, SEVERAL_BROKERS_SINCE,
-    TopicConfigChanged, TopicCreated,
+    ClusterCreated, ClusterRecovered, DirectoryAssigned, DirectoryRegistered, DrainChanged,
+    METADATA_VERSION, PartitionChanged, PartitionsAdded, ProducerIdsReserved, Record,
+    SEVERAL_BROKERS_SINCE, TopicConfigChanged, TopicCreated,
 };
 use super::replay_error::ReplayError;
 use super::request_id::AnsweredRequest;
@@ -64,6 +64,7 @@ impl Image {
     }
 
     /// Applies one record. After an error the image may be half changed and must be discarded.
+    #[expect(clippy::too_many_lines, reason = "a flat table with one arm for each kind")]
     pub(crate) fn replay(&mut self, record: &Record) -> Result<(), ReplayError> {
         match record {
             Record::ClusterCreated(record) => self.create_cluster(record),
@@ -129,7 +130,28 @@ impl Image {
                 self.access.salt_key = Some(record.key.clone());
                 Ok(())
             }
+            Record::FactorChanged(record) => {
+                self.topic_mut("FactorChanged", record.topic)?.factor = Some(record.factor);
+                Ok(())
+            }
+            Record::DrainChanged(record) => self.change_drain(record),
+            Record::SettingsChanged(record) => {
+                let settings = Arc::make_mut(&mut self.settings);
+                record.edits.iter().for_each(|edit| settings.apply(edit));
+                Ok(())
+            }
         }
+    }
+
+    fn change_drain(&mut self, record: &DrainChanged) -> Result<(), ReplayError> {
+        let broker = record.broker;
+        if !self.brokers.contains_key(&broker) {
+            return Err(ReplayError::UnknownBroker { record: "DrainChanged", broker });
+        }
+        self.draining.retain(|other| *other != broker);
+        self.draining.extend(record.is_draining.then_some(broker));
+        self.draining.sort_unstable();
+        Ok(())
     }
 
     fn change_acls(&mut self, record: &AclsChanged) {
@@ -223,6 +245,8 @@ impl Image {
         let is_meant = |known: &Arc<Broker>| known.epoch <= removed.epoch;
         if self.brokers.get(&removed.id).is_some_and(is_meant) {
             Arc::make_mut(&mut self.brokers).remove(&removed.id);
+            self.draining.retain(|other| *other != removed.id);
+            Arc::make_mut(&mut self.settings).forget(removed.id);
         }
         Arc::make_mut(&mut self.removed).push(removed.clone());
     }
@@ -260,6 +284,7 @@ impl Image {
             name: name.clone(),
             internal: record.internal,
             configs: Arc::new(record.configs.clone()),
+            factor: record.factor,
             partitions: Vec::with_capacity(record.partitions.len()),
         };
         append_partitions(&mut topic, &record.partitions)?;
@@ -348,6 +373,8 @@ impl Image {
         partition.unclean_ends.clone_from(&record.unclean_ends);
         partition.unclean_epoch = record.unclean_epoch;
         partition.awaits_sync = record.awaits_sync;
+        partition.moving.clone_from(&record.moving);
+        partition.pinned = record.pinned;
         if let Some(replicas) = &record.replicas {
             partition.replicas.clone_from(replicas);
         }
@@ -459,9 +486,11 @@ fn check_replicas(topic: TopicId, partition: &Partition) -> Result<(), ReplayErr
     let (leader, isr) = (partition.leader, &partition.isr);
     let listed: Vec<BrokerId> =
         [isr, &partition.eligible, &partition.unclean].into_iter().flatten().copied().collect();
+    let is_part = |list: &[BrokerId]| is_once(list) && list.iter().all(|it| replicas.contains(it));
+    let mut lists_of_move = partition.moving.iter().flat_map(|moving| [&moving.from, &moving.to]);
     let holds = is_once(&replicas)
-        && is_once(&listed)
-        && listed.iter().all(|member| replicas.contains(member))
+        && is_part(&listed)
+        && lists_of_move.all(|list| !list.is_empty() && is_part(list))
         && (leader == BrokerId::NONE || isr.contains(&leader));
     if holds {
         return Ok(());

@@ -8,9 +8,9 @@ use thalweg_protocol::{BrokerId, ProducerId};
 use super::image::{Image, Topic};
 use super::record::{
     AclsChanged, BrokerFenceChanged, BrokerRegistered, BrokerRemoved, ClusterCreated,
-    ClusterRecovered, CredentialsChanged, ProducerIdsReserved, QuotaChanged, Record,
-    RequestsAnswered, SaltKeyChosen, SicknessChanged, TopicCreated, TopicsGone, VotersChanged,
-    VotersChosen,
+    ClusterRecovered, CredentialsChanged, DrainChanged, ProducerIdsReserved, QuotaChanged, Record,
+    RequestsAnswered, SaltKeyChosen, SettingsChanged, SicknessChanged, TopicCreated, TopicsGone,
+    VotersChanged, VotersChosen,
 };
 use super::voters::Voters;
 use crate::access::Access;
@@ -41,6 +41,12 @@ impl Image {
         }
         if !self.chosen_voters.is_empty() {
             records.push(VotersChosen { brokers: self.chosen_voters.clone() }.into());
+        }
+        let draining = self.draining.iter().copied();
+        records.extend(draining.map(|broker| DrainChanged { broker, is_draining: true }.into()));
+        let edits = self.settings.to_edits();
+        if !edits.is_empty() {
+            records.push(SettingsChanged { edits }.into());
         }
         records.extend(self.topics.values().map(topic_record));
         if !self.deleted.is_empty() {
@@ -102,6 +108,7 @@ fn topic_record(topic: &Arc<Topic>) -> Record {
         internal: topic.internal,
         configs: topic.configs.as_ref().clone(),
         partitions: topic.partitions.clone(),
+        factor: topic.factor,
     }
     .into()
 }

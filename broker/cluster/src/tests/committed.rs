@@ -49,6 +49,7 @@ fn topic(number: u8) -> Record {
         internal: false,
         configs: Configs::new(),
         partitions: Vec::new(),
+        factor: None,
     }
     .into()
 }

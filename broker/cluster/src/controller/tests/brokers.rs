@@ -230,6 +230,7 @@ fn version_1() -> Cluster {
         internal: false,
         configs: Configs::default(),
         partitions: vec![Arc::new(Partition::new(PartitionIndex::new(0), vec![replica]))],
+        factor: None,
     };
     let registered = BrokerRegistered {
         broker: id(1),

@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use thalweg_cluster::{
-    AclsChanged, AnsweredRequest, AssignedReplica, BrokerChanged, BrokerFenceChanged,
+    AclsChanged, AnsweredRequest, AssignedReplica, Balance, BrokerChanged, BrokerFenceChanged,
     BrokerRegistered, BrokerRemoved, ClusterCreated, ClusterRecovered, Configs, ControllerChanged,
-    ControllerResponse, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, Endpoint,
-    FileMetadataLog, FileMetadataLogOptions, LeaderEpochsRaised, MetadataIndex, MetadataLog,
-    MetadataLogError, MetadataVersionRaised, Partition, PartitionChanged, PartitionEpoch,
-    PartitionsAdded, ProducerIdsReserved, Proposal, QuotaChanged, Record, RemovedBroker, Replica,
-    ReplicaEnd, RequestId, RequestsAnswered, SaltKeyChosen, Sickness, SicknessChanged, Term,
+    ControllerResponse, CredentialsChanged, DirectoryAssigned, DirectoryRegistered, DrainChanged,
+    Endpoint, Factor, FactorChanged, FileMetadataLog, FileMetadataLogOptions, LeaderEpochsRaised,
+    MetadataIndex, MetadataLog, MetadataLogError, MetadataVersionRaised, Move, MoveReason,
+    Partition, PartitionChanged, PartitionEpoch, PartitionsAdded, ProducerIdsReserved, Proposal,
+    QuotaChanged, Record, RemovedBroker, Replica, ReplicaEnd, RequestId, RequestsAnswered,
+    SaltKeyChosen, SettingEdit, SettingsChanged, Sickness, SicknessChanged, Term,
     TopicConfigChanged, TopicCreated, TopicDeleted, TopicsGone, VoterId, Voters, VotersChanged,
     VotersChosen,
 };
@@ -112,6 +113,7 @@ pub(crate) fn topic(number: u8, name: &str) -> Record {
         internal: false,
         configs: Configs::from([("retention.ms".to_owned(), "60000".to_owned())]),
         partitions: vec![partition(0), partition(1)],
+        factor: None,
     }
     .into()
 }
@@ -160,6 +162,8 @@ pub(crate) fn every_kind() -> Vec<Vec<Record>> {
                 unclean_epoch: LeaderEpoch::UNCHECKED,
                 awaits_sync: false,
                 replicas: None,
+                moving: None,
+                pinned: false,
             }
             .into(),
         ],
@@ -212,6 +216,8 @@ pub(crate) fn later_kinds() -> Vec<Vec<Record>> {
         unclean_epoch: LeaderEpoch::new(1),
         awaits_sync: true,
         replicas: Some(vec![replica(BROKER), replica(other)]),
+        moving: None,
+        pinned: false,
     };
     let recovered = ClusterRecovered {
         controller: other,
@@ -279,6 +285,7 @@ pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
         internal: false,
         configs: Configs::new(),
         partitions: vec![Arc::new(first)],
+        factor: Some(Factor::new(1, true)),
     };
     let added = PartitionsAdded { topic, partitions: vec![Arc::new(second)] };
     let sick = |sickness| {
@@ -291,7 +298,37 @@ pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
         vec![created.into(), added.into(), changed.into()],
         reasons.map(sick).into(),
         access_kinds(),
+        move_kinds(topic, &leaderless),
     ]
+}
+
+/// Gives a move of `partition` each reason in turn, and changes a factor, a drain and settings.
+fn move_kinds(topic: TopicId, partition: &Partition) -> Vec<Record> {
+    use MoveReason as Reason;
+
+    let target = BrokerId::new(4);
+    let mut next = Partition { pinned: true, ..partition.clone() };
+    next.replicas.push(Replica { broker: target, directory: DirectoryId::NONE });
+    let by_operator = [Reason::Manual, Reason::Factor];
+    let by_balancer =
+        [Reason::Grow, Reason::Heal, Reason::Drain, Reason::Rack, Reason::Disk, Reason::Balance];
+    let mut records = Vec::new();
+    for reason in by_operator.into_iter().chain(by_balancer) {
+        next.partition_epoch = next.partition_epoch.next();
+        next.moving = Some(Move { from: vec![BROKER], to: vec![target], reason });
+        records.push(PartitionChanged::between(topic, partition, &next).into());
+    }
+    let throttle = |broker, value: Option<&str>| SettingEdit {
+        broker,
+        name: "follower.replication.throttled.rate".to_owned(),
+        value: value.map(str::to_owned),
+    };
+    let edits =
+        vec![Balance::Heal.edit(), throttle(BROKER, Some("1000")), throttle(BrokerId::NONE, None)];
+    records.push(SettingsChanged { edits }.into());
+    records.push(FactorChanged { topic, factor: Factor::new(3, false) }.into());
+    records.push(DrainChanged { broker: BROKER, is_draining: true }.into());
+    records
 }
 
 /// Adds users, ACLs and quotas, and removes one of each.

@@ -1,0 +1,73 @@
+//! Checks changes of the cluster's settings.
+
+use thalweg_base::{ByteSize, Millis};
+use thalweg_protocol::BrokerId;
+
+use super::Refusal;
+use crate::metadata::cluster_settings::{
+    BALANCE, Balance, CATCH_UP_RATE, ClusterSettings, HEAL_AFTER, SettingEdit,
+};
+use crate::metadata::image::Image;
+use crate::metadata::record::{Record, SettingsChanged};
+
+const HEAL_AFTER_MAX: Millis = Millis::hours(365 * 24);
+
+/// The number of characters of a wrong name or value that a refusal repeats.
+const QUOTED_MAX: usize = 100;
+
+/// Changes settings: all of them, or none. Returns no record if nothing changes.
+pub(crate) fn change_settings(
+    image: &Image,
+    asked: &[SettingEdit],
+) -> Result<Vec<Record>, Refusal> {
+    let mut edits: Vec<SettingEdit> = Vec::new();
+    for (position, edit) in asked.iter().enumerate() {
+        let SettingEdit { broker, name, .. } = edit;
+        let refuse = |reason| Refusal::ClusterSetting { name: shortened(name), reason };
+        check_name(*broker, name).map_err(refuse)?;
+        if asked[..position].iter().any(|other| other.broker == *broker && other.name == *name) {
+            return Err(refuse("it is named twice".to_owned()));
+        }
+        let value = edit.value.as_deref().map(|text| normalized(name, text));
+        let value = value.transpose().map_err(refuse)?;
+        // Kafka's tools reset the throttles of all brokers that a move has named, also of those that are gone.
+        if value.is_some() && *broker != BrokerId::NONE && image.broker(*broker).is_none() {
+            return Err(Refusal::UnknownBroker { broker: *broker });
+        }
+        if image.settings().get(*broker, name) != value.as_ref() {
+            edits.push(SettingEdit { value, ..edit.clone() });
+        }
+    }
+    Ok(Vec::from_iter((!edits.is_empty()).then(|| SettingsChanged { edits }.into())))
+}
+
+fn check_name(broker: BrokerId, name: &str) -> Result<(), String> {
+    match name {
+        _ if ClusterSettings::KAFKA_NAMES.contains(&name) => Ok(()),
+        BALANCE | HEAL_AFTER | CATCH_UP_RATE if broker == BrokerId::NONE => Ok(()),
+        BALANCE | HEAL_AFTER | CATCH_UP_RATE => {
+            Err(format!("it applies to the whole cluster, not to broker {broker}"))
+        }
+        _ => Err(format!("the settings are {BALANCE}, {HEAL_AFTER} and {CATCH_UP_RATE}")),
+    }
+}
+
+/// The value as it is stored.
+fn normalized(name: &str, text: &str) -> Result<String, String> {
+    let stored = match name {
+        BALANCE => text.parse::<Balance>().map(|mode| mode.to_string()).map_err(str::to_owned),
+        HEAL_AFTER => match text.parse::<Millis>() {
+            Ok(time) if time.ms() <= HEAL_AFTER_MAX.ms() => Ok(time.ms().to_string()),
+            _ => Err(format!("expected a time such as 15min, at most {HEAL_AFTER_MAX}")),
+        },
+        _ => match text.parse::<ByteSize>() {
+            Ok(size) => Ok(size.bytes().to_string()),
+            Err(_) => Err("expected a number of bytes such as 50MiB".to_owned()),
+        },
+    };
+    stored.map_err(|expected| format!("{expected}, not {:?}", shortened(text)))
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(QUOTED_MAX).collect()
+}

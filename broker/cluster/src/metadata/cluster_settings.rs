@@ -1,0 +1,161 @@
+//! The settings that the metadata stores for the whole cluster. They change at run time, and all brokers see the same values.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use thalweg_base::{ByteSize, Millis};
+use thalweg_protocol::BrokerId;
+
+use super::field::fields;
+
+pub(crate) const BALANCE: &str = "balance";
+pub(crate) const HEAL_AFTER: &str = "heal_after_ms";
+pub(crate) const CATCH_UP_RATE: &str = "replica_catch_up_bytes_per_second_max";
+const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
+
+/// Longer than a restart or an upgrade of a machine takes.
+const HEAL_AFTER_DEFAULT: Millis = Millis::minutes(15);
+
+fields! {
+    /// The change of one setting.
+    pub struct SettingEdit {
+        /// The broker to which it applies, or [`BrokerId::NONE`] for the cluster.
+        pub broker: BrokerId,
+        pub name: String,
+        /// `None` restores the default.
+        pub value: Option<String>,
+    }
+}
+
+/// How much the balancer does without an operator. Each mode includes the modes before it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Balance {
+    /// Finishes moves, and drains brokers.
+    Off,
+    /// Adds missing replicas, replaces lost replicas, and elects preferred leaders.
+    Heal,
+    /// Evens out replicas and leaders over brokers, racks and disks.
+    #[default]
+    On,
+}
+
+impl Balance {
+    /// The edit that sets this mode.
+    pub fn edit(self) -> SettingEdit {
+        let (broker, name) = (BrokerId::NONE, BALANCE.to_owned());
+        SettingEdit { broker, name, value: Some(self.to_string()) }
+    }
+}
+
+impl fmt::Display for Balance {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Off => "off",
+            Self::Heal => "heal",
+            Self::On => "on",
+        })
+    }
+}
+
+impl FromStr for Balance {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.trim() {
+            "off" => Ok(Self::Off),
+            "heal" => Ok(Self::Heal),
+            "on" => Ok(Self::On),
+            _ => Err("expected on, heal or off"),
+        }
+    }
+}
+
+/// The stored settings. The controller has checked each value, and stores numbers without units.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ClusterSettings {
+    /// The values by broker and name. No broker has an empty map.
+    values: BTreeMap<BrokerId, BTreeMap<String, String>>,
+}
+
+impl ClusterSettings {
+    /// The throttles that Kafka's tools set, for one broker or for all. Only the rate of followers has an effect.
+    pub const KAFKA_NAMES: [&'static str; 3] = [
+        FOLLOWER_RATE,
+        "leader.replication.throttled.rate",
+        "replica.alter.log.dirs.io.max.bytes.per.second",
+    ];
+
+    pub fn balance(&self) -> Balance {
+        self.parsed(BrokerId::NONE, BALANCE).unwrap_or_default()
+    }
+
+    /// The time for which a replica must be offline before the balancer replaces it.
+    pub fn heal_after(&self) -> Duration {
+        self.heal_after_ms().duration()
+    }
+
+    /// The bytes per second that each broker copies for replicas that are behind; 0 means no limit. With `None`, the
+    /// configuration of each broker applies.
+    pub fn catch_up_rate(&self) -> Option<u64> {
+        self.parsed(BrokerId::NONE, CATCH_UP_RATE)
+    }
+
+    /// The bytes per second that Kafka's tools allow the broker to copy for moves.
+    pub fn move_rate(&self, broker: BrokerId) -> Option<u64> {
+        self.parsed(broker, FOLLOWER_RATE).or_else(|| self.parsed(BrokerId::NONE, FOLLOWER_RATE))
+    }
+
+    /// The names and values that are set for a broker, or for the cluster if `broker` is [`BrokerId::NONE`].
+    pub fn stored(&self, broker: BrokerId) -> impl Iterator<Item = (&str, &str)> {
+        let values = self.values.get(&broker).into_iter().flatten();
+        values.map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// The settings of the cluster without Kafka's, each with its value or its default, for people.
+    pub fn in_force(&self) -> Vec<(&'static str, Option<String>)> {
+        vec![
+            (BALANCE, Some(self.balance().to_string())),
+            (HEAL_AFTER, Some(self.heal_after_ms().to_string())),
+            (CATCH_UP_RATE, self.catch_up_rate().map(|rate| ByteSize::new(rate).to_string())),
+        ]
+    }
+
+    pub(crate) fn get(&self, broker: BrokerId, name: &str) -> Option<&String> {
+        self.values.get(&broker)?.get(name)
+    }
+
+    pub(super) fn apply(&mut self, edit: &SettingEdit) {
+        let values = self.values.entry(edit.broker).or_default();
+        match &edit.value {
+            Some(value) => values.insert(edit.name.clone(), value.clone()),
+            None => values.remove(&edit.name),
+        };
+        if values.is_empty() {
+            self.forget(edit.broker);
+        }
+    }
+
+    pub(super) fn forget(&mut self, broker: BrokerId) {
+        self.values.remove(&broker);
+    }
+
+    /// The edits that lead from the defaults to these settings.
+    pub(super) fn to_edits(&self) -> Vec<SettingEdit> {
+        let mut edits = Vec::new();
+        for (&broker, values) in &self.values {
+            let edit = |(name, value)| SettingEdit { broker, name, value: Some(value) };
+            edits.extend(values.clone().into_iter().map(edit));
+        }
+        edits
+    }
+
+    fn heal_after_ms(&self) -> Millis {
+        self.parsed(BrokerId::NONE, HEAL_AFTER).unwrap_or(HEAL_AFTER_DEFAULT)
+    }
+
+    fn parsed<T: FromStr>(&self, broker: BrokerId, name: &str) -> Option<T> {
+        self.get(broker, name)?.parse().ok()
+    }
+}
