@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use thalweg_protocol::{BrokerId, ClusterId};
 
+use super::balance::Balance;
 use super::groups::GroupsConfig;
 use super::listener::{Address, Listener, Voter};
 use super::security::{AccessConfig, AuditConfig, OidcConfig, TlsConfig};
@@ -42,7 +43,8 @@ settings! {
         cluster_secret_previous_file: Option<PathBuf> = None, Allowed::Form("the path of a file");
         /// How often the broker looks whether its certificates, secrets and password files have changed.
         reload_interval_ms: Millis = Millis::seconds(5), Allowed::Time(Millis::new(10), Millis::hours(1));
-        /// The folders for the data, one per disk. A new partition goes to the folder with the fewest.
+        /// The folders for the data, one per disk. A new partition goes to the folder with the fewest, and a replica that
+        /// is copied from another broker to the folder with the most free space.
         data_dirs: Vec<PathBuf> = vec![PathBuf::from("./thalweg-data")],
             Allowed::Form("a list of one or more different folders");
         /// Where clients and other brokers connect. Each is [PROTOCOL://]HOST:PORT[?advertised=HOST:PORT], or a table
@@ -88,6 +90,9 @@ settings! {
         /// The metadata version of a cluster that this broker forms; with a lower version, brokers of an earlier release
         /// can join. Not set: the highest version that all brokers of `join` support. Later starts ignore it.
         initial_metadata_version: Option<u16> = None, Allowed::Count(3, 4);
+        /// The mode of the balancer in a cluster that this broker forms, until `thalweg cluster set balance=...` changes it.
+        /// A cluster that this broker upgrades to metadata version 4 gets at most "heal".
+        initial_balance: Balance = Balance::On, Allowed::OneOf(Balance::NAMES);
         /// Partitions of a new topic, unless its creator chooses.
         default_partitions: u32 = 1, Allowed::Count(1, 10_000);
         /// Replicas of a new topic, unless its creator chooses. The value 1 stands for "automatic": as many replicas as

@@ -5,6 +5,7 @@
 //!
 //! Invariant: every [`BrokerConfig`] and [`TopicConfig`] contains only values within their ranges.
 
+mod balance;
 mod broker;
 mod error;
 mod file;
@@ -26,6 +27,7 @@ mod topic_resolution;
 mod topic_values;
 mod validate;
 
+pub use balance::Balance;
 pub use broker::{BrokerConfig, Limits, LogConfig, LogFormat, MetricsConfig, StorageConfig};
 pub use error::{ConfigError, ConfigErrors, Origin, TopicConfigError};
 pub use groups::{GroupRetention, GroupsConfig};

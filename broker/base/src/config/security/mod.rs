@@ -15,3 +15,5 @@ pub use logins::{Login, Logins};
 pub use overrides::ListenerSecurity;
 pub use tls::{CertificateName, KeyFiles, Password, ServerTls, TlsConfig, TlsMode, TrustFile};
 pub use values::{InlinePassword, Text, UserName};
+
+pub(super) use values::words;

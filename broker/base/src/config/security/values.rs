@@ -50,7 +50,7 @@ macro_rules! words {
         }
     };
 }
-pub(super) use words;
+pub(in crate::config) use words;
 
 /// Lets settings of these types be unset, which is written as an empty text.
 macro_rules! optional {
