@@ -936,6 +936,66 @@ tests:
               summary: 'The clock of broker one differs from that of the controller.'
               description: 'Timestamps and retention depend on the clocks. Synchronise them with NTP.'
 
+  - name: ThalwegBalancerBlocked is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="one"}'
+        values: '0x80 1x10 0x30'
+      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="two"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegBalancerBlocked
+        exp_alerts: []
+
+  - name: ThalwegBalancerBlocked rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="one"}'
+        values: '1x120'
+      - series: 'thalweg_balancer_obstacles{job="thalweg",instance="two"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegBalancerBlocked
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              job: thalweg
+            exp_annotations:
+              summary: 'The balancer cannot repair the cluster.'
+              description: 'Replicas are missing, a drain is stuck or a disk is filling up. `thalweg cluster status` says why.'
+
+  - name: ThalwegMovesStuck is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_moves_waiting{job="thalweg",instance="one"}'
+        values: '0x70 2x20 0x30'
+      - series: 'thalweg_moves_waiting{job="thalweg",instance="two"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegMovesStuck
+        exp_alerts: []
+
+  - name: ThalwegMovesStuck rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_moves_waiting{job="thalweg",instance="one"}'
+        values: '2x120'
+      - series: 'thalweg_moves_waiting{job="thalweg",instance="two"}'
+        values: '0x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegMovesStuck
+        exp_alerts:
+          - exp_labels:
+              severity: ticket
+              job: thalweg
+            exp_annotations:
+              summary: 'Moves of replicas have been waiting for half an hour.'
+              description: '`thalweg cluster moves` says for what each one waits.'
+
   - name: ThalwegVoterDown is silent
     interval: 1m
     input_series:

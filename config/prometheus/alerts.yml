@@ -214,6 +214,24 @@ groups:
           summary: 'The clock of broker {{ $labels.instance }} differs from that of the controller.'
           description: 'Timestamps and retention depend on the clocks. Synchronise them with NTP.'
 
+      - alert: ThalwegBalancerBlocked
+        expr: 'max by (job) (thalweg_balancer_obstacles) > 0'
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'The balancer cannot repair the cluster.'
+          description: 'Replicas are missing, a drain is stuck or a disk is filling up. `thalweg cluster status` says why.'
+
+      - alert: ThalwegMovesStuck
+        expr: 'max by (job) (thalweg_moves_waiting) > 0'
+        for: 30m
+        labels:
+          severity: ticket
+        annotations:
+          summary: 'Moves of replicas have been waiting for half an hour.'
+          description: '`thalweg cluster moves` says for what each one waits.'
+
       # The controller replaces a voter after five minutes, if another broker can take its place.
       - alert: ThalwegVoterDown
         expr: 'max by (job) (thalweg_voters - thalweg_live_voters) > 0'

@@ -7,6 +7,7 @@ use std::time::Duration;
 use metrics::{Counter, Gauge};
 use thalweg_protocol::{PartitionIndex, TimestampMs, TopicName};
 
+use super::balance::BalanceMetrics;
 use super::compaction::CompactionMetrics;
 use super::connections::ConnectionMetrics;
 use super::coordinator::CoordinatorMetrics;
@@ -32,6 +33,7 @@ pub struct Metrics {
     pub connections: Arc<ConnectionMetrics>,
     pub compaction: Arc<CompactionMetrics>,
     pub replication: Arc<ReplicationMetrics>,
+    pub balance: Arc<BalanceMetrics>,
     pub health: Arc<HealthMetrics>,
     pub security: Arc<SecurityMetrics>,
     pub coordinator: Arc<CoordinatorMetrics>,
@@ -87,6 +89,7 @@ impl Metrics {
             connections: Arc::new(ConnectionMetrics::new(&registry)),
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
             replication: Arc::new(ReplicationMetrics::new(&registry)),
+            balance: Arc::new(BalanceMetrics::new(&registry)),
             health: Arc::new(HealthMetrics::new(&registry)),
             security: Arc::new(SecurityMetrics::new(&registry)),
             coordinator: Arc::new(CoordinatorMetrics::new(&registry)),

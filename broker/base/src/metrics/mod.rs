@@ -7,6 +7,7 @@
 //! Invariants: settings bound the number of series. The series of a topic, partition or group end with it. Rendering takes no
 //! lock that a request waits for.
 
+mod balance;
 mod broker;
 mod clients;
 mod compaction;
@@ -26,6 +27,7 @@ mod security;
 mod text;
 mod topics;
 
+pub use balance::BalanceMetrics;
 pub use broker::{BrokerMetrics, Metrics};
 pub use clients::{ClientMetrics, KafkaRequests, OpenConnection, OpenConnections};
 pub use compaction::CompactionMetrics;

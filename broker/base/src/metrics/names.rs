@@ -134,6 +134,20 @@ metrics! {
         "Brokers that keep the metadata together, as this broker knows: a majority must run for elections and changes of topics.";
     LIVE_VOTERS = Gauge, "thalweg_live_voters", Count, [],
         "Voters that are not fenced, as this broker knows.";
+    MOVES = Gauge, "thalweg_moves", Count, ["reason"],
+        "Partitions whose replicas are being moved. Like the other figures of the balancer, it is 0 except on the controller.";
+    MOVES_WAITING = Gauge, "thalweg_moves_waiting", Count, [],
+        "Moves that cannot go on; `thalweg cluster moves` says why.";
+    MOVES_QUEUED = Gauge, "thalweg_moves_queued", Count, [],
+        "Moves and elections that wait for their turn; an estimate.";
+    MOVES_REMAINING = Gauge, "thalweg_moves_remaining_bytes", Bytes, [],
+        "Bytes that the moves under way have yet to copy.";
+    BALANCER_OBSTACLES = Gauge, "thalweg_balancer_obstacles", Count, [],
+        "Reasons why the balancer cannot add or replace replicas, drain a broker or relieve a disk; `thalweg cluster status` names them.";
+    REPLICA_SKEW = Gauge, "thalweg_replica_skew", Count, [],
+        "The most replicas of a broker minus the fewest, once the moves under way have ended, without draining and lost brokers.";
+    LEADER_SKEW = Gauge, "thalweg_leader_skew", Count, [],
+        "The most leaderships of a broker minus the fewest, without draining and lost brokers and a controller that leads last.";
     LEADERLESS = Gauge, "thalweg_leaderless_partitions", Count, [],
         "Partitions of the cluster without a leader, as this broker knows: they cannot be written or read.";
     ELECTIONS = Counter, "thalweg_leader_elections_total", Count, ["kind"],
