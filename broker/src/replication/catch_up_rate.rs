@@ -1,5 +1,4 @@
-//! The configured limit on the rate at which this broker copies records for replicas that are behind, summed over all
-//! leaders.
+//! The throttle: the limit on the rate at which this broker copies the backlogs of its replicas, summed over all leaders.
 //!
 //! ```text
 //!     copied:      1 MiB                        1 MiB
@@ -10,50 +9,92 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use thalweg_protocol::BrokerId;
 use thalweg_storage::MutexExt;
 
 use crate::base::Monotonic;
+use crate::cluster::Image;
 
 /// Up to this much unused time is credited to the next part. Otherwise the transfer time of each part would lower the rate.
 const SAVED_MAX: Duration = Duration::from_millis(200);
 
+/// The number of parts that are requested in a second.
+const PARTS_PER_SECOND: u64 = 8;
+
+/// The next part of a backlog that the throttle allows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Allowance {
+    /// The time from which it may be requested.
+    pub(super) from: Monotonic,
+    pub(super) bytes_max: usize,
+}
+
+impl Allowance {
+    pub(super) const UNLIMITED: Self = Self { from: Monotonic::ZERO, bytes_max: usize::MAX };
+}
+
 /// Limits the rate for replicas that are behind. Does not read a clock.
 #[derive(Debug)]
-pub(crate) struct CatchUpRate {
+pub struct CatchUpRate {
+    /// The limit in the broker's configuration, which applies unless the metadata has a limit.
+    configured: u64,
+    limit: Mutex<Limit>,
+}
+
+#[derive(Debug)]
+struct Limit {
     /// 0 means no limit.
-    bytes_per_second_max: u64,
-    free_from: Mutex<Monotonic>,
+    bytes_per_second: u64,
+    free_from: Monotonic,
+}
+
+impl Limit {
+    const fn new(bytes_per_second: u64) -> Self {
+        Self { bytes_per_second, free_from: Monotonic::ZERO }
+    }
 }
 
 impl CatchUpRate {
-    /// Creates a limit in bytes per second; 0 means none.
-    pub(crate) const fn new(bytes_per_second_max: u64) -> Self {
-        Self { bytes_per_second_max, free_from: Mutex::new(Monotonic::ZERO) }
+    /// Starts with the configured limit in bytes per second; 0 means none.
+    pub const fn new(configured: u64) -> Self {
+        Self { configured, limit: Mutex::new(Limit::new(configured)) }
     }
 
-    /// The number of bytes to request at a time, at most `bytes_max`. Small enough for several parts per second.
-    pub(crate) fn piece_bytes(&self, bytes_max: usize) -> usize {
-        match self.bytes_per_second_max {
-            0 => bytes_max,
-            rate => usize::try_from(rate / 8).map_or(bytes_max, |piece| piece.clamp(1, bytes_max)),
+    /// Adopts the limit that an image has for broker `me`. The limit of Kafka's tools applies only while replicas move here.
+    pub fn adopt(&self, image: &Image, me: BrokerId) {
+        let is_target = || image.moves().any(|(_, partition, _)| partition.is_added(me));
+        let of_moves = image.settings().move_rate(me).filter(|_| is_target());
+        self.set(of_moves.or(image.settings().catch_up_rate()).unwrap_or(self.configured));
+    }
+
+    /// A new limit also ends the current pause, which may last for hours after a limit that was far too low.
+    fn set(&self, bytes_per_second: u64) {
+        let mut limit = self.limit.locked();
+        if limit.bytes_per_second != bytes_per_second {
+            *limit = Limit::new(bytes_per_second);
         }
     }
 
-    /// The time from which the next part may be requested.
-    pub(crate) fn resumes_at(&self) -> Monotonic {
-        *self.free_from.locked()
+    pub fn allowance(&self) -> Allowance {
+        let limit = self.limit.locked();
+        if limit.bytes_per_second == 0 {
+            return Allowance::UNLIMITED;
+        }
+        let bytes = limit.bytes_per_second.div_ceil(PARTS_PER_SECOND);
+        Allowance { from: limit.free_from, bytes_max: usize::try_from(bytes).unwrap_or(usize::MAX) }
     }
 
-    /// Records that `bytes` bytes were copied.
-    pub(crate) fn copied(&self, bytes: u64, now: Monotonic) {
-        if self.bytes_per_second_max == 0 || bytes == 0 {
+    /// Records that `bytes` bytes of backlogs were copied.
+    pub fn copied(&self, bytes: u64, now: Monotonic) {
+        if bytes == 0 {
             return;
         }
-        let micros = u128::from(bytes) * 1_000_000 / u128::from(self.bytes_per_second_max);
+        let mut limit = self.limit.locked();
+        let micros = (u128::from(bytes) * 1_000_000).checked_div(limit.bytes_per_second.into());
+        let Some(micros) = micros else { return };
         let takes = Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX));
-        let mut free_from = self.free_from.locked();
         let saved_from = Monotonic::new(now.get().saturating_sub(SAVED_MAX));
-        *free_from = free_from.max(saved_from).plus(takes);
+        limit.free_from = limit.free_from.max(saved_from).plus(takes);
     }
 }
 
@@ -68,11 +109,11 @@ mod tests {
     #[test]
     fn rate_holds_over_several_pieces() {
         let rate = CatchUpRate::new(1_000_000);
-        assert_eq!(rate.piece_bytes(1 << 20), 125_000);
+        assert_eq!(rate.allowance().bytes_max, 125_000);
         let (mut now, mut copied) = (at(5_000), 0);
         while now < at(15_000) {
             // The transfer of each part takes 40 ms.
-            now = now.max(rate.resumes_at()).plus(Duration::from_millis(40));
+            now = now.max(rate.allowance().from).plus(Duration::from_millis(40));
             rate.copied(125_000, now);
             copied += 125_000;
         }
@@ -83,6 +124,16 @@ mod tests {
     fn without_a_limit_nothing_waits() {
         let rate = CatchUpRate::new(0);
         rate.copied(u64::MAX, at(1_000));
-        assert_eq!((rate.resumes_at(), rate.piece_bytes(4096)), (Monotonic::ZERO, 4096));
+        assert_eq!(rate.allowance(), Allowance::UNLIMITED);
+    }
+
+    #[test]
+    fn only_another_limit_ends_the_pause() {
+        let rate = CatchUpRate::new(1);
+        rate.copied(3_600, at(200));
+        rate.set(1);
+        assert_eq!(rate.allowance(), Allowance { from: at(3_600_000), bytes_max: 1 });
+        rate.set(800);
+        assert_eq!(rate.allowance(), Allowance { from: Monotonic::ZERO, bytes_max: 100 });
     }
 }

@@ -59,9 +59,11 @@ pub(crate) struct ReplicationOptions {
 
 /// Applies metadata images on its own thread.
 pub(crate) struct AssignmentDriver {
+    broker: BrokerId,
     assignment: Assignment,
     metadata: MetadataHandle,
     fetchers: Fetchers,
+    catch_up: Arc<CatchUpRate>,
     /// The running request to commit directories. Images are applied meanwhile.
     assigning: Option<BoxFuture<'static, ()>>,
     /// Whether an image that was applied meanwhile requires another request.
@@ -83,18 +85,15 @@ impl AssignmentDriver {
         show_figures(&metadata, &metrics, &table, &clock);
         let reports = Arc::new(FollowerReports::default());
         let rate = config.replica_catch_up_bytes_per_second_max.get();
-        let (catch_up, fetch) = (CatchUpRate::new(rate), FetchOptions::default());
+        let catch_up = Arc::new(CatchUpRate::new(rate));
         let fetcher = FetcherOptions {
             me: Follower { broker, epoch },
             leaders: options.leaders,
             table: Arc::clone(&table),
             clock: Arc::clone(&clock),
             metrics: Arc::clone(&metrics.replication),
-            fetch: FetchOptions {
-                catch_up_bytes_max: catch_up.piece_bytes(fetch.catch_up_bytes_max),
-                ..fetch
-            },
-            catch_up: Arc::new(catch_up),
+            fetch: FetchOptions::default(),
+            catch_up: Arc::clone(&catch_up),
         };
         let (data, tasks, stop) = (options.data, options.tasks, options.stop);
         let isr_requests = Arc::new(IsrRequestQueue::default());
@@ -117,7 +116,8 @@ impl AssignmentDriver {
             follower_events: reports,
             threads_max: THREADS_MAX,
         });
-        Self { assignment, metadata, fetchers, assigning: None, assigns_again: false }
+        let (assigning, assigns_again) = (None, false);
+        Self { broker, assignment, metadata, fetchers, catch_up, assigning, assigns_again }
     }
 
     /// Opens every partition that the current image assigns to this broker, and creates missing ones. Blocks.
@@ -170,6 +170,7 @@ impl AssignmentDriver {
 
     fn apply(&mut self) {
         let image = self.metadata.image();
+        self.catch_up.adopt(&image, self.broker);
         let plan = self.assignment.take_roles(&image);
         self.fetchers.follow(self.assignment.take_followed());
         let Some(plan) = plan else { return };

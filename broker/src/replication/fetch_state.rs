@@ -15,6 +15,7 @@
 //! to an older leader epoch changes nothing.
 
 mod answers;
+mod backlog;
 mod catch_up;
 mod logs;
 
@@ -26,9 +27,11 @@ use bytes::Bytes;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::EpochEnd;
 
+use self::backlog::Backlog;
 use self::catch_up::CatchUp;
 pub use self::logs::Setback;
 use super::backoff::Backoff;
+use super::catch_up_rate::Allowance;
 use super::messages::ReplicaFetch;
 use crate::base::Monotonic;
 use crate::partition::{
@@ -130,7 +133,9 @@ pub struct FetchState {
     /// The time since which partitions lack committed records.
     behind: BTreeMap<TopicPartition, Monotonic>,
     catch_up: CatchUp,
-    caught_up_bytes: u64,
+    allowance: Allowance,
+    /// The bytes of backlogs that were received and not yet charged to the throttle.
+    backlog_bytes: u64,
     /// The pause after the broker itself did not respond.
     broker: Backoff,
 }
@@ -142,18 +147,34 @@ struct Followed {
     /// more than its offsets.
     last_sent: Option<(u32, ReplicaPosition)>,
     leader_high_watermark: Offset,
+    backlog: Backlog,
     backoff: Backoff,
 }
 
 impl Followed {
     const fn new(position: ReplicaPosition) -> Self {
         let (last_sent, leader_high_watermark) = (None, Offset::ZERO);
-        Self { position, last_sent, leader_high_watermark, backoff: Backoff::NONE }
+        let (backlog, backoff) = (Backlog::NONE, Backoff::NONE);
+        Self { position, last_sent, leader_high_watermark, backlog, backoff }
     }
 
     /// Whether it lacks committed records. Members of the ISR never do.
     fn catches_up(&self) -> bool {
         self.position.log_end < self.leader_high_watermark
+    }
+
+    /// Whether the throttle counts its next records.
+    fn has_backlog(&self) -> bool {
+        self.backlog.contains(self.position.log_end)
+    }
+
+    /// Adopts the high watermark of a response.
+    fn leader_committed(&mut self, high_watermark: Offset, now: Monotonic) {
+        let was_behind = self.catches_up();
+        self.leader_high_watermark = high_watermark;
+        if self.catches_up() {
+            self.backlog.found_behind(high_watermark, was_behind, now);
+        }
     }
 }
 
@@ -174,7 +195,8 @@ impl FetchState {
             is_urgent: false,
             behind: BTreeMap::new(),
             catch_up: CatchUp::default(),
-            caught_up_bytes: 0,
+            allowance: Allowance::UNLIMITED,
+            backlog_bytes: 0,
             broker: Backoff::NONE,
         }
     }
@@ -250,25 +272,45 @@ impl FetchState {
         self.broker.until()
     }
 
-    /// Sets the time from which the configured rate allows another fetch for logs that are catching up.
-    pub const fn catch_up_from(&mut self, resumes_at: Monotonic) {
-        self.catch_up.rate_allows_from(resumes_at);
+    /// Sets the part of the backlogs that the throttle allows next.
+    pub const fn limit_catch_up(&mut self, allowance: Allowance) {
+        self.allowance = allowance;
     }
 
-    /// The number of bytes received for logs that are catching up since the last call.
-    pub const fn take_caught_up_bytes(&mut self) -> u64 {
-        std::mem::replace(&mut self.caught_up_bytes, 0)
+    /// The number of bytes of backlogs that were received since the last call.
+    pub const fn take_backlog_bytes(&mut self) -> u64 {
+        std::mem::replace(&mut self.backlog_bytes, 0)
     }
 
     /// The limit of the next fetch for logs that are catching up; 0 while it is the turn of live records.
     fn catch_up_bytes_max(&mut self, now: Monotonic) -> usize {
+        let allowance = self.allowance_in_force();
+        self.catch_up.rate_allows_from(allowance.from);
         if !self.catch_up.may_fetch(now) {
             return 0;
         }
         if !self.behind.is_empty() {
             self.catch_up.fetch_sent(now);
         }
-        self.options.catch_up_bytes_max
+        self.options.catch_up_bytes_max.min(allowance.bytes_max)
+    }
+
+    /// Exempts logs that have copied their backlogs, and have to overtake the producers now. They share one limit of the fetch
+    /// with the other logs, so they get large parts at once, but still pause while another log has a backlog.
+    fn allowance_in_force(&self) -> Allowance {
+        if self.allowance == Allowance::UNLIMITED {
+            return self.allowance;
+        }
+        let behind = || self.behind.keys().filter_map(|at| self.partitions.get(at));
+        // The backlog of a log is unknown until the first response of an epoch.
+        let is_limited = |it: &Followed| it.has_backlog() || !it.catches_up();
+        if behind().all(is_limited) {
+            self.allowance
+        } else if behind().any(is_limited) {
+            Allowance { from: self.allowance.from, ..Allowance::UNLIMITED }
+        } else {
+            Allowance::UNLIMITED
+        }
     }
 
     fn take_due(&mut self) -> Vec<(TopicPartition, ReplicaPosition)> {

@@ -58,7 +58,7 @@ impl Fetcher {
                 reports.push(leaders.synced(self.leader, self.next_report()));
             }
             let now = self.options.clock.now();
-            self.state.catch_up_from(self.options.catch_up.resumes_at());
+            self.state.limit_catch_up(self.options.catch_up.allowance());
             if let Some(fetch) = self.state.due(fetches.len(), now) {
                 let (id, leader) = (fetch.id(), self.leader);
                 let answer = leaders.fetch(leader, fetch);
@@ -110,7 +110,7 @@ impl Fetcher {
                 self.delete(deletions).await;
                 self.truncate(diverged).await;
                 let now = self.options.clock.now();
-                self.options.catch_up.copied(self.state.take_caught_up_bytes(), now);
+                self.options.catch_up.copied(self.state.take_backlog_bytes(), now);
             }
             Event::Fetched(id, Err(error)) => {
                 tracing::debug!(leader = %self.leader, %error, "replica fetch failed; retrying");

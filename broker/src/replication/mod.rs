@@ -31,6 +31,7 @@ mod tests;
 
 pub use after_restart::AfterRestart;
 pub use assignment::{Assignment, AssignmentOptions};
+pub use catch_up_rate::{Allowance, CatchUpRate};
 pub(crate) use driver::{AssignmentDriver, ReplicationOptions};
 pub use fetch_state::{FetchOptions, FetchState, FollowerStep, Lag, Setback};
 pub use isr_reporter::{IsrBatch, IsrReporter, isr_changes};

@@ -2,6 +2,7 @@
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
+use super::backlog::Backlog;
 use super::{FetchState, FollowerStep};
 use crate::base::Monotonic;
 use crate::partition::ReplicaPosition;
@@ -54,9 +55,9 @@ impl FetchState {
         }
         match answer {
             ReplicaAnswer::Records(records) => {
-                followed.leader_high_watermark = records.high_watermark;
-                if followed.catches_up() {
-                    self.caught_up_bytes += records.records.len() as u64;
+                followed.leader_committed(records.high_watermark, now);
+                if followed.has_backlog() {
+                    self.backlog_bytes += records.records.len() as u64;
                 }
                 let log_start = records.log_start;
                 steps.push((at, FollowerStep::Append(epoch, records)));
@@ -66,6 +67,7 @@ impl FetchState {
             }
             ReplicaAnswer::Diverges(end) => steps.push((at, FollowerStep::Truncate(epoch, end))),
             ReplicaAnswer::StartOver { at: start, state } => {
+                followed.backlog = Backlog::NONE;
                 steps.push((at, FollowerStep::StartOver(epoch, start, state)));
             }
             ReplicaAnswer::Contradicts => {
@@ -74,7 +76,7 @@ impl FetchState {
                 steps.push((at, FollowerStep::Halt(epoch)));
             }
             ReplicaAnswer::Damaged(range) => {
-                followed.leader_high_watermark = range.leaders.high_watermark;
+                followed.leader_committed(range.leaders.high_watermark, now);
                 steps.push((at, FollowerStep::Repair(epoch, range)));
             }
             ReplicaAnswer::Refused { code, message } => self.refused(at, code, &message, now),

@@ -9,7 +9,7 @@
 //! fetches are reserved for live partitions for as long as the part took. So they get at least half of the time,
 //! regardless of disk and network. Without live traffic there is no such pause.
 //!
-//! The configuration may limit the rate too: see [`CatchUpRate`](crate::replication::catch_up_rate::CatchUpRate).
+//! The throttle may limit the rate too: see [`CatchUpRate`](crate::replication::catch_up_rate::CatchUpRate).
 
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ pub(super) struct CatchUp {
     /// The time at which the current part was requested.
     piece_began: Option<Monotonic>,
     resumes_at: Monotonic,
-    /// The time from which the configured rate allows another part.
+    /// The time from which the throttle allows another part.
     allowed_from: Monotonic,
     live: Option<Monotonic>,
 }
@@ -51,7 +51,7 @@ impl CatchUp {
         now >= self.resumes_at()
     }
 
-    /// Sets the time from which the configured rate allows another part.
+    /// Sets the time from which the throttle allows another part.
     pub(super) const fn rate_allows_from(&mut self, allowed_from: Monotonic) {
         self.allowed_from = allowed_from;
     }

@@ -157,17 +157,53 @@ fn without_live_traffic_there_is_no_pause() {
         let fetch = exchange(&mut state, records(&[(0, 10_000)]), round * 10);
         assert!(fetch.catch_up_bytes_max > 0, "round {round}");
     }
-    assert_eq!(state.take_caught_up_bytes(), 5 * 11);
+    assert_eq!(state.take_backlog_bytes(), 5 * 11);
 }
 
 #[test]
 fn catch_up_stays_below_its_rate() {
     let mut state = following(2);
     exchange(&mut state, records(&[(0, 10_000)]), 0);
-    state.catch_up_from(at(150));
+    state.limit_catch_up(Allowance { from: at(150), bytes_max: 100 });
     let fetch = exchange(&mut state, ReplicaFetched::default(), 10);
     assert_eq!((fetch.catch_up_bytes_max, fetch.wait_max), (0, Duration::from_millis(140)));
-    assert!(state.next(at(150)).unwrap().catch_up_bytes_max > 0);
+    assert_eq!(state.next(at(150)).unwrap().catch_up_bytes_max, 100);
+}
+
+#[test]
+fn throttle_counts_only_the_first_backlog() {
+    let mut state = following(1);
+    // The producers are twice as fast as the follower, which pauses for minutes.
+    for round in 0..6_u8 {
+        let high_watermark = 30 + 20 * i64::from(round);
+        exchange(&mut state, records(&[(0, high_watermark)]), 60_000 * u64::from(round));
+    }
+    assert_eq!(state.take_backlog_bytes(), 3 * 11);
+    state.limit_catch_up(Allowance { from: at(900_000), bytes_max: 100 });
+    let unlimited = FetchOptions::default().catch_up_bytes_max;
+    assert_eq!(state.next(at(400_000)).unwrap().catch_up_bytes_max, unlimited);
+}
+
+#[test]
+fn backlog_of_another_log_keeps_the_pauses() {
+    let mut state = following(2);
+    exchange(&mut state, records(&[(0, 10), (1, 10_000)]), 0);
+    exchange(&mut state, records(&[(0, 10_000)]), 10);
+    state.limit_catch_up(Allowance { from: at(5_000), bytes_max: 100 });
+    assert_eq!(exchange(&mut state, ReplicaFetched::default(), 4_000).catch_up_bytes_max, 0);
+    let unlimited = FetchOptions::default().catch_up_bytes_max;
+    assert_eq!(state.next(at(5_000)).unwrap().catch_up_bytes_max, unlimited);
+}
+
+#[test]
+fn follower_that_has_kept_up_gets_a_new_backlog() {
+    let mut state = following(1);
+    exchange(&mut state, records(&[(0, 10)]), 0);
+    assert_eq!(state.take_backlog_bytes(), 11);
+    exchange(&mut state, records(&[(0, 20)]), 1_000);
+    assert_eq!(state.take_backlog_bytes(), 0, "it is about to join the ISR");
+    exchange(&mut state, records(&[(0, 10_000)]), 60_000);
+    assert_eq!(state.take_backlog_bytes(), 11);
 }
 
 #[test]
