@@ -31,7 +31,9 @@ pub(super) fn show_figures(
                 let led = table.get(TopicPartition::new(topic.id, partition.index));
                 let followers = led.map(|led| led.followers(now)).unwrap_or_default();
                 let in_sync = count_in_sync(&partition.isr, &followers);
-                under_replicated += u64::from(in_sync < partition.replicas.len());
+                let lags = |it: &FollowerStatus| it.is_lagging && !partition.is_added(it.broker);
+                under_replicated +=
+                    u64::from(partition.is_under_replicated() || followers.iter().any(lags));
                 below_min += u64::from(in_sync < topic.insync_replicas_min());
             }
         }

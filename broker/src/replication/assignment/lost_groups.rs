@@ -16,8 +16,7 @@ impl Assignment {
         let (me, entry) = (self.options.broker, &wanted.entry);
         let mut electable = entry.isr.iter().chain(&entry.eligible);
         // Without another electable replica, even an outdated log has more records than an empty one.
-        let is_replaceable =
-            entry.replicas.len() == 1 || electable.any(|one: &BrokerId| *one != me);
+        let is_replaceable = entry.is_only_copy(me) || electable.any(|one: &BrokerId| *one != me);
         let is_of_groups = wanted.topic.name.as_str() == OFFSETS_TOPIC;
         self.options.config.groups.skip_damage && is_of_groups && is_replaceable
     }

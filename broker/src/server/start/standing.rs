@@ -87,8 +87,8 @@ async fn until(metadata: &MetadataHandle, is_done: impl Fn(&Image) -> bool) {
 
 /// Reports replicas that are not in sync, and returns whether there are none. Called until all have caught up for the first
 /// time since the start. Rolling restarts wait for that; later it is no reason to direct clients elsewhere. Partitions
-/// without a leader do not count, because they may wait for brokers that start only once this one is ready; nor do lost
-/// replicas, see [`show_lost_replicas`].
+/// without a leader do not count, because they may wait for brokers that start only once this one is ready; nor do replicas
+/// that are moving here, or lost replicas, see [`show_lost_replicas`].
 fn show_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bool {
     let me = table.me();
     if image.broker(me).is_none_or(|it| it.fenced) {
@@ -102,6 +102,7 @@ fn show_replicas(image: &Image, table: &Table, readiness: &Readiness) -> bool {
     let mut behind = image.partitions().filter(|one| {
         let (_, partition) = one;
         partition.replica(me).is_some()
+            && !partition.is_added(me)
             && partition.leader != BrokerId::NONE
             && !partition.isr.contains(&me)
             && !lost.contains(&at(*one))
