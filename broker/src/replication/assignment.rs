@@ -1,6 +1,6 @@
 //! Applies metadata images to the replicas of this broker, in order.
 //!
-//! For each image the order is: lead, follow, create and open, remove. So clients that wait for a new leader do not
+//! For each image the order is: resign, lead, follow, create and open, remove. So clients that wait for a new leader do not
 //! wait for a disk, and a deleted topic delays no failover. Synchronous: the driver supplies the images and sends the
 //! requests to the controller.
 //!
@@ -13,6 +13,7 @@ mod create;
 mod folders;
 mod former_disks;
 mod lost_groups;
+mod moved;
 mod plan;
 mod strays;
 
@@ -24,6 +25,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicPar
 use thalweg_storage::{Log, LogDir, RecoveryReport};
 
 use self::changes::Changes;
+use self::moved::MovedFolders;
 use self::plan::{Local, Plan, Wanted};
 use self::strays::{restore_metadata, restore_stray};
 use crate::base::{Clock, parallel_for_each};
@@ -67,6 +69,7 @@ pub struct Assignment {
     former_replicas: BTreeSet<TopicPartition>,
     /// Folders whose files must be removed.
     deleted: Vec<(Arc<LogDir>, PathBuf)>,
+    moved: MovedFolders,
     /// The replicas whose leader has changed since [`Assignment::take_followed`], with the new leader.
     followed: Vec<(TopicPartition, BrokerId)>,
     /// Changes to log when the image was applied.
@@ -82,7 +85,7 @@ struct Created {
 impl Assignment {
     pub fn new(options: AssignmentOptions) -> Self {
         let (done, created, pending, lost_groups) = Default::default();
-        let (former_replicas, deleted, followed, changes) = Default::default();
+        let (former_replicas, deleted, moved, followed, changes) = Default::default();
         Self {
             options,
             done,
@@ -91,6 +94,7 @@ impl Assignment {
             lost_groups,
             former_replicas,
             deleted,
+            moved,
             followed,
             changes,
         }
@@ -131,6 +135,10 @@ impl Assignment {
         for topic in &plan.alter {
             self.require_syncs(topic);
         }
+        // Clients of a replica that has moved away must not wait until all new folders are created.
+        for partition in plan.remove.iter().filter_map(|at| self.options.table.get(*at).ok()) {
+            partition.resign();
+        }
         for wanted in plan.lead.iter().chain(&plan.follow) {
             self.take_role(wanted);
         }
@@ -151,10 +159,11 @@ impl Assignment {
         }
         self.serve_created(&plan.serve);
         self.open(&plan.open);
-        let rebuilt: Vec<_> = plan.rebuild.iter().map(|wanted| wanted.at).collect();
-        self.remove(&rebuilt);
-        self.create(&plan.rebuild);
-        self.create(&plan.create);
+        self.discard(&plan.rebuild);
+        for wanted in [&plan.rebuild, &plan.create] {
+            self.create(wanted);
+            self.examine_replaced(wanted, image);
+        }
         self.remove(&plan.remove);
         self.changes.log();
         self.done = Arc::clone(image);
@@ -347,7 +356,7 @@ impl Assignment {
         for entry in &topic.partitions {
             let at = TopicPartition::new(topic.id, entry.index);
             let Ok(partition) = self.options.table.get(at) else { continue };
-            // A replica that is about to be removed, or whose disk hung, may still lead an earlier epoch. With another
+            // A replica that is about to be rebuilt, or whose disk hung, may still lead an earlier epoch. With another
             // durability it could commit records that the next leader need not have.
             if partition.leads_in(LeaderEpoch::FIRST) && !partition.leads_in(entry.leader_epoch) {
                 partition.resign();
@@ -383,7 +392,7 @@ impl Assignment {
     fn recovered(&self, wanted: &Wanted, directory: &Directory, report: &RecoveryReport) {
         let was_clean = directory.dir().was_clean();
         directory.metrics().recovery.opened(report, was_clean);
-        let is_sole = wanted.entry.brokers().count() == 1;
+        let is_sole = wanted.entry.is_only_copy(self.options.broker);
         if !was_clean && is_sole && wanted.entry.leader == self.options.broker {
             self.options.metrics.broker.unclean_starts.increment(1);
         }

@@ -2,7 +2,7 @@
 //!
 //! A folder may be unknown because the image comes from an older copy of the metadata. Unless the image knows that the
 //! topic was deleted, the folder therefore keeps its files under the name `….stray`, and is restored when a later image
-//! knows it.
+//! knows it. `moved.rs` deletes it if the replica turns out to have been moved away.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -11,6 +11,7 @@ use thalweg_protocol::{BrokerId, TopicPartition};
 use thalweg_storage::LogDir;
 
 use super::Assignment;
+use super::plan::Wanted;
 use super::strays::{remove_stray, set_aside};
 use crate::base::parallel_for_each;
 use crate::cluster::Image;
@@ -22,8 +23,6 @@ impl Assignment {
     /// Sets aside unknown folders, and collects folders whose removal was interrupted by a shutdown.
     pub(super) fn compare_folders(&mut self, image: &Image) {
         let me = self.options.broker;
-        let is_ours =
-            |at: &TopicPartition| image.partition(*at).is_some_and(|it| it.replica(me).is_some());
         let table = Arc::clone(&self.options.table);
         let mut unneeded = Vec::new();
         for directory in table.directories() {
@@ -35,15 +34,23 @@ impl Assignment {
                     continue;
                 }
             };
-            for at in found.partitions.keys().filter(|at| !is_ours(at)) {
+            for at in found.partitions.keys() {
+                if self.belongs_in(dir, *at, image) {
+                    continue;
+                }
                 if image.was_deleted(at.topic) {
                     unneeded.push(*at);
                 } else {
                     set_aside(dir, *at);
+                    self.moved.examine(dir, *at, image, me);
                 }
             }
-            for at in found.strays.keys().filter(|at| image.was_deleted(at.topic)) {
-                remove_stray(dir, *at);
+            for at in found.strays.keys() {
+                if image.was_deleted(at.topic) {
+                    remove_stray(dir, *at, "the topic was deleted");
+                } else {
+                    self.moved.examine(dir, *at, image, me);
+                }
             }
             let deleted = found.deleted.into_iter().map(|folder| (Arc::clone(dir), folder));
             self.deleted.extend(deleted);
@@ -52,6 +59,37 @@ impl Assignment {
             }
         }
         self.remove(&unneeded);
+    }
+
+    /// Whether this broker has the replica, and has not rebuilt it in another directory while this one was offline.
+    fn belongs_in(&self, dir: &Arc<LogDir>, at: TopicPartition, image: &Image) -> bool {
+        let replica = image.partition(at).and_then(|it| it.replica(self.options.broker));
+        let Some(replica) = replica else { return false };
+        let committed = self.directory(replica.directory).map(|it| it.dir());
+        committed.is_none_or(|it| Arc::ptr_eq(it, dir) || !it.fs().exists(&it.folder(at)))
+    }
+
+    /// Closes open replicas for which the controller has ordered new folders. The files of an offline replica are set aside,
+    /// because they show what went wrong.
+    pub(super) fn discard(&mut self, rebuilt: &[Wanted]) {
+        let rebuilt: Vec<_> = rebuilt.iter().map(|wanted| wanted.at).collect();
+        for partition in rebuilt.iter().filter_map(|at| self.options.table.get(*at).ok()) {
+            if partition.offline_reason().is_some() {
+                // The log may be too damaged to close cleanly.
+                drop(partition.close());
+                set_aside(partition.dir(), partition.at());
+            }
+        }
+        self.remove(&rebuilt);
+    }
+
+    /// Examines the old folders that were set aside for these new replicas: a replica may have moved away and back.
+    pub(super) fn examine_replaced(&mut self, created: &[Wanted], image: &Image) {
+        for directory in self.options.table.directories() {
+            for wanted in created {
+                self.moved.examine(directory.dir(), wanted.at, image, self.options.broker);
+            }
+        }
     }
 
     /// Closes replicas and renames their folders. The files are removed later, one folder at a time; readers that pin
@@ -106,10 +144,12 @@ impl Assignment {
         deleted
     }
 
-    /// Removes the files of one deleted replica. Returns false if none is left. May take long, so call it only while no
+    /// Removes the files of one deleted or moved replica. Returns false if none is left. May take long, so call it only while no
     /// image is waiting.
     pub fn remove_deleted(&mut self) -> bool {
-        let Some((dir, folder)) = self.deleted.pop() else { return false };
+        let Some((dir, folder)) = self.deleted.pop() else {
+            return self.moved.remove_one(&self.done, self.options.broker);
+        };
         if let Err(error) = dir.remove_folder(&folder) {
             tracing::warn!(folder = %folder.display(), %error, "cannot remove a deleted folder; the next start retries");
         }

@@ -1,16 +1,21 @@
 //! Sets the folder of one replica aside as a stray one, removes or restores it, and restores its `partition.metadata`.
 
+use std::path::PathBuf;
+
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::{FolderName, LogDir, PartitionMetadata};
 
 use super::plan::Wanted;
 
-/// Removes a stray folder whose topic was deleted.
-pub(super) fn remove_stray(dir: &LogDir, at: TopicPartition) {
-    match dir.remove_stray(at) {
-        Ok(_) => tracing::info!(partition = %at, "removed its stray folder: the topic was deleted"),
+/// Removes a stray folder that is needless for this reason. Returns whether it is gone.
+pub(super) fn remove_stray(dir: &LogDir, at: TopicPartition, reason: &str) -> bool {
+    let removed = dir.remove_stray(at);
+    match &removed {
+        Ok(true) => tracing::info!(partition = %at, "removed its stray folder: {reason}"),
+        Ok(false) => {}
         Err(error) => tracing::warn!(partition = %at, %error, "cannot remove its stray folder"),
     }
+    removed.is_ok()
 }
 
 /// Renames a folder to a stray one.
@@ -27,9 +32,14 @@ pub(super) fn set_aside(dir: &LogDir, at: TopicPartition) {
     }
 }
 
+/// The path of a partition's folder after it was set aside.
+pub(super) fn stray_folder(dir: &LogDir, at: TopicPartition) -> PathBuf {
+    dir.path().join(FolderName::stray(at).to_string())
+}
+
 /// Whether a folder of this partition was set aside.
 pub(super) fn has_stray(dir: &LogDir, at: TopicPartition) -> bool {
-    dir.fs().exists(&dir.path().join(FolderName::stray(at).to_string()))
+    dir.fs().exists(&stray_folder(dir, at))
 }
 
 /// Restores a stray folder whose replica is in the metadata again.
