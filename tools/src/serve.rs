@@ -15,11 +15,11 @@ use rustix::net::sockopt::ipv6_v6only;
 use rustix::net::{AddressFamily, SocketType, socket};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
-use thalweg_broker::Broker;
 use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{
     BrokerConfig, LogFormat, Machine, Sources, TlsMode, is_named_properties,
 };
+use thalweg_broker::{Broker, Retirement};
 use thalweg_client::BrokerId;
 
 use self::beside::InstanceDefaults;
@@ -145,7 +145,7 @@ impl ServeArgs {
             join,
             security: security.unwrap_or_default(),
         };
-        broker.when_retired(move |reason| drop(stop.send(Stop::Retired(reason.to_owned()))));
+        broker.when_retired(move |reason| drop(stop.send(Stop::Retired(reason.clone()))));
         ready.announce(console, format)?;
         // The thread that watches for signals never ends, so the default is only a safeguard.
         let reason = reasons.recv().unwrap_or(Stop::Signal("the end of the watch for signals"));
@@ -154,7 +154,9 @@ impl ServeArgs {
         }
         let is_clean = broker.stop();
         match reason {
-            Stop::Retired(reason) => Err(Failure::failed(reason)),
+            Stop::Retired(Retirement::Outdated(reason)) => Err(Failure::failed(reason)),
+            // No start follows, so it does not matter whether the stop was clean.
+            Stop::Retired(Retirement::Drained) => Ok(()),
             Stop::Signal(_) if is_clean => {
                 tracing::info!("stopped clean");
                 Ok(())
@@ -351,7 +353,7 @@ enum Stop {
     /// A signal, by name.
     Signal(&'static str),
     /// The cluster continues without this broker, for this reason.
-    Retired(String),
+    Retired(Retirement),
 }
 
 /// Watches for signals on a thread: the first one stops the broker, the second ends the process at once. A broker that does

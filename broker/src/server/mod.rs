@@ -37,5 +37,5 @@ mod tls;
 
 pub use peers::SecretError;
 pub use recover::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
-pub use start::{Broker, StartError};
+pub use start::{Broker, Retirement, StartError};
 pub use tls::TlsError;

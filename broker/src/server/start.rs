@@ -15,6 +15,7 @@ mod marks;
 mod parts;
 mod recovery;
 mod removal;
+mod retirement;
 mod security;
 mod sockets;
 mod standing;
@@ -30,6 +31,7 @@ use std::time::Duration;
 use thalweg_protocol::BrokerId;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use tokio::runtime::Runtime;
+use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
 use crate::auth::Audit;
@@ -44,8 +46,9 @@ pub use error::StartError;
 use figures::{show_controller, show_figures};
 use join::Joining;
 pub(super) use join::Membership;
-use listening::{Listening, Retirement};
+use listening::Listening;
 use parts::Parts;
+pub use retirement::Retirement;
 use supervision::supervised_threads;
 
 /// A running broker. Dropping it stops it without draining; [`Broker::stop`] drains first.
@@ -63,7 +66,7 @@ pub struct Broker {
     pub(super) stop: CancellationToken,
     /// Cancelled last: until then `/readyz` reports that the broker is stopping.
     pub(super) stop_http: CancellationToken,
-    retired: Retirement,
+    retired: Arc<SetOnce<Retirement>>,
     pub(super) connections: Tasks,
     pub(super) assignment: Option<JoinHandle<()>>,
     pub(super) maintenance: Option<Maintenance>,
@@ -187,9 +190,8 @@ impl Broker {
         self.membership.as_ref().map(|it| (it.broker, it.metadata.image()))
     }
 
-    /// Calls `tell` with the reason when this broker retires, because its data does not belong to the current state of its
-    /// cluster. It then serves nobody; call [`Broker::stop`].
-    pub fn when_retired(&self, tell: impl FnOnce(&str) + Send + 'static) {
+    /// Calls `tell` with the reason when this broker retires. It then serves nobody; call [`Broker::stop`].
+    pub fn when_retired(&self, tell: impl FnOnce(&Retirement) + Send + 'static) {
         let retired = Arc::clone(&self.retired);
         if let Some(control) = &self.control {
             control.spawn(async move { tell(retired.wait().await) });

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::cluster::{Image, Voters};
 use thalweg_broker::config::{Address, BrokerConfig, Listener, Voter};
-use thalweg_broker::{Broker, StartError};
+use thalweg_broker::{Broker, Retirement, StartError};
 use thalweg_client::{
     BrokerId, Client, DescribedPartition, DescribedVoter, NewTopic, Producer, Record, StartAt,
 };
@@ -148,7 +148,10 @@ impl Cluster {
     /// Receives the reason when the broker must stop.
     pub fn retired(&self, number: u16) -> oneshot::Receiver<String> {
         let (sender, receiver) = oneshot::channel();
-        let tell = move |reason: &str| sender.send(reason.to_owned()).unwrap();
+        let tell = move |retirement: &Retirement| match retirement {
+            Retirement::Outdated(reason) => sender.send(reason.clone()).unwrap(),
+            Retirement::Drained => panic!("the broker was drained"),
+        };
         self.brokers[&number].when_retired(tell);
         receiver
     }

@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use super::join::Membership;
 use super::listening::Listening;
 use super::parts::Parts;
+use super::retirement::Retirement;
 use super::supervision::supervised;
 use crate::api::peers::ReplicaServer;
 use crate::cluster::{
@@ -98,7 +99,7 @@ impl Parts {
                             tracing::warn!(%error, "the next start will not know of the other cluster");
                         }
                     }
-                    return retire(error.to_string());
+                    return retire(Retirement::Outdated(error.to_string()));
                 }
                 if others.changed().await.is_err() {
                     return;

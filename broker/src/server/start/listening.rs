@@ -13,6 +13,7 @@ use tokio_util::sync::CancellationToken;
 use super::directories::{count, descriptors_max, log_files_max};
 use super::error::StartError;
 use super::figures::show_limits;
+use super::retirement::Retirement;
 use super::sockets::{Sockets, bind_all, bind_one, listener_name};
 use super::supervision::supervised;
 use crate::auth::{Auth, AuthOptions};
@@ -33,9 +34,6 @@ use crate::server::tls::TlsAcceptor;
 
 /// The reason in `/readyz` while partitions are recovered.
 pub(super) const RECOVERING: &str = "the broker is recovering its partitions";
-
-/// The reason why this broker has retired, once it has.
-pub(in crate::server) type Retirement = Arc<SetOnce<String>>;
 
 /// A broker that listens and has not opened its log directories yet.
 pub(super) struct Listening {
@@ -62,7 +60,7 @@ pub(super) struct Listening {
     pub(super) gate: Arc<ClientGate>,
     pub(super) brokers: Arc<BrokerAccess>,
     /// Set when this broker retires.
-    pub(super) retired: Retirement,
+    pub(super) retired: Arc<SetOnce<Retirement>>,
 }
 
 impl Listening {
@@ -101,7 +99,7 @@ impl Listening {
             clients: Arc::new(SetOnce::new()),
             gate: Arc::default(),
             brokers: Arc::new(brokers),
-            retired: Retirement::default(),
+            retired: Arc::default(),
             metrics,
             config,
         };

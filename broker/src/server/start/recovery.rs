@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::MissedTickBehavior;
 
 use super::parts::Parts;
+use super::retirement::Retirement;
 use super::supervision::supervised;
 use crate::server::peers::{PeerLinks, Recovered};
 
@@ -71,25 +72,30 @@ impl Parts {
                     tracing::warn!(%error, "the next start will not know of the recovery");
                 }
             }
-            retire(format!(
+            retire(Retirement::Outdated(format!(
                 "the cluster was recovered from another copy of the metadata, as broker {broker} says, and this broker's \
                  metadata does not belong to it: run `thalweg cluster recover --forget-metadata --data-dir` with this \
                  broker's data folder, then start it with `--join` and the address of another broker"
-            ));
+            )));
         }
     }
 
     /// Returns a function that retires this broker: its ports close, and [`Broker::when_retired`] reports the reason.
     ///
     /// [`Broker::when_retired`]: super::Broker::when_retired
-    pub(super) fn retire(&self) -> impl Fn(String) + Send + Sync + 'static {
+    pub(super) fn retire(&self) -> impl Fn(Retirement) + Send + Sync + 'static {
         let (retired, stop) = (Arc::clone(&self.listening.retired), self.listening.stop.clone());
         let readiness = self.listening.readiness.clone();
-        move |reason| {
-            tracing::error!(reason, "this broker stops");
-            readiness.not_ready("cluster", reason.clone());
+        move |retirement| {
+            if let Retirement::Outdated(reason) = &retirement {
+                tracing::error!(reason, "this broker stops");
+                readiness.not_ready("cluster", reason.clone());
+            } else {
+                tracing::info!("this broker stops, because it was drained and removed");
+                readiness.not_ready("cluster", "this broker was drained and removed");
+            }
             // Only the first reason counts.
-            drop(retired.set(reason));
+            drop(retired.set(retirement));
             stop.cancel();
         }
     }
