@@ -56,6 +56,9 @@ struct Outgoing {
 
 /// Reads a response while it arrives in pieces.
 pub(crate) trait Watcher: Send {
+    /// Gets the version of the request before it is sent.
+    fn begin(&mut self, version: u16);
+
     /// Gets the part of the response that has arrived, and its total `length`, both without the
     /// length field. Returns false when it needs no more.
     fn see(&mut self, arrived: &[u8], length: usize) -> bool;
@@ -91,10 +94,13 @@ impl Connection {
         request: &R,
         timeout: Duration,
         answered: bool,
-        watcher: Option<Box<dyn Watcher>>,
+        mut watcher: Option<Box<dyn Watcher>>,
     ) -> Result<Pending<R>, CallError> {
         let api = R::API.name();
         let version = self.version(R::API)?;
+        if let Some(watcher) = &mut watcher {
+            watcher.begin(version);
+        }
         let permit = self.permits.clone().try_acquire_owned().map_err(|_| CallError::Busy {
             address: self.address.to_string(),
             in_flight: self.in_flight_max,

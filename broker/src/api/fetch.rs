@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
 use super::in_pool::ITEMS_AT_ONCE;
+use super::read_replica::{Location, Routing, route};
 use super::superseded::refuse_doubted;
 use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
 use crate::partition::{Fetched, Partition, PartitionError, ReadFrom, ReadRequest, Reader, Table};
@@ -17,6 +18,8 @@ const EMPTIED_READS_MAX: usize = 1_000;
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) from: ReadFrom,
+    /// The consumer's rack.
+    pub(crate) rack: Option<String>,
     /// Whether the client accepts a gap in place of batches that compaction has emptied.
     pub(crate) accepts_gaps: bool,
     pub(crate) wait_max: Duration,
@@ -34,6 +37,8 @@ pub(crate) struct Item {
     pub(crate) last_epoch: LeaderEpoch,
     pub(crate) offset: Offset,
     pub(crate) bytes_max: usize,
+    /// The follower to which the consumer is sent. The handler sets it.
+    pub(crate) preferred_replica: Option<BrokerId>,
 }
 
 /// The records of each partition, in the order of the request.
@@ -84,6 +89,7 @@ impl Call for Request {
         if let Some(allowance) = context.fetch_allowance {
             self.limit_to(allowance);
         }
+        self.apply_rack(&services, &context.listener);
         let attempt = self.is_short().then(|| now(&services.table, &self)).flatten();
         let early_end = context.early_end.take();
         if let Some(attempt) = attempt {
@@ -113,6 +119,23 @@ impl Request {
         self.at_least_one = allowance > 0;
     }
 
+    /// Lets followers serve a consumer in their rack.
+    fn apply_rack(&mut self, services: &Services, listener: &str) {
+        let (ReadFrom::Leader, Some(rack)) = (self.from, &self.rack) else { return };
+        let positions = self.items.iter().map(|item| (item.partition, item.offset));
+        match route(services, Location { rack, listener }, positions) {
+            Routing::Leader => {}
+            Routing::Local => self.from = ReadFrom::InSyncReplica,
+            Routing::Redirect(redirects) => {
+                for (place, broker) in redirects {
+                    self.items[place].preferred_replica = Some(broker);
+                    // The consumer cannot read this partition until it has the response.
+                    self.wait_max = Duration::ZERO;
+                }
+            }
+        }
+    }
+
     /// Whether a worker thread may read all partitions while other connections wait.
     fn is_short(&self) -> bool {
         self.items.len() <= ITEMS_AT_ONCE
@@ -129,8 +152,10 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
     let mut attempt =
         Attempt { items: Vec::with_capacity(request.items.len()), bytes: 0, failed: false };
     for item in &request.items {
-        let left = request.bytes_max.saturating_sub(attempt.bytes);
-        let at_least_one = request.at_least_one && attempt.bytes == 0;
+        // A consumer that is sent to a follower gets no records, but its position is checked.
+        let is_served = item.preferred_replica.is_none();
+        let left = if is_served { request.bytes_max.saturating_sub(attempt.bytes) } else { 0 };
+        let at_least_one = is_served && request.at_least_one && attempt.bytes == 0;
         let wanted = ReadRequest {
             from: request.from,
             leader_epoch: item.leader_epoch,
@@ -147,11 +172,12 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
                 first => first,
             })
         });
-        let outcome = outcome.transpose()?.map_err(Failure::from).and_then(|fetched| {
+        let outcome = outcome.transpose()?.map_err(Failure::from).and_then(|mut fetched| {
             // Committed records are valid whoever leads now, but later ones may be on another broker.
             if item.offset >= fetched.high_watermark {
                 refuse_doubted(table, item.partition)?;
             }
+            fetched.preferred_replica = item.preferred_replica;
             Ok(fetched)
         });
         match &outcome {

@@ -33,6 +33,7 @@ mod named_topics;
 pub(crate) mod peers;
 pub(crate) mod produce;
 mod read_pool;
+mod read_replica;
 pub(crate) mod rebuild_replicas;
 pub(crate) mod remove_broker;
 mod service;

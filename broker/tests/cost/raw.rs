@@ -86,6 +86,7 @@ impl Requests for Native {
         };
         frame(&FetchRequest {
             wait_ms_max: 10_000,
+            rack: None,
             bytes_min: 1,
             bytes_max: 2 << 20,
             topics: vec![FetchTopic { topic: self.0, partitions: vec![partition] }],

@@ -48,7 +48,10 @@ fn fetch(correlation: u32, topic: TopicId) -> Chunks {
     };
     let bytes_max = partition.bytes_max;
     let topics = vec![FetchTopic { topic, partitions: vec![partition] }];
-    request(correlation, &FetchRequest { wait_ms_max: 0, bytes_min: 1, bytes_max, topics })
+    request(
+        correlation,
+        &FetchRequest { wait_ms_max: 0, bytes_min: 1, bytes_max, topics, rack: None },
+    )
 }
 
 impl Machine {

@@ -12,17 +12,17 @@ use crate::client::KafkaClient;
 use crate::support::{Fixture, create, numbered, publish, read, values};
 
 /// Runs kcat for one broker.
-struct Kcat {
+pub struct Kcat {
     broker: String,
 }
 
 impl Kcat {
-    fn for_broker(fixture: &Fixture) -> Self {
+    pub fn for_broker(fixture: &Fixture) -> Self {
         Self { broker: fixture.address() }
     }
 
     /// Runs kcat to its end, and returns what it writes.
-    async fn run(&self, options: &str, input: &str) -> String {
+    pub async fn run(&self, options: &str, input: &str) -> String {
         let output = self.output(options, input).await;
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "kcat {options}: {errors}");

@@ -34,6 +34,7 @@ mod messages;
 mod metadata;
 mod positions;
 mod produce;
+mod racks;
 mod rejected_batches;
 mod replay;
 mod sequences;

@@ -37,7 +37,7 @@ async fn start() -> [Fixture; 2] {
     [other, controller]
 }
 
-fn id(fixture: &Fixture) -> BrokerId {
+pub fn id(fixture: &Fixture) -> BrokerId {
     fixture.broker().cluster().unwrap().0
 }
 
@@ -48,7 +48,7 @@ async fn until_known(brokers: &[Fixture], topic: &str) {
 }
 
 /// Creates the topic "events" with one partition on these brokers.
-async fn create_events(brokers: &[Fixture], broker_ids: Vec<BrokerId>) -> CreatedTopic {
+pub async fn create_events(brokers: &[Fixture], broker_ids: Vec<BrokerId>) -> CreatedTopic {
     let topic = CreatableTopic {
         name: "events".to_owned(),
         num_partitions: -1,

@@ -98,6 +98,7 @@ async fn fetch_with_many_repeated_partitions() {
     };
     let fetch = FetchRequest {
         wait_ms_max: 60_000,
+        rack: None,
         bytes_min: 1,
         bytes_max: 1 << 10,
         topics: vec![FetchTopic { topic, partitions: vec![partition; 5_000] }],

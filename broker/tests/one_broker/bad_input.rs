@@ -116,6 +116,7 @@ pub fn long_poll(correlation: u32, topic: TopicId) -> Chunks {
     };
     let fetch = FetchRequest {
         wait_ms_max: 100_000,
+        rack: None,
         bytes_min: 1,
         bytes_max: 1 << 20,
         topics: vec![FetchTopic { topic, partitions: vec![partition] }],

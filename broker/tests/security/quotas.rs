@@ -189,6 +189,7 @@ impl Connection {
                 let topics = vec![native::FetchTopic { topic: self.topic, partitions }];
                 let request = native::FetchRequest {
                     wait_ms_max: wait_ms,
+                    rack: None,
                     bytes_min: bytes_min.into(),
                     bytes_max,
                     topics,

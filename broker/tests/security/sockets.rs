@@ -113,7 +113,7 @@ impl Raw {
             RequestHeader { api, version, correlation: 1, timeout_ms: 0, tags: Tags::default() };
         self.send(&request_frame(&header, request).concat()).await.map_err(cause)?;
         let (header, body) = decode_response_header(self.receive().await.map_err(cause)?).unwrap();
-        Ok(header.error.map_or_else(|| Ok(decode_body(body).unwrap()), Err))
+        Ok(header.error.map_or_else(|| Ok(decode_body(body.in_version(version)).unwrap()), Err))
     }
 
     pub async fn handshake(

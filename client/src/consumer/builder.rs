@@ -73,6 +73,13 @@ impl ConsumerBuilder {
         self.mistake.get_or_insert(mistake);
     }
 
+    /// The rack or zone of this consumer. It then reads each partition from an in-sync replica in that rack, if there is
+    /// one, and otherwise from the leader. By default it reads from the leaders.
+    pub fn rack(mut self, rack: impl Into<String>) -> Self {
+        self.options.rack = Some(rack.into());
+        self
+    }
+
     /// The limit of prefetched data, in bytes as stored; default 64 MiB. One batch may exceed it.
     pub const fn prefetch_bytes_max(mut self, bytes: usize) -> Self {
         self.options.prefetch_bytes_max = bytes;

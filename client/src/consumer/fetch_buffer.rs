@@ -15,6 +15,7 @@
 
 mod assignment;
 mod prefetch;
+mod source;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
 
 pub(crate) use assignment::PartitionStart;
 pub(crate) use prefetch::{Prefetch, should_prefetch};
+pub(crate) use source::Source;
 
 use super::group::GroupEvent;
 use super::progress::Progress;
@@ -69,6 +71,7 @@ pub(crate) struct PartitionState {
     pub(crate) in_flight: Option<u64>,
     /// The prefetch of the data after the response that is arriving.
     pub(crate) prefetch: Option<Prefetch>,
+    pub(crate) source: Source,
     pub(crate) high_watermark: Option<Offset>,
     pub(crate) retry_at: Option<Instant>,
     /// The time of the first failed fetch since the last successful one.
@@ -103,6 +106,7 @@ impl PartitionState {
             stop: None,
             in_flight: None,
             prefetch: None,
+            source: Source::Leader,
             high_watermark: None,
             retry_at: None,
             failing_since: None,

@@ -1,4 +1,5 @@
-//! The consumer's background task: sends long polls to the leaders and prefetches up to the limit.
+//! The consumer's background task: sends long polls to the leaders, or to the followers that they
+//! name, and prefetches up to the limit.
 //!
 //! Owns the fetches in flight and their retries. Never returns records itself, and skips none
 //! unless a policy allows it.
@@ -60,6 +61,14 @@ struct BrokerState {
     /// The slot with which the next request begins. Brokers fill a response in the order of the
     /// request and may run out of space, so the order rotates.
     next_slot: usize,
+}
+
+/// The receiver of a fetch.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Destination {
+    address: Arc<str>,
+    /// Whether the request names the consumer's rack.
+    names_rack: bool,
 }
 
 /// A partition to include in the next fetch.
@@ -241,7 +250,7 @@ impl Fetcher {
         }
     }
 
-    /// Sends each leader a fetch for its due partitions, as far as memory allows.
+    /// Sends each broker a fetch for its due partitions, as far as memory allows.
     fn fetch(&mut self, image: &Image, now: Instant) {
         let by_broker = self.wanted(image, now);
         let buffered = self.shared.buffer().buffered_bytes();
@@ -251,16 +260,16 @@ impl Fetcher {
             return;
         }
         let brokers = by_broker.len().max(1);
-        for (address, wanted) in by_broker {
+        for (destination, wanted) in by_broker {
             let is_prefetch = wanted.iter().any(|one| one.is_prefetch);
             let share = if is_prefetch { free_for_prefetch } else { free } / brokers;
-            self.send_fetch(&address, wanted, share, now);
+            self.send_fetch(&destination, wanted, share, now);
         }
     }
 
-    /// The partitions that are due, by the address of their leader.
-    fn wanted(&mut self, image: &Image, now: Instant) -> BTreeMap<Arc<str>, Vec<DuePartition>> {
-        let mut by_broker: BTreeMap<Arc<str>, Vec<DuePartition>> = BTreeMap::new();
+    /// The partitions that are due, by the broker from which they are read.
+    fn wanted(&mut self, image: &Image, now: Instant) -> BTreeMap<Destination, Vec<DuePartition>> {
+        let mut by_broker: BTreeMap<Destination, Vec<DuePartition>> = BTreeMap::new();
         let mut buffer = self.shared.buffer();
         let mut unreachable = Vec::new();
         let allows_prefetch =
@@ -283,13 +292,22 @@ impl Fetcher {
             }
             let topic = image.topics.get(&state.topic);
             let leadership = topic.and_then(|topic| topic.leadership(state.partition));
-            let address = leadership.and_then(|one| image.address(one.leader));
+            let address = leadership.and_then(|one| {
+                image.address(state.source.choose(one, now)).or_else(|| {
+                    // The metadata lacks the follower.
+                    state.source.fall_back(now);
+                    self.refresh.want();
+                    image.address(one.leader)
+                })
+            });
             let (Some(leadership), Some(address)) = (leadership, address) else {
                 state.failing_since.get_or_insert(now);
                 self.refresh.want();
                 continue;
             };
-            by_broker.entry(address.clone()).or_default().push(DuePartition {
+            let names_rack = state.source.names_rack();
+            let destination = Destination { address: address.clone(), names_rack };
+            by_broker.entry(destination).or_default().push(DuePartition {
                 slot,
                 generation: state.generation,
                 topic: state.id,
@@ -321,7 +339,7 @@ impl Fetcher {
 
     fn send_fetch(
         &mut self,
-        address: &Arc<str>,
+        Destination { address, names_rack }: &Destination,
         mut wanted: Vec<DuePartition>,
         share: usize,
         now: Instant,
@@ -368,7 +386,7 @@ impl Fetcher {
         let led_partition: Vec<_> = wanted.iter().map(DuePartition::led_partition).collect();
         let partitions: Vec<_> = partitions.collect();
         let is_prefetch = wanted.iter().any(|one| one.is_prefetch);
-        let request = self.request(wanted, share);
+        let request = self.request(wanted, share, *names_rack);
         let bytes_max = self.options.partition_bytes_max.saturating_mul(partitions.len());
         let bytes_max = bytes_max.min(usize::try_from(request.bytes_max).unwrap_or(usize::MAX));
         let lookout = ResponseObserver::new(Arc::downgrade(&self.shared), partitions.clone());
@@ -390,7 +408,7 @@ impl Fetcher {
         }));
     }
 
-    fn request(&self, wanted: Vec<DuePartition>, share: usize) -> FetchRequest {
+    fn request(&self, wanted: Vec<DuePartition>, share: usize, names_rack: bool) -> FetchRequest {
         let on_wire = |bytes: usize| u32::try_from(bytes).unwrap_or(u32::MAX);
         let bytes_max = self.options.fetch_bytes_max.min(share.max(FETCH_BYTES_MIN));
         let partition_bytes_max = self.options.partition_bytes_max.min(bytes_max);
@@ -413,6 +431,7 @@ impl Fetcher {
             bytes_min: on_wire(self.options.fetch_bytes_min),
             bytes_max: on_wire(bytes_max),
             topics,
+            rack: self.options.rack.clone().filter(|_| names_rack),
         }
     }
 

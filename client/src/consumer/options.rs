@@ -9,6 +9,9 @@ use super::start_at::StartAt;
 use crate::config::{duration, in_range};
 use crate::error::ConfigError;
 
+/// The longest name that the rack of a broker may have.
+const RACK_CHARS_MAX: u64 = 249;
+
 /// The reaction if the log does not hold the next offset to read.
 ///
 /// All but [`Self::Fail`] report [`GroupEvent::OffsetOutOfRange`](crate::GroupEvent::OffsetOutOfRange).
@@ -65,6 +68,7 @@ pub(crate) struct ConsumerOptions {
     /// With `stop_at_end`: an earlier position to end at.
     pub(crate) stop_before: StartAt,
     pub(crate) check_crcs: bool,
+    pub(crate) rack: Option<String>,
     pub(crate) group: GroupOptions,
 }
 
@@ -83,6 +87,7 @@ impl Default for ConsumerOptions {
             stop_at_end: false,
             stop_before: StartAt::Latest,
             check_crcs: true,
+            rack: None,
             group: GroupOptions::default(),
         }
     }
@@ -122,6 +127,9 @@ impl ConsumerOptions {
         in_range("partition_bytes_max", bytes(self.partition_bytes_max), 1024, max)?;
         in_range("fetch_bytes_min", bytes(self.fetch_bytes_min), 1, bytes(self.fetch_bytes_max))?;
         in_range("uncompressed_bytes_max", bytes(self.uncompressed_bytes_max), 1024, u64::MAX)?;
+        if let Some(rack) = &self.rack {
+            in_range("rack (its length)", bytes(rack.chars().count()), 1, RACK_CHARS_MAX)?;
+        }
         duration("fetch_wait_max", self.fetch_wait_max, 0)
     }
 }

@@ -413,7 +413,9 @@ impl Server {
                     if let Some(gate) = gate {
                         gate.acquire().await.unwrap().forget();
                     }
-                    return Self::reply(&header, &answers, &response);
+                    let ok = ResponseHeader::ok(header.correlation);
+                    let _ = answers.send(response_frame_in(header.version, &ok, Some(&response)));
+                    return;
                 }
                 tokio::select! {
                     () = cut.cancelled() => return,
@@ -690,6 +692,7 @@ fn fetch_failed(
         next_good: log.map_or(Offset::NONE, |(_, good)| good),
         diverging: None,
         leader: None,
+        preferred_replica: None,
         records: Bytes::new(),
     }
 }
@@ -722,6 +725,7 @@ fn read_log(
         next_good: Offset::NONE,
         diverging: None,
         leader: None,
+        preferred_replica: None,
         records: log.read(offset, bytes_max),
     }
 }

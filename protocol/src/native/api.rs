@@ -93,7 +93,7 @@ apis! {
     /// Appends record batches.
     Produce(ProduceRequest) = 20, "produce", 0..=0;
     /// Reads record batches, waiting for new ones.
-    Fetch(FetchRequest) = 21, "fetch", 0..=0;
+    Fetch(FetchRequest) = 21, "fetch", 0..=1;
     /// Looks up offsets by time.
     ListOffsets(ListOffsetsRequest) = 22, "list_offsets", 0..=0;
     /// Assigns a producer id.

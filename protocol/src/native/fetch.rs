@@ -10,7 +10,7 @@ pub use scanner::{FetchScan, FetchScanner, NextOffset};
 
 use super::wire::message;
 use super::{Api, ApiError, LeaderHint, Request};
-use crate::{LeaderEpoch, Offset, PartitionIndex, TopicId};
+use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 message! {
     /// Reads from partitions; each succeeds or fails on its own.
@@ -23,6 +23,8 @@ message! {
         pub bytes_max: u32,
         /// The topics.
         pub topics: Vec<FetchTopic>,
+        /// The reader's rack, if it wants to read from followers in that rack.
+        pub rack: Option<String> where version >= 1,
     }
 
     /// The partitions of one topic.
@@ -78,6 +80,8 @@ message! {
         pub diverging: Option<EpochEnd>,
         /// With `NotLeader`: the current leader.
         pub leader: Option<LeaderHint>,
+        /// The follower in the reader's rack from which to read on; there are no records then.
+        pub preferred_replica: Option<BrokerId> where version >= 1,
         /// Whole batches as they are stored; the first may begin below `offset`.
         pub records: Bytes,
     }

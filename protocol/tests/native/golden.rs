@@ -119,6 +119,7 @@ fn topic_requests_match_vectors() {
 fn record_requests_match_vectors() {
     check(samples::produce(produced_batch()));
     check(samples::fetch(fetched_batch()));
+    check_version("fetch_1", 1, samples::fetch_1());
     check(samples::list_offsets());
     check(samples::init_producer());
     check(samples::leader_epoch());

@@ -305,13 +305,14 @@ messages! {
     ProduceResponse { topics }
     ProducedTopic { topic, partitions }
     ProducedPartition { partition, error, base_offset, log_append_time, log_start, leader }
-    FetchRequest { wait_ms_max, bytes_min, bytes_max, topics }
+    FetchRequest { wait_ms_max, bytes_min, bytes_max, topics, rack }
     FetchTopic { topic, partitions }
     FetchPartition { partition, leader_epoch, last_epoch, offset, bytes_max }
     FetchResponse { topics }
     FetchedTopic { topic, partitions }
     FetchedPartition {
-        partition, error, high_watermark, log_start, next_good, diverging, leader, records,
+        partition, error, high_watermark, log_start, next_good, diverging, leader,
+        preferred_replica, records,
     }
     EpochEnd { epoch, end }
     ListOffsetsRequest { topics }

@@ -368,6 +368,7 @@ fn fetch_request() -> FetchRequest {
             topic: topic(),
             partitions: vec![wanted(0, 7, -1, 41), wanted(1, -1, 6, 99), wanted(2, -1, -1, 5)],
         }],
+        rack: None,
     }
 }
 
@@ -381,6 +382,7 @@ pub(crate) fn fetch(batch: Bytes) -> (FetchRequest, FetchResponse) {
         next_good: Offset::NONE,
         diverging: None,
         leader: None,
+        preferred_replica: None,
         records: batch,
     };
     let cut = FetchedPartition {
@@ -408,6 +410,14 @@ pub(crate) fn fetch(batch: Bytes) -> (FetchRequest, FetchResponse) {
             topics: vec![FetchedTopic { topic: topic(), partitions: vec![good, cut, damaged] }],
         },
     )
+}
+
+pub(crate) fn fetch_1() -> (FetchRequest, FetchResponse) {
+    let (request, mut response) = fetch(Bytes::new());
+    let partitions = &mut response.topics[0].partitions;
+    partitions.truncate(1);
+    partitions[0].preferred_replica = Some(BrokerId::new(2));
+    (FetchRequest { rack: Some("south".into()), ..request }, response)
 }
 
 pub(crate) fn list_offsets() -> (ListOffsetsRequest, ListOffsetsResponse) {

@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use thalweg_client::{Client, Offset, OffsetQuery, PartitionIndex, StartAt, TimestampMs};
+use thalweg_client::{
+    Client, ConsumerBuilder, Offset, OffsetQuery, PartitionIndex, StartAt, TimestampMs,
+};
 
 use super::format::Printer;
 use crate::console::Console;
@@ -64,13 +66,13 @@ impl<'a> Tail<'a> {
     pub(super) async fn print(
         &self,
         count: usize,
-        client: &Client,
+        builder: &ConsumerBuilder,
         printer: &Printer,
         console: &mut Console,
     ) -> Result<u64, Failure> {
         let mut reach = i64::try_from(count).unwrap_or(i64::MAX);
         let lines = loop {
-            let lines = self.read(reach, count, client, printer).await?;
+            let lines = self.read(reach, count, builder, printer).await?;
             let found: usize = lines.values().map(VecDeque::len).sum();
             let is_all = self.ranges.values().all(|it| it.end.since(it.start) <= reach);
             if found >= count || is_all {
@@ -104,7 +106,7 @@ impl<'a> Tail<'a> {
         &self,
         reach: i64,
         count: usize,
-        client: &Client,
+        builder: &ConsumerBuilder,
         printer: &Printer,
     ) -> Result<Lines, Failure> {
         let mut lines = Lines::new();
@@ -118,7 +120,7 @@ impl<'a> Tail<'a> {
         if starts.is_empty() {
             return Ok(lines);
         }
-        let mut consumer = client.consumer().assign(starts).stop_at_end().build().await?;
+        let mut consumer = builder.clone().assign(starts).stop_at_end().build().await?;
         let mut memory = 0;
         while let Some(record) = consumer.next().await {
             let record = record?;

@@ -89,7 +89,7 @@ pub(super) async fn read(
 }
 
 async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consumer, ConsumeError> {
-    let builder = client.consumer().group(group);
+    let builder = args.builder(client).group(group);
     let builder = match args.subject() {
         Subject::Topic(topic) => builder.subscribe([topic]),
         Subject::Pattern(pattern) => builder.subscribe_pattern(pattern),

@@ -4,8 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::ConsumerBuilder;
+use thalweg_client::{Client, ConsumerBuilder};
 
 use super::format::{Encoding, Format};
 use super::start::{EndBefore, StartFrom};
@@ -86,6 +87,10 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = values::wait, requires = "group")]
     pub(super) session_timeout: Duration,
 
+    /// The rack or zone of this reader: read from replicas in that rack instead of the leaders
+    #[arg(long, value_name = "RACK", value_parser = NonEmptyStringValueParser::new())]
+    rack: Option<String>,
+
     #[command(flatten)]
     pub(super) connect: Connect,
 }
@@ -130,6 +135,14 @@ impl ConsumeArgs {
         match (&self.topic, &self.pattern) {
             (_, Some(pattern)) => Subject::Pattern(pattern),
             (topic, None) => Subject::Topic(topic.as_deref().unwrap_or_default()),
+        }
+    }
+
+    /// The builder of a consumer in the requested rack.
+    pub(super) fn builder(&self, client: &Client) -> ConsumerBuilder {
+        match &self.rack {
+            Some(rack) => client.consumer().rack(rack),
+            None => client.consumer(),
         }
     }
 

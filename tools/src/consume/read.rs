@@ -117,7 +117,7 @@ impl ConsumeArgs {
     }
 
     async fn consumer(&self, client: &Client) -> Result<Consumer, Failure> {
-        let builder = client.consumer();
+        let builder = self.builder(client);
         let topic = self.topic.as_deref().unwrap_or_default();
         let builder = match (self.from.0, self.partition) {
             (StartAt::Offset(offset), partition) => {
@@ -140,11 +140,11 @@ impl ConsumeArgs {
         let mut consumer = if let Some(count) = self.last {
             let topic = self.topic.as_deref().unwrap_or_default();
             let tail = Tail::find(client, topic, self.partition).await?;
-            records = tail.print(count, client, printer, console).await?;
+            records = tail.print(count, &self.builder(client), printer, console).await?;
             if !self.follow {
                 return Ok(records);
             }
-            client.consumer().assign(tail.ends()).build().await?
+            self.builder(client).assign(tail.ends()).build().await?
         } else {
             self.consumer(client).await?
         };

@@ -33,5 +33,5 @@ pub fn fetch(topic: TopicId, bytes_max: u32) -> Vec<u8> {
         bytes_max,
     };
     let topics = vec![FetchTopic { topic, partitions: vec![partition] }];
-    request(3, &FetchRequest { wait_ms_max: 0, bytes_min: 1, bytes_max, topics })
+    request(3, &FetchRequest { wait_ms_max: 0, bytes_min: 1, bytes_max, topics, rack: None })
 }

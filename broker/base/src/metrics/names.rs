@@ -251,6 +251,8 @@ metrics! {
         "Records in batches sent to readers, counted by offset: those removed by compaction are included.";
     COLD_FETCHED_BYTES = Counter, "thalweg_cold_fetched_bytes_total", Bytes, ["topic"],
         "Bytes of batches that had to be read from the disk before they were sent.";
+    FOLLOWER_FETCHED_BYTES = Counter, "thalweg_follower_fetched_bytes_total", Bytes, ["topic"],
+        "Bytes of batches that this broker sent as a follower, to readers in its rack.";
 
     // partitions
     LOG_START = Gauge, "thalweg_partition_log_start_offset", Count, ["topic", "partition"],

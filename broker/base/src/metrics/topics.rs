@@ -16,7 +16,7 @@ use super::registry::{Registry, amount};
 /// Stands for all topics beyond the maximum. It is not a valid topic name.
 const OTHER: &str = "(other)";
 
-const OF_TOPIC: [&Metric; 8] = [
+const OF_TOPIC: [&Metric; 9] = [
     names::PRODUCED_BYTES,
     names::PRODUCED_RECORDS,
     names::PRODUCED_BATCHES,
@@ -25,6 +25,7 @@ const OF_TOPIC: [&Metric; 8] = [
     names::FETCHED_BYTES,
     names::FETCHED_RECORDS,
     names::COLD_FETCHED_BYTES,
+    names::FOLLOWER_FETCHED_BYTES,
 ];
 
 const OF_PARTITION: [&Metric; 4] =
@@ -44,6 +45,8 @@ pub struct TopicMetrics {
     pub fetched_records: Counter,
     /// The part of `fetched_bytes` that was read from disk.
     pub cold_fetched_bytes: Counter,
+    /// The part of `fetched_bytes` that this broker sent as a follower.
+    pub follower_fetched_bytes: Counter,
 }
 
 impl TopicMetrics {
@@ -58,6 +61,7 @@ impl TopicMetrics {
             fetched_bytes: counter(names::FETCHED_BYTES),
             fetched_records: counter(names::FETCHED_RECORDS),
             cold_fetched_bytes: counter(names::COLD_FETCHED_BYTES),
+            follower_fetched_bytes: counter(names::FOLLOWER_FETCHED_BYTES),
         }
     }
 

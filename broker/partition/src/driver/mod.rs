@@ -7,6 +7,7 @@ pub(crate) mod decompressor;
 pub(crate) mod deletion;
 pub(crate) mod doubts;
 pub(crate) mod follower;
+pub(crate) mod follower_reads;
 pub(crate) mod growth;
 pub(crate) mod log_lock;
 pub(crate) mod partition;

@@ -90,6 +90,9 @@ pub struct Partition {
     pub(crate) is_joining: AtomicBool,
     /// Whether this follower had all committed records after its last fetch.
     pub(crate) has_caught_up: AtomicBool,
+    /// The last epoch in which this leader has sent a consumer to a follower, or this follower has served a consumer.
+    /// Written under the `replica` lock.
+    pub(crate) follower_read_epoch: AtomicI32,
     pub(crate) isr_requests: Arc<dyn IsrRequests>,
     pub(crate) follower_events: Arc<dyn FollowerEvents>,
     /// Whether the flusher already knows of unsynced bytes.
@@ -131,6 +134,7 @@ impl Partition {
             has_followers: AtomicBool::new(false),
             is_joining: AtomicBool::new(false),
             has_caught_up: AtomicBool::new(false),
+            follower_read_epoch: AtomicI32::new(i32::MIN),
             isr_requests: parts.isr_requests,
             follower_events: parts.follower_events,
             dirty: Announced::new(),

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_base::metrics::TopicMetrics;
 use thalweg_protocol::batch::BatchReader;
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{DirState, Read, ReadError, SegmentPin};
 
@@ -18,6 +18,8 @@ use crate::error::PartitionError;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadFrom {
     Leader,
+    /// For consumers in this broker's rack. A follower serves them while it is in the ISR and its history matches.
+    InSyncReplica,
     /// For tools that compare replicas. A follower has the records below the high watermark that it knows.
     AnyReplica,
 }
@@ -45,6 +47,10 @@ pub struct Fetched {
     pub high_watermark: Offset,
     /// The log start.
     pub log_start: Offset,
+    /// The follower from which the consumer should read instead, as chosen by [`Partition::choose_read_replica`].
+    pub preferred_replica: Option<BrokerId>,
+    /// Whether a follower has served a consumer.
+    is_from_follower: bool,
     read: Option<Read>,
     traffic: Arc<TopicMetrics>,
 }
@@ -100,7 +106,21 @@ impl Partition {
         request: &ReadRequest,
         read: impl FnOnce(Offset) -> Result<Read, ReadError>,
     ) -> Result<Fetched, PartitionError> {
+        if request.from == ReadFrom::InSyncReplica
+            && let Some(epoch) = self.serves_as_follower(request.leader_epoch)
+        {
+            let fetched = self.check_follower_read(epoch, self.read_committed(request, read))?;
+            return Ok(Fetched { is_from_follower: true, ..fetched });
+        }
         self.check_serves(request.from, request.leader_epoch)?;
+        self.read_committed(request, read)
+    }
+
+    fn read_committed(
+        &self,
+        request: &ReadRequest,
+        read: impl FnOnce(Offset) -> Result<Read, ReadError>,
+    ) -> Result<Fetched, PartitionError> {
         self.check_history(request)?;
         let mut high_watermark = self.readable_end();
         if planted(Defect::ReadAboveHighWatermark) {
@@ -125,7 +145,14 @@ impl Partition {
         let read = wanted.then(|| read(high_watermark)).transpose();
         let read = read.map_err(|error| self.read_failed(error))?;
         let traffic = Arc::clone(self.traffic.figures());
-        Ok(Fetched { high_watermark, log_start, read, traffic })
+        Ok(Fetched {
+            high_watermark,
+            log_start,
+            preferred_replica: None,
+            is_from_follower: false,
+            read,
+            traffic,
+        })
     }
 
     /// Finds an offset by time. May block on the disk.
@@ -297,6 +324,9 @@ impl Fetched {
         self.traffic.fetched_bytes.increment(self.bytes() as u64);
         if self.read.as_ref().is_some_and(Read::was_cold) {
             self.traffic.cold_fetched_bytes.increment(self.bytes() as u64);
+        }
+        if self.is_from_follower {
+            self.traffic.follower_fetched_bytes.increment(self.bytes() as u64);
         }
         self.traffic.fetched_records.increment(self.read.as_ref().map_or(0, Read::span));
         self.read.map_or_else(Bytes::new, Read::into_bytes)

@@ -72,6 +72,8 @@ impl Partition {
         if state.ends.synced_end < state.ends.log_end {
             self.directory.flusher().dirty(self);
         }
+        // Send waiting consumers back to the leader if this follower may no longer serve them.
+        self.waiters.wake_readers();
         Ok(())
     }
 
@@ -149,7 +151,7 @@ impl Partition {
     }
 
     /// An error that names the leader and its epoch, so that the client can go there at once.
-    fn not_leader(&self) -> PartitionError {
+    pub(crate) fn not_leader(&self) -> PartitionError {
         let replica = self.replica.lock().unwrap_or_else(PoisonError::into_inner);
         let following = replica.follower().map(|follower| *follower.following());
         PartitionError::NotLeader {
@@ -204,6 +206,10 @@ impl Partition {
         }
         if high_watermark != self.high_watermark() {
             self.high_watermark.store(high_watermark.get(), Ordering::Release);
+            let read_in = self.follower_read_epoch.load(Ordering::Acquire);
+            if replica.follower().is_some_and(|it| it.following().epoch.get() == read_in) {
+                self.waiters.wake_readers();
+            }
         }
     }
 
@@ -221,6 +227,9 @@ impl Partition {
                     let answered = self.waiters.committed(&self.high_watermark);
                     self.traffic.acknowledged_batches.increment(answered);
                     self.waiters.wake_readers();
+                    if self.has_redirected() {
+                        self.waiters.wake_replicas();
+                    }
                 }
                 Effect::LogStartsChanged => self.waiters.wake_readers(),
                 Effect::RefuseWaiters => self.waiters.not_enough_replicas(),

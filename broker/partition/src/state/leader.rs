@@ -134,6 +134,15 @@ impl Leader {
         self.isr.is_electable(broker)
     }
 
+    /// Whether a consumer at `offset` may be sent to the follower on `broker`.
+    pub(crate) fn may_redirect(&self, broker: BrokerId, offset: Offset) -> bool {
+        let serves = |it: &FollowerProgress| {
+            let held = it.log_start()..=it.counted(self.durability).min(self.high_watermark);
+            it.broker == broker && it.is_compared() && !it.lacks_records && held.contains(&offset)
+        };
+        self.isr.committed().contains(&broker) && self.followers.iter().any(serves)
+    }
+
     /// Whether all in-sync replicas have deleted the records below `log_start`.
     pub fn all_start_at(&self, log_start: Offset) -> bool {
         let starts_below = |it: &FollowerProgress| it.log_start() < log_start;

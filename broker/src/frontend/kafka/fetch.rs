@@ -7,7 +7,7 @@ use bytes::Bytes;
 use thalweg_protocol::kafka::fetch::{
     DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
 };
-use thalweg_protocol::{ErrorCode, Offset};
+use thalweg_protocol::{BrokerId, ErrorCode, Offset};
 use thalweg_storage::MutexExt;
 use thalweg_storage::defects::{Defect, planted};
 
@@ -63,12 +63,14 @@ fn translate_begun(
             last_epoch: partition.last_fetched_epoch,
             offset: partition.fetch_offset,
             bytes_max: size(partition.partition_max_bytes),
+            preferred_replica: None,
         }));
     }
     // Each version has only one of the two fields. The other one is -1.
     let from = read_from(message.replica_id.min(message.replica_state.replica_id));
     let request = Request {
         from,
+        rack: Some(message.rack_id).filter(|rack| !rack.is_empty()),
         accepts_gaps: true,
         at_least_one: true,
         wait_max: Duration::from_millis(u64::try_from(message.max_wait_ms).unwrap_or_default()),
@@ -131,6 +133,7 @@ fn entries(
             last_stable_offset: fetched.high_watermark,
             log_start_offset: fetched.log_start,
             aborted_transactions: skips_aborted.then(Vec::new),
+            preferred_read_replica: fetched.preferred_replica.unwrap_or(BrokerId::NONE),
             records: records_of(fetched),
             ..Default::default()
         },

@@ -15,7 +15,7 @@ use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::{
     DivergingEpoch, FetchPartition, FetchRequest, FetchTopic, FetchedPartition, FetchedTopic,
 };
-use thalweg_protocol::{Offset, TopicId, TopicName};
+use thalweg_protocol::{BrokerId, Offset, TopicId, TopicName};
 use thalweg_storage::defects::{Defect, planted};
 
 /// Partitions in a session. It takes 100 bytes for each. Clients that read more get no session.
@@ -218,8 +218,10 @@ impl Position {
     fn tell(&mut self, fetched: &FetchedPartition) -> bool {
         let has_failed = fetched.error_code != ErrorCode::NONE;
         let ends = Some((fetched.high_watermark, fetched.log_start_offset));
-        let is_new =
-            has_failed || ends != self.told || fetched.diverging_epoch != DivergingEpoch::default();
+        let is_new = has_failed
+            || ends != self.told
+            || fetched.diverging_epoch != DivergingEpoch::default()
+            || fetched.preferred_read_replica != BrokerId::NONE;
         self.told = ends.filter(|_| !has_failed);
         self.has_returned_records =
             fetched.records.as_ref().is_some_and(|records| !records.is_empty());

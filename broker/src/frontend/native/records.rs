@@ -82,10 +82,12 @@ impl Translate for native::FetchRequest {
                 last_epoch: partition.last_epoch,
                 offset: partition.offset,
                 bytes_max: size(partition.bytes_max),
+                preferred_replica: None,
             }));
         }
         let call = fetch::Request {
             from: ReadFrom::Leader,
+            rack: self.rack,
             accepts_gaps: false,
             at_least_one: true,
             wait_max: Duration::from_millis(u64::from(self.wait_ms_max)),
@@ -118,6 +120,7 @@ fn fetched(response: fetch::Response) -> Reply<native::FetchResponse> {
                 next_good: Offset::NONE,
                 diverging: None,
                 leader: None,
+                preferred_replica: fetched.preferred_replica,
                 records: fetched.into_records(),
             },
             Err(failure) => fetch_failed(at, failure),
@@ -145,6 +148,7 @@ fn fetch_failed(at: TopicPartition, failure: Failure) -> native::FetchedPartitio
             _ => None,
         },
         leader: leader(failure.hint),
+        preferred_replica: None,
         error: Some(error(failure)),
         records: Bytes::new(),
     }

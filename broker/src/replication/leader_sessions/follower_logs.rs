@@ -62,10 +62,15 @@ impl Candidate {
         self.partition.reader().log_end() > self.position.log_end
     }
 
-    /// Whether the follower must be informed immediately: that its history matches, or that it may delete records.
+    /// Whether the follower must be informed immediately: that its history matches, that it may delete records, or that its
+    /// consumers may read more records.
     pub(super) fn has_offsets(&self) -> bool {
-        self.last_sent
-            .is_none_or(|last_sent| self.partition.reader().log_start() > last_sent.log_start)
+        self.last_sent.is_none_or(|last_sent| {
+            self.partition.reader().log_start() > last_sent.log_start
+                || (self.partition.has_redirected()
+                    && self.partition.high_watermark() > last_sent.high_watermark
+                    && !self.catches_up())
+        })
     }
 
     /// Whether it lacks committed records. Members of the ISR never do.

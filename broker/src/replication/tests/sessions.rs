@@ -63,6 +63,24 @@ fn idle_partitions_are_not_sent() {
 }
 
 #[test]
+fn commit_is_sent_at_once_after_a_redirect() {
+    let (leader, mut follower, _) = pair(1);
+    settle(&leader, &mut follower);
+    let (at, candidates) = (partition(0), std::iter::once(follower.me.broker));
+    let replica = leader.replica(at);
+    assert!(replica.choose_read_replica(candidates, replica.high_watermark()).is_some());
+    leader.append(at, b"a record");
+    for high_watermark in [0, 1] {
+        let fetch = follower.fetches.next(follower.now()).unwrap();
+        let fetched = answer(&leader, &fetch);
+        follower.take(fetch.id(), fetched);
+        assert_eq!(follower.replica(at).high_watermark().get(), high_watermark);
+    }
+    let fetch = follower.fetches.next(follower.now()).unwrap();
+    assert!(matches!(begin(&leader, &fetch), Started::Pending(_)), "the commit is sent once");
+}
+
+#[test]
 fn high_watermark_is_sent_after_the_wait() {
     let (leader, mut follower, _) = pair(2);
     settle(&leader, &mut follower);

@@ -121,7 +121,7 @@ pub fn fetch(topic: TopicId, offset: i64, wait_ms_max: u32) -> native::FetchRequ
         bytes_max: 1 << 20,
     };
     let topics = vec![native::FetchTopic { topic, partitions: vec![partition] }];
-    native::FetchRequest { wait_ms_max, bytes_min: 1, bytes_max: 1 << 20, topics }
+    native::FetchRequest { wait_ms_max, bytes_min: 1, bytes_max: 1 << 20, topics, rack: None }
 }
 
 pub fn commit(group: &str, topic: TopicId, offset: i64) -> native::CommitOffsetsRequest {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use thalweg_protocol::native::{ApiError, FetchResponse, FetchedPartition};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, Retry, TopicId};
 
-use super::super::fetch_buffer::{FetchBuffer, PartitionState};
+use super::super::fetch_buffer::{FetchBuffer, PartitionState, Source};
 use super::super::group::{GroupEvent, GroupPartition};
 use super::super::options::{OnCorrupt, OnOutOfRange};
 use super::super::start_at::StartAt;
@@ -68,7 +68,8 @@ impl Fetcher {
                 };
                 state.promote_prefetch(one.generation);
                 state.failing_since.get_or_insert_with(now);
-                if is_final {
+                let was_follower = state.source.fall_back(now());
+                if is_final && !was_follower {
                     let failure = final_failure(state, &error);
                     buffer.fail(slot, failure, true);
                 }
@@ -138,6 +139,11 @@ impl Fetcher {
         state.failing_since = None;
         state.retry_at = None;
         state.high_watermark = Some(one.high_watermark).filter(|end| *end != Offset::NONE);
+        if let Some(broker) = one.preferred_replica
+            && let Some(leader) = self.router.leader(&state.topic, state.partition)
+        {
+            state.source = Source::Follower { broker, epoch: leader.epoch };
+        }
         let from = state.fetch_offset;
         if let Err(error) = buffer.fetched(slot, &one.records) {
             let message = error.to_string();
@@ -159,6 +165,10 @@ impl Fetcher {
         let (Some(state), Some(error)) = (buffer.partitions.get_mut(slot), &one.error) else {
             return Next::Nothing;
         };
+        // Only the leader decides whether the position is valid.
+        if state.source.fall_back(now()) {
+            return Next::Nothing;
+        }
         match error.code {
             ErrorCode::OffsetOutOfRange => self.out_of_range(buffer, slot, one),
             ErrorCode::Corrupt => {

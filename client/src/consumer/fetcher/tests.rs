@@ -1,5 +1,7 @@
 //! Tests the fetcher against brokers played by the test, with a paused clock.
 
+mod racks;
+
 use futures_util::FutureExt;
 use thalweg_protocol::batch::{BatchBuilder, Compression};
 use thalweg_protocol::native::{
@@ -25,6 +27,8 @@ struct Fetch {
     partition: PartitionIndex,
     offset: i64,
     bytes_max: usize,
+    /// The broker that has received the fetch, and the rack that it names.
+    route: (usize, Option<String>),
     reply: Reply,
 }
 
@@ -110,12 +114,13 @@ impl World {
             self.fetcher.work();
         }
         let mut fetches = Vec::new();
-        for broker in &mut self.brokers {
+        for (number, broker) in self.brokers.iter_mut().enumerate() {
             while let Some((request, reply)) = broker.next::<FetchRequest>() {
                 let one = &request.topics[0].partitions[0];
                 let (partition, offset) = (one.partition, one.offset.get());
                 let bytes_max = usize::try_from(request.bytes_max).unwrap();
-                fetches.push(Fetch { partition, offset, bytes_max, reply });
+                let route = (number, request.rack);
+                fetches.push(Fetch { partition, offset, bytes_max, route, reply });
             }
         }
         fetches
@@ -138,7 +143,12 @@ fn answer(fetch: Fetch, bytes: usize) {
     let value = vec![7; bytes];
     builder.try_append(TimestampMs::new(5), None, Some(&value), &[]).unwrap();
     let records = builder.build(ProducerId::NONE, ProducerEpoch::new(-1), Sequence::new(-1));
-    let partition = FetchedPartition {
+    let partition = FetchedPartition { records, ..without_records(&fetch) };
+    respond(fetch, partition);
+}
+
+fn without_records(fetch: &Fetch) -> FetchedPartition {
+    FetchedPartition {
         partition: fetch.partition,
         error: None,
         high_watermark: Offset::new(1000),
@@ -146,8 +156,12 @@ fn answer(fetch: Fetch, bytes: usize) {
         next_good: Offset::NONE,
         diverging: None,
         leader: None,
-        records,
-    };
+        preferred_replica: None,
+        records: bytes::Bytes::new(),
+    }
+}
+
+fn respond(fetch: Fetch, partition: FetchedPartition) {
     let topics = vec![FetchedTopic { topic: TOPIC, partitions: vec![partition] }];
     fetch.reply.good(&FetchResponse { topics });
 }

@@ -9,7 +9,7 @@ use super::EpochEnd;
 use crate::batch::{BatchHeader, HEADER_BYTES};
 use crate::codec::{DecodeError, Reader};
 use crate::native::{ApiError, LeaderHint, ResponseHeader, Wire};
-use crate::{LeaderEpoch, Offset, PartitionIndex, TopicId};
+use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 /// The number of bytes that are decoded at a time. A response with a longer partition header,
 /// because of its error message, cannot be scanned.
@@ -66,6 +66,7 @@ pub type Arriving = FetchScanner;
 /// Scans one fetch response while it arrives.
 #[derive(Debug)]
 pub struct FetchScanner {
+    version: u16,
     /// Everything below was scanned; may be beyond the received bytes.
     at: usize,
     element: Element,
@@ -88,6 +89,7 @@ enum Element {
 impl Default for FetchScanner {
     fn default() -> Self {
         Self {
+            version: 0,
             at: 0,
             element: Element::Header,
             topics_left: 0,
@@ -100,6 +102,11 @@ impl Default for FetchScanner {
 }
 
 impl FetchScanner {
+    /// A scanner for the response to a request of this version. The default is version 0.
+    pub fn in_version(version: u16) -> Self {
+        Self { version, ..Self::default() }
+    }
+
     /// Scans the received part of a response with `length` bytes, both without the length field.
     /// Any result but [`FetchScan::TooEarly`] is final.
     pub fn scan(&mut self, arrived: &[u8], length: usize) -> FetchScan {
@@ -172,6 +179,9 @@ impl FetchScanner {
                 }
                 let _ = Option::<EpochEnd>::decode(reader, what)?;
                 let _ = Option::<LeaderHint>::decode(reader, what)?;
+                if self.version >= 1 {
+                    let _ = Option::<BrokerId>::decode(reader, what)?;
+                }
                 let records_bytes = reader.u32(what)?;
                 self.partitions_left = self.partitions_left.saturating_sub(1);
                 Ok(Some(usize::try_from(records_bytes).unwrap_or(usize::MAX)))

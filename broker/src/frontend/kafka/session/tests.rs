@@ -144,3 +144,15 @@ fn session_ends_with_a_request_for_many_partitions() {
         assert!(session.partitions.is_empty());
     }
 }
+
+#[test]
+fn preferred_read_replica_is_reported_at_the_same_offsets() {
+    let mut session = FetchSession::default();
+    for (id, epoch, preferred_read_replica) in [(0, 0, BrokerId::NONE), (7, 1, BrokerId::new(2))] {
+        let begun = session.begin(&mut request(id, epoch, &[0]), false, 7).unwrap();
+        let fetched = FetchedPartition { preferred_read_replica, ..Default::default() };
+        let mut topics = vec![FetchedTopic { partitions: vec![fetched], ..Default::default() }];
+        session.finish(begun, &mut topics);
+        assert_eq!(topics.len(), 1, "epoch {epoch}");
+    }
+}

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::batch::{BatchBuilder, Compression, patched_head};
-use crate::frame::{LENGTH_BYTES, response_frame};
+use crate::frame::{LENGTH_BYTES, response_frame_in};
 use crate::native::{FetchResponse, FetchedPartition, FetchedTopic};
 use crate::{ErrorCode, TimestampMs};
 
@@ -26,6 +26,7 @@ fn partition(number: i32, records: Vec<u8>) -> FetchedPartition {
         next_good: Offset::NONE,
         diverging: None,
         leader: None,
+        preferred_replica: None,
         records: records.into(),
     }
 }
@@ -42,7 +43,7 @@ fn answer(topics: Vec<Vec<FetchedPartition>>) -> (Vec<u8>, Vec<TopicId>) {
     let topics = ids.iter().zip(topics);
     let topics = topics.map(|(topic, partitions)| FetchedTopic { topic: *topic, partitions });
     let body = FetchResponse { topics: topics.collect() };
-    let frame = response_frame(&ResponseHeader::ok(7), Some(&body)).concat();
+    let frame = response_frame_in(0, &ResponseHeader::ok(7), Some(&body)).concat();
     (frame[LENGTH_BYTES..].to_vec(), ids)
 }
 
@@ -140,4 +141,17 @@ fn corrupt_responses_do_no_harm() {
             }
         }
     }
+}
+
+#[test]
+fn preferred_replica_of_version_1_is_skipped() {
+    let preferred_replica = Some(BrokerId::new(2));
+    let redirected = FetchedPartition { preferred_replica, ..partition(0, Vec::new()) };
+    let topic = TopicId::random();
+    let partitions = vec![redirected, partition(1, batch(40, 300))];
+    let body = FetchResponse { topics: vec![FetchedTopic { topic, partitions }] };
+    let frame = response_frame_in(1, &ResponseHeader::ok(7), Some(&body)).concat();
+    let frame = &frame[LENGTH_BYTES..];
+    let scanned = FetchScanner::in_version(1).scan(frame, frame.len());
+    assert_eq!(scanned, FetchScan::Known(vec![next_offset(topic, 1, 41)]));
 }
