@@ -9,11 +9,10 @@ use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::time::Duration;
 
 use tokio::sync::mpsc;
-use tokio::time::timeout;
 
+use super::source::{Source, Stopped};
 use crate::failure::Failure;
 use crate::text::{STANDARD_INPUT, decoded, is_odd, name};
 
@@ -25,9 +24,6 @@ const LINE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Maximum number of chunks that wait for the producer.
 const PIECES_MAX: usize = 8;
-
-/// The interval at which `next` checks whether a stopped reader is blocked waiting for input.
-const LOOK: Duration = Duration::from_millis(50);
 
 /// The hint for files that are not text.
 pub(super) const EXACT_HINT: &str =
@@ -85,9 +81,7 @@ fn cleaned(line: &[u8]) -> &[u8] {
 #[derive(Debug, Default)]
 struct Reading {
     /// Set to stop the reading thread.
-    is_stopped: AtomicBool,
-    /// Whether the thread waits for input and has no complete line.
-    is_waiting: AtomicBool,
+    is_stopped: Arc<AtomicBool>,
     /// The number of bytes read of an incomplete line.
     unfinished_bytes: AtomicUsize,
 }
@@ -132,19 +126,14 @@ impl Input {
         let named = names.clone();
         let read = move || {
             for (file, (source, name)) in sources.into_iter().zip(named).enumerate() {
-                reader.reading.is_waiting.store(true, Ordering::Release);
-                let text = if is_exact { Ok(source) } else { decoded(source) };
-                let text = text.map_err(|error| match error.kind() {
-                    io::ErrorKind::InvalidData => format!("{error}{EXACT_HINT}"),
-                    _ => error.to_string(),
-                });
-                let read = |text| reader.read(text, file).map_err(|error| error.to_string());
-                if let Err(problem) = text.and_then(read) {
-                    let failure = Failure::failed(format!("cannot read {name}: {problem}"));
-                    // Sending fails if the producer has given up already.
-                    drop(reader.pieces.blocking_send(Err(failure)));
-                    return;
-                }
+                let problem = match reader.read_source(source, file) {
+                    Ok(()) => continue,
+                    Err(error) if Stopped::is_cause_of(&error) => return,
+                    Err(problem) => problem,
+                };
+                let failure = Failure::failed(format!("cannot read {name}: {problem}"));
+                // Sending fails if the producer has given up already.
+                return drop(reader.pieces.blocking_send(Err(failure)));
             }
         };
         let thread = std::thread::Builder::new().name("lines".to_owned()).spawn(read);
@@ -159,22 +148,7 @@ impl Input {
 
     /// The next chunk; `None` at the end. Cancel-safe: a dropped call loses no lines.
     pub(super) async fn next(&mut self) -> Option<Result<Piece, Failure>> {
-        let mut was_idle = false;
-        loop {
-            match timeout(LOOK, self.pieces.recv()).await {
-                Ok(piece) => return piece,
-                // A thread that is blocked on standard input cannot be woken, so do not wait for it. Check twice, because it
-                // may just have read something.
-                Err(_) if was_idle && self.is_idle() => return None,
-                Err(_) => was_idle = self.is_idle(),
-            }
-        }
-    }
-
-    fn is_idle(&self) -> bool {
-        self.reading.is_stopped.load(Ordering::Acquire)
-            && self.reading.is_waiting.load(Ordering::Acquire)
-            && self.pieces.is_empty()
+        self.pieces.recv().await
     }
 
     /// Formats a position for messages.
@@ -186,7 +160,7 @@ impl Input {
     }
 }
 
-fn open(path: &Path) -> Result<Box<dyn Read + Send>, Failure> {
+fn open(path: &Path) -> Result<File, Failure> {
     let file = if path == Path::new("-") {
         // Bypass the buffer of `io::stdin`: when reading is stopped, lines in it would be lost to the next reader of the
         // pipe.
@@ -194,9 +168,7 @@ fn open(path: &Path) -> Result<Box<dyn Read + Send>, Failure> {
     } else {
         File::open(path)
     };
-    let file =
-        file.map_err(|error| Failure::failed(format!("cannot open {}: {error}", name(path))))?;
-    Ok(Box::new(file))
+    file.map_err(|error| Failure::failed(format!("cannot open {}: {error}", name(path))))
 }
 
 /// The total size of the input in bytes, if it is known.
@@ -214,24 +186,29 @@ struct Reader {
 }
 
 impl Reader {
+    fn read_source(&self, source: File, file: usize) -> io::Result<()> {
+        let source = Box::new(Source::new(source, Arc::clone(&self.reading.is_stopped)));
+        if self.is_exact {
+            return self.read(source, file);
+        }
+        let text = decoded(source).map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidData => io::Error::other(format!("{error}{EXACT_HINT}")),
+            _ => error,
+        })?;
+        self.read(text, file)
+    }
+
     /// Reads one file to its end.
     fn read(&self, mut text: Box<dyn Read + Send>, file: usize) -> io::Result<()> {
         let (mut buffer, mut line) = (Vec::new(), 1);
         loop {
             let filled = buffer.len();
-            // After a stop, read only to the end of the current line, byte by byte: the next reader of a pipe then starts
-            // with a complete line.
-            let bytes_max = match (self.reading.is_stopped.load(Ordering::Acquire), filled) {
-                (true, 0) => return Ok(()),
-                (true, _) => 1,
-                (false, _) => READ_BYTES,
-            };
             if filled > LINE_BYTES_MAX {
                 let text =
                     format!("a line is longer than {LINE_BYTES_MAX} bytes; is this a text file?");
                 return Err(io::Error::new(io::ErrorKind::InvalidData, text));
             }
-            let is_last = self.read_more(&mut text, &mut buffer, bytes_max)? == 0;
+            let is_last = self.read_more(&mut text, &mut buffer)? == 0;
             let fresh = buffer.get(filled..).unwrap_or_default();
             let end = match fresh.iter().rposition(|byte| *byte == b'\n') {
                 Some(at) => filled + at + 1,
@@ -262,23 +239,16 @@ impl Reader {
     }
 
     /// Appends the bytes of one read; returns 0 at the end of the input.
-    fn read_more(
-        &self,
-        text: &mut dyn Read,
-        buffer: &mut Vec<u8>,
-        bytes_max: usize,
-    ) -> io::Result<usize> {
+    fn read_more(&self, text: &mut dyn Read, buffer: &mut Vec<u8>) -> io::Result<usize> {
         let filled = buffer.len();
-        buffer.resize(filled + bytes_max, 0);
+        buffer.resize(filled + READ_BYTES, 0);
         self.reading.unfinished_bytes.store(filled, Ordering::Release);
-        self.reading.is_waiting.store(true, Ordering::Release);
         let read = loop {
             match text.read(buffer.get_mut(filled..).unwrap_or_default()) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 read => break read,
             }
         };
-        self.reading.is_waiting.store(false, Ordering::Release);
         buffer.truncate(filled + *read.as_ref().unwrap_or(&0));
         read
     }
@@ -345,28 +315,5 @@ mod tests {
             assert_eq!(exact, ["one\r", "\u{FEFF}two", "\r"]);
             assert_eq!(read_lines(b"one\rtwo", step, true), ["one\rtwo"]);
         }
-    }
-
-    #[tokio::test]
-    async fn input_that_is_stopped_gives_what_was_read() {
-        /// Returns one line, and then blocks forever.
-        struct Silent(bool);
-        impl Read for Silent {
-            fn read(&mut self, target: &mut [u8]) -> io::Result<usize> {
-                if std::mem::replace(&mut self.0, true) {
-                    std::thread::park();
-                }
-                b"line\n".as_slice().read(target)
-            }
-        }
-        let (sender, pieces) = mpsc::channel(PIECES_MAX);
-        let reading = Arc::new(Reading::default());
-        let reader = Reader { pieces: sender, reading: Arc::clone(&reading), is_exact: false };
-        std::thread::spawn(move || reader.read(Box::new(Silent(false)), 0));
-        let mut input = Input { names: Vec::new(), pieces, reading };
-        let piece = input.next().await.unwrap().unwrap();
-        assert_eq!(piece.lines().next().unwrap().1, b"line");
-        input.stopper().stop();
-        assert!(input.next().await.is_none());
     }
 }

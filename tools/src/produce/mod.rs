@@ -12,5 +12,6 @@ mod progress;
 mod refusal;
 mod run;
 mod shape;
+mod source;
 
 pub(crate) use options::{AcksName, CompressionName, ProduceArgs};
