@@ -228,9 +228,12 @@ fn is_from_kubernetes(rest: &str, value: &str) -> bool {
 fn option(flag: &Flag) -> Result<SourceSetting, ConfigError> {
     let (key, value, text) = match flag {
         Flag::Set(pair) => {
-            let (key, value) =
-                pair.split_once('=').ok_or_else(|| ConfigError::Pair(pair.clone()))?;
+            let (key, value) = pair.split_once('=').ok_or_else(|| malformed_pair(pair))?;
             let key = key.trim();
+            // In `key_password:abc=`, the sign belongs to the password.
+            if may_be_password(leading_name(key), "") && leading_name(key) != key {
+                return Err(malformed_pair(pair));
+            }
             (key, value, format!("--set {}", if may_be_password(key, value) { key } else { pair }))
         }
         Flag::Named { name, key, value } => (key.as_str(), value.as_str(), name.clone()),
@@ -247,10 +250,22 @@ fn option(flag: &Flag) -> Result<SourceSetting, ConfigError> {
     })
 }
 
+fn malformed_pair(pair: &str) -> ConfigError {
+    let name = leading_name(pair.trim_start());
+    ConfigError::Pair(if may_be_password(name, "") { name } else { pair }.to_owned())
+}
+
+/// The start of `text` that can be the name of a setting.
+fn leading_name(text: &str) -> &str {
+    let ends_name = |it: char| !it.is_ascii_alphanumeric() && !matches!(it, '.' | '_' | '-');
+    text.split(ends_name).next().unwrap_or_default()
+}
+
 /// Whether a value must stay out of messages. The name may be misspelt, and a listener's value has names of its own.
 fn may_be_password(key: &str, value: &str) -> bool {
     let key = key.to_ascii_lowercase();
-    (key.contains("pas") && !key.ends_with("_file")) || value.contains("password=")
+    let is_secret = key.contains("pas") || key.contains("secret");
+    (is_secret && !key.ends_with("_file")) || value.contains("password=")
 }
 
 impl BrokerConfig {

@@ -119,6 +119,10 @@ fn passwords_are_never_shown() {
         file("listeners = [{ address = '0.0.0.0:1', cert_file = 'c', key_password = 'hunter2' }]"),
         Sources::new().set("tls.key_password=hunter2"),
         Sources::new().set("tls.key_pasword=hunter2"),
+        Sources::new().set("tls.key_password:hunter2"),
+        Sources::new().set("tls.key_password hunter2=="),
+        Sources::new().set("cluster_secret=hunter2"),
+        file("cluster_secret = 'hunter2'"),
         Sources::new().set("listeners=a:1?key_password=hunter2"),
     ] {
         let found = errors(&bad).concat();
