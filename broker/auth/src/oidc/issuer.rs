@@ -129,11 +129,9 @@ impl DownloadedKeys {
         check: impl Fn(&KeySet) -> Result<T, TokenError>,
     ) -> Result<T, TokenError> {
         let mut known = self.known.borrow().clone();
-        let mut checked = check(&known.keys);
+        let (mut checked, may_download) = (check(&known.keys), !known.is_recent);
         // A new key that has no id, or the id of its predecessor, shows as a wrong signature.
-        if matches!(checked, Err(TokenError::UnknownKey | TokenError::Signature))
-            && !known.is_recent
-        {
+        if matches!(checked, Err(TokenError::UnknownKey | TokenError::Signature)) && may_download {
             self.wanted.notify_waiters();
             let mut downloads = self.known.clone();
             let recent = downloads.wait_for(|known| known.is_recent).await;
@@ -144,6 +142,8 @@ impl DownloadedKeys {
             Err(TokenError::UnknownKey) if known.failure.is_some() => {
                 Err(TokenError::KeysUnavailable)
             }
+            // Clients give up after a refusal, and the issuer may have added the key since the last download.
+            Err(TokenError::UnknownKey) if !may_download => Err(TokenError::KeyNotFetched),
             checked => checked,
         }
     }

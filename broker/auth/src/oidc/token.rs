@@ -43,6 +43,10 @@ pub enum TokenError {
         "the token cannot be checked, because the broker could not get the keys of its oidc.issuer"
     )]
     KeysUnavailable,
+    #[error(
+        "the token's key is unknown so far; the broker asks its oidc.issuer again within 10 s, so repeat the login"
+    )]
+    KeyNotFetched,
 }
 
 /// The meaning of a valid token.

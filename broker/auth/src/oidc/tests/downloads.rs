@@ -58,12 +58,19 @@ async fn unknown_keys_cause_few_downloads() {
     let (broker, old, new) = (Following::start(), TokenSigner::new("old"), TokenSigner::new("new"));
     broker.publish(Some(&old));
     assert_eq!(broker.check(&old).await, Ok(()));
+    let mut refusals = 0;
     for _ in 0..25 {
-        assert_eq!(broker.check(&new).await, Err(TokenError::UnknownKey));
+        // A refusal is final only after a download that the token has caused.
+        match broker.check(&new).await {
+            Err(TokenError::UnknownKey) => refusals += 1,
+            other => assert_eq!(other, Err(TokenError::KeyNotFetched)),
+        }
         sleep(Duration::from_secs(1)).await;
     }
+    assert_eq!(refusals, 2);
     assert_eq!(broker.downloads.load(Ordering::Relaxed), 3);
     broker.publish(Some(&new));
+    assert_eq!(broker.check(&new).await, Err(TokenError::KeyNotFetched));
     sleep(Duration::from_secs(10)).await;
     assert_eq!(broker.check(&new).await, Ok(()));
 }
