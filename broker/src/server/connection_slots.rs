@@ -11,6 +11,8 @@ use std::sync::{Arc, Mutex};
 use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
+use crate::transport::host_of;
+
 /// Slots for connections that have not proved useful yet, such as those before the end of their handshake.
 #[derive(Debug)]
 pub(crate) struct ConnectionSlots {
@@ -69,8 +71,7 @@ impl ConnectionSlots {
     /// Occupies a slot for a connection from `address` until it is dropped. Evicts another connection when all slots are
     /// occupied.
     pub(crate) fn occupy(self: &Arc<Self>, address: IpAddr) -> Slot {
-        // IPv6 listeners show IPv4 callers as mapped addresses.
-        let (address, evicted) = (address.to_canonical(), Arc::new(Notify::new()));
+        let (address, evicted) = (host_of(address), Arc::new(Notify::new()));
         let number = Mutex::new(self.insert(address, &evicted));
         Slot { address, number, slots: Arc::clone(self), evicted }
     }

@@ -5,11 +5,12 @@
 //! nor fill the queue of password checks, while clients with the right password are not slowed down.
 
 use std::collections::HashMap;
-use std::net::{IpAddr, Ipv6Addr};
+use std::net::IpAddr;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use thalweg_base::metrics::SecurityMetrics;
+use thalweg_base::transport::host_of;
 use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -47,11 +48,7 @@ impl Backoff {
     }
 
     fn turns_of(&self, address: IpAddr) -> Arc<Semaphore> {
-        let address = match address.to_canonical() {
-            // One host may have a whole /64.
-            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
-            address @ IpAddr::V4(_) => address,
-        };
+        let address = host_of(address);
         let mut all = self.turns.locked();
         if let Some(turns) = all.get(&address).and_then(Weak::upgrade) {
             return turns;

@@ -2,8 +2,10 @@
 //!
 //! Knows only bytes and addresses, but no requests or partitions.
 
+mod host;
 mod peer_error;
 mod tcp;
 
+pub use host::host_of;
 pub use peer_error::PeerError;
 pub use tcp::{bind, prepare};
