@@ -143,9 +143,23 @@ impl Connection {
         self.stream.shared_socket()
     }
 
-    /// Serves the client until the connection has to end, and returns the reason.
-    pub(super) async fn serve(mut self, stop: &CancellationToken) -> Closed {
-        let Err(closed) = self.run(stop).await;
+    /// Serves the client until the connection has to end, and returns the reason. `invalidated` ends when the client's
+    /// certificate is no longer valid.
+    pub(super) async fn serve(
+        mut self,
+        stop: &CancellationToken,
+        invalidated: impl Future<Output = Closed>,
+    ) -> Closed {
+        let closed = tokio::select! {
+            biased;
+            closed = invalidated => {
+                if let Some(login) = &self.login {
+                    login.audit_end(&closed);
+                }
+                closed
+            }
+            Err(closed) = self.run(stop) => closed,
+        };
         self.stream.close();
         closed
     }

@@ -150,6 +150,9 @@ async fn serve_client(
         biased;
         service = listener.clients.wait() => service,
         closed = closed_by_client(stream.socket()) => return report(&listener, counted, &greeting.peer, &closed),
+        () = tokio::time::sleep(listener.limits.idle_max) => {
+            return report(&listener, counted, &greeting.peer, &Closed::Idle(listener.limits.idle_max));
+        }
         () = listener.stop.cancelled() => {
             return report(&listener, counted, &greeting.peer, &Closed::Stopping);
         }
@@ -248,11 +251,13 @@ async fn run(stream: Stream, ready: Ready, listener: Arc<ListenerContext>, count
     let pass = gate.map(|gate| gate.pass(connection.socket()));
     // The secret makes a broker, and not its certificate.
     let is_rechecked = channel.has_certificate() && !purpose.is_between_brokers();
-    let closed = tokio::select! {
-        biased;
-        error = channel.until_invalid(), if is_rechecked => listener.tls.explain(&error),
-        closed = connection.serve(&listener.stop) => closed,
+    let invalidated = async {
+        if !is_rechecked {
+            std::future::pending::<()>().await;
+        }
+        listener.tls.explain(&channel.until_invalid().await)
     };
+    let closed = connection.serve(&listener.stop, invalidated).await;
     let closed =
         if pass.is_some_and(|pass| pass.is_revoked()) { Closed::TurnedAway } else { closed };
     report(&listener, counted, &peer, &closed);

@@ -176,6 +176,13 @@ impl Login {
         self.closing.take()
     }
 
+    /// Records in the audit log that the broker has ended the session.
+    pub(super) fn audit_end(&self, cause: &Closed) {
+        if let Some(session) = self.session() {
+            self.services.auth.authenticator.ended(&self.applicant, session, &cause.to_string());
+        }
+    }
+
     fn session(&self) -> Option<&Session> {
         self.user.as_ref().map(|user| &user.session)
     }
@@ -289,8 +296,8 @@ impl Login {
     }
 
     fn close(&mut self, closed: Closed) {
-        if let (Closed::SessionEnded(cause), Some(session)) = (&closed, self.session()) {
-            self.services.auth.authenticator.ended(&self.applicant, session, cause);
+        if matches!(closed, Closed::SessionEnded(_)) {
+            self.audit_end(&closed);
         }
         self.end = sleep(CLOSING_MAX).map(|()| Closed::Stopping).boxed();
         self.closing = Some(closed);

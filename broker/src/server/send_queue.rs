@@ -195,7 +195,9 @@ impl SendQueue {
             let count = chunk.len().min(buffer.len() - filled);
             let (source, target) = (&chunk[..count], &mut buffer[filled..filled + count]);
             match responses.peek() {
-                Some(response) => response.copy(source, target)?,
+                Some(response) => response.copy(source, target).inspect_err(|error| {
+                    tracing::warn!(%error, "cannot read the records of a response; closing its connection");
+                })?,
                 None => target.copy_from_slice(source),
             }
             filled += count;

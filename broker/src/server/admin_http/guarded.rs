@@ -129,6 +129,10 @@ impl Watched {
             self.state =
                 opened.map_or(State::Failed, |(stream, channel)| self.open(stream, channel));
         }
+        // Before the transfer, which a client that keeps sending never leaves pending.
+        if !matches!(self.state, State::Failed) && self.revoked.as_mut().poll(task).is_ready() {
+            self.state = State::Failed;
+        }
         let moved = match &mut self.state {
             State::Opening(_) => Poll::Pending,
             State::Open(stream) => transfer(Pin::new(stream), task),
@@ -136,10 +140,6 @@ impl Watched {
         };
         if moved.is_ready() {
             return moved;
-        }
-        if self.revoked.as_mut().poll(task).is_ready() {
-            self.state = State::Failed;
-            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         ready!(self.idle.as_mut().poll(task));
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))

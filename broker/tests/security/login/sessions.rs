@@ -12,6 +12,7 @@ use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
 use thalweg_protocol::native::AccessChange;
 use thalweg_sasl::ClientLogin;
+use thalweg_tls::issuing::{Authority, always};
 
 use super::wire::{Login, Wire, admin_client, admin_login, token, with_issuer};
 use crate::support::Secured;
@@ -34,6 +35,16 @@ async fn expired(broker: &Secured, signer: &TokenSigner) -> Wire {
         }
         lifetime *= 2;
     }
+}
+
+#[tokio::test]
+async fn end_of_a_certificate_is_audited() {
+    let broker = Secured::started(TlsMode::Mutual, AccessMode::Report);
+    let mut wire = Wire::tls(&broker, Some("alice")).await;
+    assert!(wire.is_served().await);
+    broker.write("ca.pem", &Authority::new("other", always()).unwrap().pem().certificate);
+    assert!(wire.frame().await.is_none());
+    broker.audited(&[("outcome", "session_ended"), ("principal", "User:alice")]).await;
 }
 
 /// KAFKA-13848
