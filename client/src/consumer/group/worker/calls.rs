@@ -199,11 +199,15 @@ pub(super) fn by_topic(partitions: &[TopicPartition]) -> Vec<GroupPartitions> {
     topics
 }
 
-/// All assigned partitions. A topic without a name is being deleted and has nothing to read.
+/// All assigned partitions. A topic without a name is being deleted, or the user has lost the right to describe it.
 fn targets(topics: Vec<AssignedTopic>) -> Vec<Target> {
     let mut targets = Vec::new();
     for topic in topics {
         let Ok(name) = TopicName::new(&topic.name) else {
+            tracing::warn!(
+                topic_id = %topic.topic,
+                "not reading an assigned topic: it is being deleted, or this user may no longer describe it"
+            );
             continue;
         };
         targets.extend(topic.partitions.into_iter().map(|partition| Target {
