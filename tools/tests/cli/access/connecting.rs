@@ -1,6 +1,6 @@
 //! Each mistake with TLS or the login ends a command at once, with the cause and the option that fixes it.
 
-use thalweg_harness::{Broker, run};
+use thalweg_harness::{Broker, TokenSigner, run};
 use thalweg_tls::issuing::{Authority, always};
 
 use super::{ADMIN_PASSWORD, Secured};
@@ -31,6 +31,25 @@ fn every_command_names_a_wrong_password() {
         let texts = ["refused the login of user \"admin\"", "--password-file"];
         fails(&secured, &format!("{command} --password-file wrong"), &texts);
     }
+}
+
+#[test]
+fn token_from_a_file_logs_in() {
+    let (signer, keys) = (TokenSigner::new("a"), tempfile::NamedTempFile::new().unwrap());
+    std::fs::write(&keys, signer.key_set()).unwrap();
+    let secured = Secured::start_with(&[
+        "access.mode=enforce".to_owned(),
+        "oidc.issuer=https://issuer.invalid".to_owned(),
+        "oidc.audience=thalweg".to_owned(),
+        format!("oidc.jwks_file={}", keys.path().display()),
+    ]);
+    secured.run("acl add ada all --topic orders").good();
+    let claims = serde_json::json!({
+        "iss": "https://issuer.invalid", "aud": "thalweg", "sub": "ada", "exp": u32::MAX,
+    });
+    secured.write("token", signer.sign(&claims) + "\r\n");
+    secured.run("topic create orders --token-file token").good();
+    secured.run("topic create other --token-file token").failed(1, &["User:ada lacks"]);
 }
 
 #[test]

@@ -37,6 +37,10 @@ impl Secured {
     }
 
     pub fn start_set(tls_mode: &str, access_mode: &str) -> Self {
+        Self::start_with(&[format!("tls.mode={tls_mode}"), format!("access.mode={access_mode}")])
+    }
+
+    pub fn start_with(settings: &[String]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let authority = Authority::new("test", always()).unwrap();
         let pem = authority.issue_broker(&["127.0.0.1"], always()).unwrap();
@@ -49,8 +53,7 @@ impl Secured {
         ];
         let files = files
             .map(|(key, name, text)| format!("{key}={}", write(&folder, name, text.as_bytes())));
-        let modes = [format!("tls.mode={tls_mode}"), format!("access.mode={access_mode}")];
-        let settings: Vec<&str> = files.iter().chain(&modes).map(String::as_str).collect();
+        let settings: Vec<&str> = files.iter().chain(settings).map(String::as_str).collect();
         let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
         let secured = Self { broker, authority, folder };
         let login = "--ca-file ca.pem --user admin --password-file admin.password";
