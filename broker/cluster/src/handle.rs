@@ -1,5 +1,6 @@
 //! Gives other modules access to the metadata: the current image, and requests to change it.
 
+mod balance;
 mod forwarding;
 
 use std::sync::Arc;

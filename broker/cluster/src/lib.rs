@@ -14,11 +14,12 @@
 //!
 //! One broker is the controller. Until a third one has joined, it keeps the metadata alone; then a quorum of voters does,
 //! and elects it (`raft`). The other brokers copy its log (`observer`). All send it heartbeats, from which `liveness`
-//! decides which brokers are dead. `membership` runs this.
+//! decides which brokers are dead. `balancer` decides which replicas move. `membership` runs this.
 
 mod access;
 mod address_problems;
 mod admission;
+mod balancer;
 mod check;
 mod cold_start;
 mod controller;
@@ -41,11 +42,13 @@ mod submission;
 #[cfg(test)]
 mod tests;
 mod unfencing;
+mod usage;
 mod worker;
 
 pub use access::{Access, Acls, Decision, QuotaInForce, Quotas, User};
 pub use address_problems::{AddressProblem, Advertised, address_problems};
 pub use admission::Admission;
+pub use balancer::{BalanceReport, Balancer, BalancerOptions, MoveProgress, Obstacle};
 pub use check::{CheckResult, Finding, cause_of_sickness};
 pub use cold_start::ColdStart;
 pub use controller::recover as plan_recovery;
@@ -74,8 +77,9 @@ pub use log::publisher::Publisher;
 pub use membership::{
     ClusterChecker, ControllerRoute, ControllerService, ControllerServiceOptions, DirectoryTrouble,
     Downtimes, Heartbeats, HeartbeatsOptions, JoinError, JoinOptions, OtherController, Presence,
-    Reports, choose_voters, copy_metadata, find_other_controller, find_unreachable,
-    hand_over_control, join_cluster, register_voter, take_part_in_elections, watch_brokers,
+    Reports, balance_cluster, choose_voters, copy_metadata, find_other_controller,
+    find_unreachable, hand_over_control, join_cluster, register_voter, take_part_in_elections,
+    watch_brokers,
 };
 pub use metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
 pub use metadata::delta::Delta;
@@ -102,7 +106,7 @@ pub use metadata::voters::{VoterId, Voters};
 pub use metadata_error::{MetadataError, RequestResult};
 pub use peers::{
     BrokerLink, CallHandler, ClusterCall, ClusterReply, ControllerLink, ControllerView, Failure,
-    Heartbeat, HeartbeatReply, Probe, Probed, Usage, probe_broker,
+    Heartbeat, HeartbeatReply, Probe, Probed, probe_broker,
 };
 pub use raft::{
     Applied, Change, CommittedEntries, Inbox, InboxError, Network, PieceError, Quorum, QuorumError,
@@ -114,4 +118,5 @@ pub use replies::Replies;
 pub use request::{ControllerRequest, ControllerResponse, Random};
 pub use submission::{Submission, Submitted};
 pub use unfencing::Unfencing;
+pub use usage::{DiskUsage, Usage};
 pub use worker::{ControllerCore, MetadataOptions, MetadataWorker};

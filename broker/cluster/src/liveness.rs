@@ -30,8 +30,9 @@ use self::quarantine::Quarantine;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::record::OPERATIONS_SINCE;
 use crate::metadata::sickness::Sickness;
-use crate::peers::{Heartbeat, Probed, Usage};
+use crate::peers::{Heartbeat, Probed};
 use crate::request::ControllerRequest;
+use crate::usage::Usage;
 
 /// The interval in which brokers send heartbeats and the controller checks sessions.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);

@@ -13,6 +13,7 @@ use futures_util::future::{BoxFuture, join_all};
 use thalweg_base::transport::PeerError;
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TimestampMs};
 
+use crate::balancer::BalanceReport;
 use crate::controller::RegisteredDirectory;
 use crate::forming::BlankBroker;
 use crate::log::metadata_log::{MetadataPart, MetadataPosition};
@@ -23,6 +24,7 @@ use crate::metadata::request_id::RequestId;
 use crate::metadata::voters::VoterId;
 use crate::metadata_error::RequestResult;
 use crate::request::ControllerRequest;
+use crate::usage::Usage;
 
 /// A call to the controller.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,6 +68,8 @@ pub enum ClusterCall {
     Announce { broker: BrokerId, endpoints: Vec<Endpoint> },
     /// Tells the controller how a broker is doing. Sent from metadata version 4 on.
     ReportUsage(Usage),
+    /// Asks for the state of the balancer. Sent from metadata version 4 on.
+    DescribeBalance,
 }
 
 fields! {
@@ -80,17 +84,6 @@ fields! {
         pub offline: Vec<DirectoryId>,
         /// Log directories that are full or whose sync took too long.
         pub troubled: Vec<DirectoryId>,
-    }
-
-    /// The measurements of one start of a broker. The controller keeps them in memory only.
-    pub struct Usage {
-        pub broker: BrokerId,
-        /// The random number of this start.
-        pub incarnation: u64,
-        /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
-        pub sync_median: Option<Duration>,
-        /// The brokers to which it has just failed to open a connection.
-        pub unreachable: Vec<BrokerId>,
     }
 
     /// The controller's view of a broker that sent a heartbeat.
@@ -165,6 +158,12 @@ pub enum ClusterReply {
     Addresses(Vec<(BrokerId, Vec<Endpoint>)>),
     /// The usage was noted at this time of the controller's wall clock.
     Time(TimestampMs),
+    /// The state of the balancer.
+    Balance {
+        report: BalanceReport,
+        /// The controller's last committed entry.
+        last: MetadataIndex,
+    },
 }
 
 impl ClusterReply {

@@ -55,7 +55,9 @@ fn check_name(broker: BrokerId, name: &str) -> Result<(), String> {
 /// The value as it is stored.
 fn normalized(name: &str, text: &str) -> Result<String, String> {
     let stored = match name {
-        BALANCE => text.parse::<Balance>().map(|mode| mode.to_string()).map_err(str::to_owned),
+        BALANCE => Balance::from_name(text.trim())
+            .map(|mode| mode.to_string())
+            .ok_or_else(|| "expected on, heal or off".to_owned()),
         HEAL_AFTER => match text.parse::<Millis>() {
             Ok(time) if time.ms() <= HEAL_AFTER_MAX.ms() => Ok(time.ms().to_string()),
             _ => Err(format!("expected a time such as 15min, at most {HEAL_AFTER_MAX}")),

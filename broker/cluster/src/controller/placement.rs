@@ -225,7 +225,7 @@ impl Load {
         Self {
             broker: broker.id,
             rack: broker.rack.clone(),
-            is_live: !broker.fenced && !broker.stopping && has_room(broker),
+            is_live: !broker.fenced && !broker.stopping && broker.has_room(),
             is_controller,
             leads_last: is_controller && !expects_quorum(image),
             in_topic: Counts::default(),
@@ -239,12 +239,6 @@ fn expects_quorum(image: &Image) -> bool {
     image.brokers().len() >= 3
         && image.chosen_voters().len() != 1
         && image.metadata_version() >= QUORUM_SINCE
-}
-
-/// Whether one of its log directories accepts new replicas.
-fn has_room(broker: &Broker) -> bool {
-    let is_good = |id: &DirectoryId| !broker.offline.contains(id) && !broker.troubled.contains(id);
-    broker.directories.is_empty() || broker.directories.iter().any(is_good)
 }
 
 /// A replica whose folder does not exist yet.

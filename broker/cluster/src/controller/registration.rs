@@ -9,7 +9,7 @@ use thalweg_storage::{LastStop, LogDir};
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
 use super::{Refusal, Rules, configs, election, producer_ids, recovery, versions};
-use crate::metadata::cluster_settings::Balance;
+use crate::metadata::cluster_settings::{Balance, SettingEdit};
 use crate::metadata::field::fields;
 use crate::metadata::image::{Broker, Endpoint, Image, Topic};
 use crate::metadata::record::{
@@ -89,8 +89,10 @@ pub(crate) fn register(
             ClusterCreated { cluster: asked.cluster, metadata_version, controller: broker };
         plan.add(vec![created.into()])?;
         plan.add(producer_ids::begin_with(rules.producer_id_first).into_iter().collect())?;
-        if metadata_version >= OPERATIONS_SINCE && rules.balance_first != Balance::default() {
-            plan.add(vec![SettingsChanged { edits: vec![rules.balance_first.edit()] }.into()])?;
+        if metadata_version >= OPERATIONS_SINCE && rules.balance_first != Balance::On {
+            plan.add(vec![
+                SettingsChanged { edits: vec![SettingEdit::balance(rules.balance_first)] }.into(),
+            ])?;
         }
     } else {
         plan.add(versions::raise_to_quorum(image, broker, asked.metadata_version_max, rules))?;

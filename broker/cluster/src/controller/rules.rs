@@ -56,7 +56,7 @@ impl Rules {
             topic_defaults: config.topic_defaults.clone(),
             producer_id_first: ProducerId::new(0),
             metadata_version_first: config.initial_metadata_version.unwrap_or(METADATA_VERSION),
-            balance_first: Balance::default(),
+            balance_first: config.initial_balance,
         }
     }
 

@@ -13,7 +13,7 @@ use thalweg_protocol::BrokerId;
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;
 use super::{Refusal, Rules, configs, replicas};
-use crate::metadata::cluster_settings::Balance;
+use crate::metadata::cluster_settings::{Balance, SettingEdit};
 use crate::metadata::image::{Broker, Factor, Image};
 use crate::metadata::record::{
     ControllerChanged, METADATA_VERSION, MetadataVersionRaised, OPERATIONS_SINCE, QUORUM_SINCE,
@@ -84,7 +84,7 @@ fn keep_placement(image: &Image, rules: &Rules) -> Vec<Record> {
     let factors = image.topics().filter_map(|topic| {
         replicas::factor_record(topic, Factor::new(topic.replication_factor(), false))
     });
-    let edits = vec![rules.balance_first.min(Balance::Heal).edit()];
+    let edits = vec![SettingEdit::balance(rules.balance_first.min(Balance::Heal))];
     factors.chain([SettingsChanged { edits }.into()]).collect()
 }
 

@@ -18,7 +18,7 @@ use thalweg_protocol::{BrokerEpoch, BrokerId};
 
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::sickness::Sickness;
-use crate::peers::Usage;
+use crate::usage::Usage;
 
 /// The number of failed probes in a row after which a broker is unreachable.
 const FAILED_PROBES_MAX: u32 = 3;

@@ -3,6 +3,8 @@
 //! The controller answers the calls of other brokers and monitors their sessions. Every other broker copies the
 //! metadata and sends heartbeats. All tasks run on the control runtime and never touch a partition's log.
 
+mod balancer_mailbox;
+mod balancing;
 mod checking;
 mod copying;
 mod downtime;
@@ -16,6 +18,7 @@ mod tests;
 mod voting;
 mod watching;
 
+pub use balancing::balance_cluster;
 pub use checking::ClusterChecker;
 pub use copying::copy_metadata;
 pub use downtime::Downtimes;

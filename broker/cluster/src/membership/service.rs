@@ -15,6 +15,7 @@ use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::balancer_mailbox::BalancerMailbox;
 use crate::admission::Admission;
 use crate::cold_start::ColdStart;
 use crate::controller::{Refusal, is_older_copy};
@@ -67,6 +68,7 @@ pub struct ControllerService {
     options: ControllerServiceOptions,
     /// The state is consistent even after a panic, because no step leaves it half changed.
     pub(super) liveness: Mutex<Liveness>,
+    pub(super) balancer: BalancerMailbox,
     /// Locked from the last check of a broker's former start until the new one is registered, so that only one of two
     /// processes with the same id can register.
     registering: tokio::sync::Mutex<()>,
@@ -79,8 +81,8 @@ impl ControllerService {
     pub fn new(options: ControllerServiceOptions) -> Self {
         let now = options.clock.now();
         let liveness = Mutex::new(Liveness::new(options.broker, options.liveness, now));
-        let (registering, status) = Default::default();
-        Self { options, liveness, registering, status }
+        let (balancer, registering, status) = Default::default();
+        Self { options, liveness, balancer, registering, status }
     }
 
     /// Sets the source for whether the controller answers this broker's heartbeats. Only the first call has an effect.
@@ -269,7 +271,12 @@ impl ControllerService {
             }
             ClusterCall::ReportUsage(usage) => {
                 self.liveness.locked().reported(&usage);
+                self.balancer.post_usage(&self.image(), usage, self.now());
                 ClusterReply::Time(self.options.clock.wall())
+            }
+            ClusterCall::DescribeBalance => {
+                let report = self.balancer.report(self.image().changed()).await;
+                ClusterReply::Balance { report, last: self.image().index() }
             }
             ClusterCall::Submit { id, request } => self.submit(id, request, timeout).await,
             ClusterCall::FetchMetadata { position, wait_max, bytes_max } => {

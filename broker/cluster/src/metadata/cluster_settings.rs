@@ -1,10 +1,10 @@
 //! The settings that the metadata stores for the whole cluster. They change at run time, and all brokers see the same values.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+pub use thalweg_base::config::Balance;
 use thalweg_base::{ByteSize, Millis};
 use thalweg_protocol::BrokerId;
 
@@ -29,46 +29,10 @@ fields! {
     }
 }
 
-/// How much the balancer does without an operator. Each mode includes the modes before it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Balance {
-    /// Finishes moves, and drains brokers.
-    Off,
-    /// Adds missing replicas, replaces lost replicas, and elects preferred leaders.
-    Heal,
-    /// Evens out replicas and leaders over brokers, racks and disks.
-    #[default]
-    On,
-}
-
-impl Balance {
-    /// The edit that sets this mode.
-    pub fn edit(self) -> SettingEdit {
-        let (broker, name) = (BrokerId::NONE, BALANCE.to_owned());
-        SettingEdit { broker, name, value: Some(self.to_string()) }
-    }
-}
-
-impl fmt::Display for Balance {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Off => "off",
-            Self::Heal => "heal",
-            Self::On => "on",
-        })
-    }
-}
-
-impl FromStr for Balance {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        match text.trim() {
-            "off" => Ok(Self::Off),
-            "heal" => Ok(Self::Heal),
-            "on" => Ok(Self::On),
-            _ => Err("expected on, heal or off"),
-        }
+impl SettingEdit {
+    /// The edit that sets the mode of the balancer.
+    pub fn balance(mode: Balance) -> Self {
+        Self { broker: BrokerId::NONE, name: BALANCE.to_owned(), value: Some(mode.to_string()) }
     }
 }
 
@@ -88,7 +52,8 @@ impl ClusterSettings {
     ];
 
     pub fn balance(&self) -> Balance {
-        self.parsed(BrokerId::NONE, BALANCE).unwrap_or_default()
+        let stored: Option<String> = self.parsed(BrokerId::NONE, BALANCE);
+        stored.as_deref().and_then(Balance::from_name).unwrap_or(Balance::On)
     }
 
     /// The time for which a replica must be offline before the balancer replaces it.

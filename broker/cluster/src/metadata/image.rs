@@ -272,6 +272,16 @@ impl Broker {
         each.collect::<Vec<_>>().join(", ")
     }
 
+    /// Whether the directory takes new replicas: it is neither offline nor troubled.
+    pub fn is_usable(&self, directory: DirectoryId) -> bool {
+        !self.offline.contains(&directory) && !self.troubled.contains(&directory)
+    }
+
+    /// Whether one of its log directories takes new replicas.
+    pub fn has_room(&self) -> bool {
+        self.directories.is_empty() || self.directories.iter().any(|id| self.is_usable(*id))
+    }
+
     /// The address for clients of `listener`.
     pub fn endpoint(&self, listener: &str) -> Option<&Endpoint> {
         self.endpoints.iter().find(|endpoint| endpoint.listener == listener)

@@ -24,6 +24,7 @@ numbered! {
         7 => Resigned,
         8 => CheckDirectory { broker, directory },
         9 => ReportUsage(usage),
+        10 => DescribeBalance,
         30 => Announce { broker, endpoints },
     }
 }
@@ -44,6 +45,7 @@ numbered! {
         11 => OlderCopy(is_older),
         12 => ConfirmOlderCopy(former),
         13 => Time(time),
+        14 => Balance { last, report },
         30 => Addresses(brokers),
     }
 }
@@ -63,6 +65,7 @@ impl ClusterCall {
             Self::CheckDirectory { .. } => "check a log directory",
             Self::Announce { .. } => "announce addresses",
             Self::ReportUsage(_) => "report the usage",
+            Self::DescribeBalance => "describe the balancer",
         }
     }
 

@@ -56,12 +56,8 @@ impl UsageReporter {
         let unreachable = find_unreachable(&self.service).await;
         let directories = self.table.directories().iter();
         let sync_median = directories.filter_map(|it| it.flusher().sync_median()).max();
-        let usage = Usage {
-            broker: self.table.me(),
-            incarnation: self.incarnation,
-            sync_median,
-            unreachable,
-        };
+        let usage =
+            Usage { sync_median, unreachable, ..Usage::new(self.table.me(), self.incarnation) };
         let sent = self.clock.wall();
         match self.controller.call(ClusterCall::ReportUsage(usage), INTERVAL).await {
             Ok(ClusterReply::Time(theirs)) => Some(difference(sent, theirs, self.clock.wall())),

@@ -54,8 +54,7 @@ impl World {
             for (broker, median) in (1..).zip(medians_ms) {
                 let (incarnation, sync_median) =
                     (self.known(broker).incarnation, median.map(Duration::from_millis));
-                let usage =
-                    Usage { broker: id(broker), incarnation, sync_median, unreachable: Vec::new() };
+                let usage = Usage { sync_median, ..Usage::new(id(broker), incarnation) };
                 self.liveness.reported(&usage);
             }
             self.pass(2, &ALL);
@@ -69,8 +68,7 @@ impl World {
             for broker in by {
                 let (incarnation, unreachable) =
                     (self.known(*broker).incarnation, vec![id(target)]);
-                let usage =
-                    Usage { broker: id(*broker), incarnation, sync_median: None, unreachable };
+                let usage = Usage { unreachable, ..Usage::new(id(*broker), incarnation) };
                 self.liveness.reported(&usage);
             }
             self.pass(1, heard);

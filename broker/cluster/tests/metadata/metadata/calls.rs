@@ -5,11 +5,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_cluster::{
-    BlankBroker, ClusterCall, ClusterReply, ControllerView, Endpoint, EntryId, Failure, Heartbeat,
-    HeartbeatReply, LastEntry, MetadataIndex, MetadataPart, MetadataPosition, RegisteredDirectory,
-    RequestId, Term, Usage, VoterId,
+    BalanceReport, BlankBroker, ClusterCall, ClusterReply, ControllerView, DiskUsage, Endpoint,
+    EntryId, Failure, Heartbeat, HeartbeatReply, LastEntry, MetadataIndex, MetadataPart,
+    MetadataPosition, MoveProgress, MoveReason, Obstacle, RegisteredDirectory, RequestId, Term,
+    Usage, VoterId,
 };
-use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, ErrorCode, TimestampMs};
+use thalweg_protocol::{
+    BrokerEpoch, BrokerId, DirectoryId, ErrorCode, PartitionIndex, TimestampMs, TopicId,
+    TopicPartition,
+};
 
 fn voter() -> VoterId {
     VoterId { broker: BrokerId::new(3), number: u64::MAX }
@@ -18,6 +22,38 @@ fn voter() -> VoterId {
 fn endpoints() -> Vec<Endpoint> {
     let (listener, host) = ("listener-0".to_owned(), "broker-1.example".to_owned());
     vec![Endpoint { listener, host, port: 9092 }]
+}
+
+fn partition() -> TopicPartition {
+    TopicPartition::new(TopicId::from_bytes([9; 16]), PartitionIndex::new(2))
+}
+
+fn balance() -> BalanceReport {
+    BalanceReport {
+        moves: vec![MoveProgress {
+            partition: partition(),
+            reason: MoveReason::Drain,
+            bytes_total: 800,
+            bytes_left: 300,
+            bytes_per_second: 50,
+            waits_for: Some("waits".to_owned()),
+        }],
+        moving: vec![(MoveReason::Drain, 1)],
+        waiting: 1,
+        bytes_left: 300,
+        queued: 12,
+        pause: Some("pause".to_owned()),
+        obstacles: vec![Obstacle {
+            reason: MoveReason::Heal,
+            is_urgent: true,
+            partitions: 4,
+            message: "cannot".to_owned(),
+            example: Some(partition()),
+        }],
+        log_bytes: vec![(BrokerId::new(3), 900)],
+        replica_skew: 5,
+        leader_skew: 6,
+    }
 }
 
 fn calls() -> Vec<ClusterCall> {
@@ -48,7 +84,15 @@ fn calls() -> Vec<ClusterCall> {
             incarnation: 7,
             sync_median: Some(Duration::from_millis(250)),
             unreachable: vec![BrokerId::new(2)],
+            disks: vec![DiskUsage {
+                directory: DirectoryId::from_bytes([7; 16]),
+                log_bytes: 900,
+                free_bytes: 1 << 40,
+            }],
+            replicas: vec![(partition(), 800)],
+            other_replica_bytes_max: 100,
         }),
+        ClusterCall::DescribeBalance,
         ClusterCall::CheckDirectory {
             broker: BrokerId::new(3),
             directory: RegisteredDirectory::new(DirectoryId::from_bytes([7; 16])),
@@ -85,6 +129,7 @@ fn replies() -> Vec<ClusterReply> {
         ClusterReply::Noted,
         ClusterReply::Addresses(vec![(BrokerId::new(3), endpoints())]),
         ClusterReply::Time(TimestampMs::new(1_700_000_000_000)),
+        ClusterReply::Balance { report: balance(), last: index },
         ClusterReply::OlderCopy(true),
         ClusterReply::ConfirmOlderCopy(BrokerEpoch::new(7)),
         ClusterReply::WithoutCluster(BlankBroker::Waits {

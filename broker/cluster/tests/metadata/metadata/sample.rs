@@ -323,8 +323,11 @@ fn move_kinds(topic: TopicId, partition: &Partition) -> Vec<Record> {
         name: "follower.replication.throttled.rate".to_owned(),
         value: value.map(str::to_owned),
     };
-    let edits =
-        vec![Balance::Heal.edit(), throttle(BROKER, Some("1000")), throttle(BrokerId::NONE, None)];
+    let edits = vec![
+        SettingEdit::balance(Balance::Heal),
+        throttle(BROKER, Some("1000")),
+        throttle(BrokerId::NONE, None),
+    ];
     records.push(SettingsChanged { edits }.into());
     records.push(FactorChanged { topic, factor: Factor::new(3, false) }.into());
     records.push(DrainChanged { broker: BROKER, is_draining: true }.into());

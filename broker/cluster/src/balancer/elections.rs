@@ -1,0 +1,97 @@
+//! Rule 8: gives partitions back to their preferred leaders.
+//!
+//! A partition may have another leader on purpose, for example while its preferred replica is being repaired. So the rule looks
+//! at once only after the state of a broker has changed, and otherwise at long intervals.
+
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{BrokerId, TopicPartition};
+
+use super::layout::{Entry, Layout};
+use crate::controller::is_healthy;
+use crate::metadata::entry_id::MetadataIndex;
+use crate::metadata::image::{Image, Partition};
+
+/// The number of elections in a second. Each makes the clients of its partition look for the leader.
+pub(super) const ELECTIONS_MAX: usize = 100;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default)]
+pub(super) struct Elections {
+    is_due: bool,
+    /// The earliest time for more elections.
+    allowed_at: Monotonic,
+    /// The start of the current interval.
+    looked_at: Monotonic,
+    /// The last change of the image in which all preferred leaders led.
+    clean: Option<MetadataIndex>,
+}
+
+impl Elections {
+    /// Has the next round look for partitions with other leaders.
+    pub(super) const fn make_due(&mut self) {
+        self.is_due = true;
+    }
+
+    /// Whether the elections of the last second leave room for more.
+    pub(super) fn are_allowed(&self, now: Monotonic) -> bool {
+        now >= self.allowed_at
+    }
+
+    /// Notes that this round changes leaders.
+    pub(super) const fn hold(&mut self, now: Monotonic) {
+        self.allowed_at = now.plus(SECOND);
+    }
+
+    /// Returns whether a look has become due because `interval` has passed.
+    pub(super) fn tick(&mut self, image: &Image, now: Monotonic, interval: Duration) -> bool {
+        if now.since(self.looked_at) < interval {
+            return false;
+        }
+        self.looked_at = now;
+        self.is_due |= self.clean != Some(image.changed());
+        self.is_due
+    }
+
+    /// The partitions whose preferred leaders to elect now.
+    pub(super) fn choose(
+        &mut self,
+        layout: &mut Layout<'_>,
+        now: Monotonic,
+    ) -> Vec<TopicPartition> {
+        if !self.is_due {
+            return Vec::new();
+        }
+        let (image, sole_controller) = (layout.image, layout.image.sole_controller());
+        let misled = layout.entries().filter(|it| {
+            is_misled(image, it.partition, sole_controller) && !layout.is_touched(*it)
+        });
+        let mut misled: Vec<Entry<'_>> = misled.collect();
+        layout.decisions.queued += misled.len();
+        let allowed = if self.are_allowed(now) { ELECTIONS_MAX } else { 0 };
+        self.is_due = misled.len() > allowed;
+        self.clean = misled.is_empty().then(|| image.changed());
+        misled.truncate(allowed);
+        for entry in &misled {
+            self.hold(now);
+            layout.touch(*entry);
+        }
+        misled.into_iter().map(Entry::at).collect()
+    }
+}
+
+/// The broker that leads once the partition has moved and is in sync. A controller that no broker can replace leads last.
+pub(super) fn preferred_leader(partition: &Partition, sole_controller: BrokerId) -> BrokerId {
+    partition.target().find(|broker| *broker != sole_controller).unwrap_or(sole_controller)
+}
+
+fn is_misled(image: &Image, partition: &Partition, sole_controller: BrokerId) -> bool {
+    let preferred = preferred_leader(partition, sole_controller);
+    ![preferred, BrokerId::NONE].contains(&partition.leader)
+        && partition.moving.is_none()
+        && partition.isr.contains(&preferred)
+        && !partition.recovering.contains(&preferred)
+        && partition.replica(preferred).is_some_and(|replica| is_healthy(image, replica))
+}

@@ -1,0 +1,274 @@
+//! The placement that results once all moves have ended, and the choice of a target for one more move.
+
+use std::collections::BTreeSet;
+
+use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
+
+use super::capacity::Capacity;
+use super::measurements::Measurements;
+use super::obstacles::{Hindrance, Obstacles};
+use super::roster::Roster;
+use super::tally::Tally;
+use crate::controller::{MoveAction, MoveOrder, is_healthy};
+use crate::metadata::image::{Image, Partition, Replica, Topic};
+use crate::metadata::moves::MoveReason;
+
+/// The state of one round. Each move that a rule starts counts for the later decisions.
+#[derive(Debug)]
+pub(super) struct Layout<'a> {
+    pub(super) image: &'a Image,
+    pub(super) roster: &'a Roster,
+    pub(super) measurements: &'a Measurements,
+    /// Ordered by id.
+    pub(super) topics: Vec<TopicLayout<'a>>,
+    /// The replicas of all topics.
+    pub(super) replicas: Tally,
+    /// The present leaders of all topics.
+    pub(super) leaders: Tally,
+    pub(super) capacity: Capacity,
+    /// The partitions that were moving before this round.
+    pub(super) moving: Vec<Entry<'a>>,
+    pub(super) decisions: Decisions,
+    /// The partitions for which this round has made a request.
+    touched: BTreeSet<TopicPartition>,
+}
+
+#[derive(Debug)]
+pub(super) struct TopicLayout<'a> {
+    pub(super) topic: &'a Topic,
+    pub(super) replicas: Tally,
+}
+
+/// The results of a round.
+#[derive(Debug, Default)]
+pub(super) struct Decisions {
+    pub(super) orders: Vec<MoveOrder>,
+    /// The number of moves that have to wait for their turn.
+    pub(super) queued: usize,
+    pub(super) obstacles: Obstacles,
+}
+
+/// A partition of the image.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Entry<'a> {
+    /// The position of its topic in [`Layout::topics`].
+    pub(super) position: usize,
+    pub(super) topic: &'a Topic,
+    pub(super) partition: &'a Partition,
+}
+
+/// The reason why a move does not start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Setback {
+    /// Its leader or its best target is occupied by other copies.
+    Busy,
+    Blocked(Hindrance),
+}
+
+impl<'a> Entry<'a> {
+    fn all_of(position: usize, topic: &'a Topic) -> impl Iterator<Item = Self> {
+        topic.partitions.iter().map(move |partition| Self { position, topic, partition })
+    }
+
+    pub(super) const fn at(self) -> TopicPartition {
+        TopicPartition::new(self.topic.id, self.partition.index)
+    }
+
+    /// The brokers that keep their replicas if that of `leaving` moves.
+    pub(super) fn staying(self, leaving: Option<BrokerId>) -> impl Iterator<Item = BrokerId> {
+        self.partition.target().filter(move |broker| Some(*broker) != leaving)
+    }
+}
+
+impl<'a> Layout<'a> {
+    pub(super) fn new(
+        image: &'a Image,
+        roster: &'a Roster,
+        measurements: &'a Measurements,
+    ) -> Self {
+        let mut layout = Self {
+            image,
+            roster,
+            measurements,
+            topics: Vec::with_capacity(image.topic_count()),
+            replicas: Tally::default(),
+            leaders: Tally::default(),
+            capacity: Capacity::new(image, measurements),
+            moving: Vec::new(),
+            decisions: Decisions::default(),
+            touched: BTreeSet::new(),
+        };
+        for (position, topic) in image.topics.values().enumerate() {
+            let mut replicas = Tally::default();
+            for entry in Entry::all_of(position, topic) {
+                entry.partition.target().for_each(|broker| replicas.add(broker));
+                layout.leaders.add(entry.partition.leader);
+                layout.count_copies(entry);
+            }
+            layout.replicas.add_all(&replicas);
+            layout.topics.push(TopicLayout { topic, replicas });
+        }
+        layout
+    }
+
+    /// Accounts for the partition's move, and for the space that its replicas need to catch up.
+    fn count_copies(&mut self, entry: Entry<'a>) {
+        let (at, partition) = (entry.at(), entry.partition);
+        let reason = partition.moving.as_ref().map(|moving| moving.reason);
+        if reason.is_some() {
+            self.moving.push(entry);
+        } else if partition.isr.len() == partition.replicas.len() {
+            return;
+        }
+        for replica in &partition.replicas {
+            let broker = replica.broker;
+            if partition.is_leaving(broker) {
+                self.capacity.release(replica, self.measurements.stored(at, broker));
+                continue;
+            }
+            let missing = self.measurements.missing(at, partition, broker);
+            self.capacity.reserve(replica, missing);
+            let is_copying = partition.is_added(broker)
+                && !partition.isr.contains(&broker)
+                && partition.leader != BrokerId::NONE
+                && is_healthy(self.image, replica);
+            if let Some(reason) = reason.filter(|_| is_copying) {
+                let size = self.measurements.size(at, partition).unwrap_or(0);
+                self.capacity.take_slots(partition.leader, broker, size, reason);
+            }
+        }
+    }
+
+    /// All partitions, by topic id.
+    pub(super) fn entries(&self) -> impl Iterator<Item = Entry<'a>> + use<'a> {
+        let topics = self.image.topics.values().enumerate();
+        topics.flat_map(|(position, topic)| Entry::all_of(position, topic))
+    }
+
+    pub(super) fn entries_of(&self, position: usize) -> impl Iterator<Item = Entry<'a>> + use<'a> {
+        Entry::all_of(position, self.topics[position].topic)
+    }
+
+    pub(super) fn entry(&self, at: TopicPartition) -> Option<Entry<'a>> {
+        let position = self.topics.binary_search_by_key(&at.topic, |it| it.topic.id).ok()?;
+        let topic = self.topics[position].topic;
+        Some(Entry { position, topic, partition: topic.partition(at.partition)? })
+    }
+
+    pub(super) fn is_touched(&self, entry: Entry<'_>) -> bool {
+        self.touched.contains(&entry.at())
+    }
+
+    /// Keeps the later rules of this round away from the partition.
+    pub(super) fn touch(&mut self, entry: Entry<'_>) {
+        self.touched.insert(entry.at());
+    }
+
+    /// Whether the partition may be changed only to make the cluster more even.
+    pub(super) fn is_adjustable(&self, entry: Entry<'_>) -> bool {
+        let partition = entry.partition;
+        !partition.pinned
+            && partition.moving.is_none()
+            && partition.leader != BrokerId::NONE
+            && partition.isr.len() == partition.replicas.len()
+            && !self.is_touched(entry)
+    }
+
+    /// Whether the partition is in as many racks as before if its replica moves from `source` to `target`.
+    pub(super) fn keeps_racks(&self, entry: Entry<'_>, source: BrokerId, target: BrokerId) -> bool {
+        let shares = |broker| self.roster.shares_rack(broker, entry.staying(Some(source)));
+        !shares(target) || shares(source)
+    }
+
+    /// Moves the replica on `source` to the best broker that `is_better` accepts. Without a source, adds a replica.
+    pub(super) fn start_move(
+        &mut self,
+        entry: Entry<'_>,
+        source: Option<BrokerId>,
+        reason: MoveReason,
+        is_better: impl Fn(&Self, BrokerId) -> bool,
+    ) -> Result<(), Setback> {
+        let (at, partition) = (entry.at(), entry.partition);
+        let bytes = self.size_of_copy(entry)?;
+        let target = self.best_target(entry, source, bytes, reason, is_better)?;
+        if !self.capacity.can_receive(target, reason)
+            || !self.capacity.can_send(partition.leader, reason)
+        {
+            return Err(Setback::Busy);
+        }
+        self.capacity.take_slots(partition.leader, target, bytes, reason);
+        self.capacity.reserve(&Replica { broker: target, directory: DirectoryId::NONE }, bytes);
+        if let Some(replica) = source.and_then(|broker| partition.replica(broker)) {
+            self.capacity.release(replica, self.measurements.stored(at, replica.broker));
+        }
+        for tally in [&mut self.replicas, &mut self.topics[entry.position].replicas] {
+            tally.add(target);
+            if let Some(source) = source {
+                tally.remove(source);
+            }
+        }
+        // The target takes the place of the source, so that the preferred leaders remain spread.
+        let replaced = partition.target().map(|it| if Some(it) == source { target } else { it });
+        let to = replaced.chain(source.is_none().then_some(target)).collect();
+        self.order(entry, MoveAction::Start { to, reason, keeps_factor: false });
+        Ok(())
+    }
+
+    fn size_of_copy(&self, entry: Entry<'_>) -> Result<u64, Setback> {
+        if entry.partition.leader == BrokerId::NONE {
+            return Err(Setback::Blocked(Hindrance::NoLeader));
+        }
+        if self.roster.awaits_report() {
+            return Err(Setback::Busy);
+        }
+        let size = self.measurements.size(entry.at(), entry.partition);
+        size.ok_or(Setback::Blocked(Hindrance::NoSize))
+    }
+
+    /// Prefers an unused rack, then the fewest replicas. A move waits for that broker, because a second move would have to
+    /// correct another choice; only healing is too urgent for that.
+    fn best_target(
+        &self,
+        entry: Entry<'_>,
+        source: Option<BrokerId>,
+        bytes: u64,
+        reason: MoveReason,
+        is_better: impl Fn(&Self, BrokerId) -> bool,
+    ) -> Result<BrokerId, Setback> {
+        let partition = entry.partition;
+        let is_free = |broker: BrokerId| match partition.replica(broker) {
+            Some(replica) => partition.is_leaving(broker) && is_healthy(self.image, replica),
+            None => true,
+        };
+        let receivers = self.roster.receivers.iter().copied();
+        let mut open = receivers.filter(|it| is_free(*it) && is_better(self, *it)).peekable();
+        open.peek().ok_or(Setback::Blocked(Hindrance::NoBroker))?;
+        let cost = |broker: &BrokerId| {
+            let is_busy = !self.capacity.can_receive(*broker, reason);
+            (
+                self.roster.shares_rack(*broker, entry.staying(source)),
+                is_busy && reason == MoveReason::Heal,
+                self.topics[entry.position].replicas.of(*broker),
+                self.replicas.of(*broker),
+                is_busy,
+            )
+        };
+        let fitting = open.filter(|broker| self.capacity.has_room(*broker, bytes, reason));
+        fitting.min_by_key(cost).ok_or(Setback::Blocked(Hindrance::NoRoom))
+    }
+
+    /// Adds an order that the controller refuses if the partition has changed since this round.
+    pub(super) fn order(&mut self, entry: Entry<'_>, action: MoveAction) {
+        let partition_epoch = Some(entry.partition.partition_epoch);
+        self.decisions.orders.push(MoveOrder { partition: entry.at(), partition_epoch, action });
+        self.touch(entry);
+    }
+
+    /// Records why a move of this partition did not start.
+    pub(super) fn note(&mut self, entry: Entry<'_>, reason: MoveReason, setback: Setback) {
+        match setback {
+            Setback::Busy => self.decisions.queued += 1,
+            Setback::Blocked(it) => self.decisions.obstacles.add(reason, it, Some(entry.at())),
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! The last usage report of each broker.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{BrokerId, TopicPartition};
+
+use crate::metadata::image::{Image, Partition};
+use crate::usage::{DiskUsage, Usage};
+
+#[derive(Debug, Default)]
+pub(super) struct Measurements {
+    brokers: BTreeMap<BrokerId, Measurement>,
+    /// The last time at which a move took a replica from each broker.
+    relieved_at: BTreeMap<BrokerId, Monotonic>,
+}
+
+#[derive(Debug)]
+pub(super) struct Measurement {
+    incarnation: u64,
+    pub(super) received_at: Monotonic,
+    pub(super) disks: Vec<DiskUsage>,
+    /// The bytes of the listed replicas.
+    pub(super) replicas: BTreeMap<TopicPartition, u64>,
+    other_replica_bytes_max: u64,
+}
+
+impl Measurements {
+    pub(super) fn insert(&mut self, usage: Usage, now: Monotonic) {
+        let measurement = Measurement {
+            incarnation: usage.incarnation,
+            received_at: now,
+            disks: usage.disks,
+            replicas: usage.replicas.into_iter().collect(),
+            other_replica_bytes_max: usage.other_replica_bytes_max,
+        };
+        self.brokers.insert(usage.broker, measurement);
+    }
+
+    /// Forgets the reports that are too old, or from another start of their broker.
+    pub(super) fn expire(&mut self, image: &Image, now: Monotonic, age_max: Duration) {
+        self.brokers.retain(|broker, report| {
+            image.broker(*broker).is_some_and(|known| known.incarnation == report.incarnation)
+                && now.since(report.received_at) <= age_max
+        });
+        self.relieved_at.retain(|broker, _| image.broker(*broker).is_some());
+    }
+
+    pub(super) fn of(&self, broker: BrokerId) -> Option<&Measurement> {
+        self.brokers.get(&broker)
+    }
+
+    /// The bytes that a new replica has to copy, at most. `None` without a leader that has reported.
+    pub(super) fn size(&self, at: TopicPartition, partition: &Partition) -> Option<u64> {
+        let leader = self.of(partition.leader)?;
+        Some(leader.replicas.get(&at).copied().unwrap_or(leader.other_replica_bytes_max))
+    }
+
+    /// The bytes that the broker's replica has, at least.
+    pub(super) fn stored(&self, at: TopicPartition, broker: BrokerId) -> u64 {
+        self.of(broker).and_then(|report| report.replicas.get(&at)).copied().unwrap_or(0)
+    }
+
+    /// The bytes that the broker's replica still has to copy, at most.
+    pub(super) fn missing(&self, at: TopicPartition, entry: &Partition, broker: BrokerId) -> u64 {
+        self.size(at, entry).unwrap_or(0).saturating_sub(self.stored(at, broker))
+    }
+
+    /// The bytes of all logs of each broker.
+    pub(super) fn log_bytes(&self) -> Vec<(BrokerId, u64)> {
+        let sum = |it: &Measurement| {
+            it.disks.iter().map(|disk| disk.log_bytes).fold(0, u64::saturating_add)
+        };
+        self.brokers.iter().map(|(broker, report)| (*broker, sum(report))).collect()
+    }
+
+    /// Whether the broker's report is at least `settle` later than its last loss of a replica, whose files take time to delete.
+    pub(super) fn shows_relief(&self, broker: BrokerId, settle: Duration) -> bool {
+        let times = self.of(broker).zip(self.relieved_at.get(&broker));
+        times.is_none_or(|(report, relieved_at)| report.received_at >= relieved_at.plus(settle))
+    }
+
+    /// Accounts for a move that is about to end, because the next image no longer shows it and the reports do not show it yet.
+    pub(super) fn anticipate_end(&mut self, at: TopicPartition, entry: &Partition, now: Monotonic) {
+        self.relieved_at.extend(entry.leaving().map(|broker| (broker, now)));
+        for replica in entry.adding().filter_map(|broker| entry.replica(broker)) {
+            let missing = self.missing(at, entry, replica.broker);
+            let Some(report) = self.brokers.get_mut(&replica.broker) else { continue };
+            *report.replicas.entry(at).or_default() += missing;
+            for disk in report.disks.iter_mut().filter(|it| it.directory == replica.directory) {
+                disk.log_bytes = disk.log_bytes.saturating_add(missing);
+                disk.free_bytes = disk.free_bytes.saturating_sub(missing);
+            }
+        }
+    }
+}

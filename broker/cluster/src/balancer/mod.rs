@@ -1,0 +1,43 @@
+//! The balancer: decides which replicas move, and which replicas lead.
+//!
+//! Pure: the inputs are images, usage reports and the time, the outputs are requests to the controller. It keeps no plan, only
+//! timers, so a new controller just continues. `membership/balancing.rs` is its driver.
+//!
+//! | rule | when | action | file | with `balance` |
+//! |---|---|---|---|---|
+//! | 0 | a move can end | finish it | `oversight` | always |
+//! | | an own move has lost its target or its reason | cancel it | | |
+//! | 1 | a partition has fewer replicas than its topic's factor | add a replica | `repairs` | `on`, `heal` |
+//! | 2 | a replica has been down for `heal_after_ms` | move it, or rebuild it in place | | `on`, `heal` |
+//! | 3 | a replica's broker is draining | move it | | always |
+//! | 4 | another broker would add a rack | move the replica | `spreading` | `on` |
+//! | 5 | a disk is above 85 % | move its largest replica that fits | | `on` |
+//! | 6 | two brokers differ by two replicas, of one topic or in total | move the smallest | | `on` |
+//! | 7 | the same for preferred leaders | reorder | `leaders` | `on` |
+//! | 8 | the preferred leader is fit, but does not lead | elect it | `elections` | `on`, `heal` |
+//!
+//! Never decides whether a move is safe: the controller checks each request against its current image, so a request may be
+//! lost, late or repeated.
+//!
+//! Invariants: a move of rules 4 to 7 improves the measure of its rule and worsens that of no earlier rule, so these moves
+//! end; they never touch a pinned partition; equal inputs give equal requests.
+
+mod capacity;
+mod elections;
+mod layout;
+mod leaders;
+mod measurements;
+mod obstacles;
+mod oversight;
+mod progress;
+mod repairs;
+mod report;
+mod roster;
+mod spreading;
+mod state_machine;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+pub use report::{BalanceReport, MoveProgress, Obstacle};
+pub use state_machine::{Balancer, BalancerOptions};

@@ -1,0 +1,106 @@
+//! Measures the moves under way: the bytes that they have left, their rates, and why they wait.
+
+use std::collections::BTreeMap;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::TopicPartition;
+
+use super::measurements::Measurements;
+use super::oversight::stalled_target;
+use super::report::{BalanceReport, MoveProgress};
+use crate::controller::{MoveWait, check_finish};
+use crate::metadata::image::{Image, Partition, Topic};
+
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// All moves; `None` until a target has reported.
+    samples: BTreeMap<TopicPartition, Option<Sample>>,
+}
+
+/// The state of a move according to the last report of one of its targets.
+#[derive(Clone, Copy, Debug)]
+struct Sample {
+    at: Monotonic,
+    bytes_left: u64,
+    bytes_per_second: u64,
+}
+
+impl Progress {
+    /// Replaces the set of moves.
+    pub(super) fn follow(&mut self, moves: impl Iterator<Item = TopicPartition>) {
+        self.samples = moves.map(|at| (at, self.samples.get(&at).copied().flatten())).collect();
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.samples.is_empty()
+    }
+
+    /// Fills in the parts of the report that describe moves.
+    pub(super) fn describe(
+        &mut self,
+        image: &Image,
+        measurements: &Measurements,
+        report: &mut BalanceReport,
+    ) {
+        let (mut moves, mut counts) = (Vec::new(), BTreeMap::<_, u32>::new());
+        for (at, sample) in &mut self.samples {
+            let found = image.topic(at.topic).zip(image.partition(*at));
+            let Some((topic, partition)) = found else { continue };
+            let Some(reason) = partition.moving.as_ref().map(|it| it.reason) else { continue };
+            let copying = || partition.adding().filter(|broker| !partition.isr.contains(broker));
+            let missing = copying().map(|broker| measurements.missing(*at, partition, broker));
+            let bytes_left = missing.fold(0, u64::saturating_add);
+            let size = measurements.size(*at, partition).unwrap_or(0);
+            let reports = copying().filter_map(|broker| measurements.of(broker));
+            if let Some(reported_at) = reports.map(|it| it.received_at).max() {
+                *sample = Some(Sample::after(*sample, reported_at, bytes_left));
+            }
+            let waits_for = waits_for(image, topic, partition);
+            let rate = sample.filter(|_| waits_for.is_none()).map(|it| it.bytes_per_second);
+            *counts.entry(reason).or_default() += 1;
+            moves.push(MoveProgress {
+                partition: *at,
+                reason,
+                bytes_total: partition.adding().map(|_| size).fold(0, u64::saturating_add),
+                bytes_left,
+                bytes_per_second: rate.unwrap_or(0),
+                waits_for,
+            });
+        }
+        report.moving = counts.into_iter().collect();
+        report.waiting = moves.iter().map(|it| u32::from(it.waits_for.is_some())).sum();
+        report.bytes_left = moves.iter().map(|it| it.bytes_left).fold(0, u64::saturating_add);
+        moves.truncate(BalanceReport::MOVES_MAX);
+        report.moves = moves;
+    }
+}
+
+impl Sample {
+    /// Smooths the rate, because leader and target report at different times.
+    fn after(last: Option<Self>, at: Monotonic, bytes_left: u64) -> Self {
+        let Some(last) = last else { return Self { at, bytes_left, bytes_per_second: 0 } };
+        let millis = u64::try_from(at.since(last.at).as_millis()).unwrap_or(u64::MAX);
+        // Several targets may report shortly after each other.
+        if millis < 1_000 {
+            return last;
+        }
+        let rate = last.bytes_left.saturating_sub(bytes_left).saturating_mul(1_000) / millis;
+        let former = if last.bytes_per_second == 0 { rate } else { last.bytes_per_second };
+        Self { at, bytes_left, bytes_per_second: former.midpoint(rate) }
+    }
+}
+
+fn waits_for(image: &Image, topic: &Topic, partition: &Partition) -> Option<String> {
+    if let Some(target) = stalled_target(image, partition).and_then(|broker| image.broker(broker)) {
+        let state = match (target.fenced, target.stopping) {
+            (true, _) => "is down",
+            (false, true) => "is stopping",
+            (false, false) => "is in quarantine, or its disk is full, slow or offline",
+        };
+        return Some(format!("broker {} {state}", target.id));
+    }
+    match check_finish(image, topic, partition) {
+        Ok(()) | Err(MoveWait::Copying { .. }) => None,
+        Err(wait) => Some(wait.to_string()),
+    }
+}

@@ -1,0 +1,113 @@
+//! Rules 1 to 3: adds missing replicas, and replaces those that are lost or on a draining broker.
+
+use std::collections::BTreeMap;
+
+use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
+
+use super::layout::{Entry, Layout, Setback};
+use super::obstacles::Hindrance;
+use super::oversight::is_allowed;
+use crate::controller::{MoveWait, Rules, check_finish, is_healthy};
+use crate::metadata::image::{Image, PartitionEpoch, Replica};
+use crate::metadata::moves::MoveReason;
+
+/// The replicas that each broker has to copy again.
+pub(super) type Rebuilds = BTreeMap<BrokerId, Vec<(TopicPartition, PartitionEpoch)>>;
+
+/// A replica that a partition needs.
+struct Need<'a> {
+    entry: Entry<'a>,
+    reason: MoveReason,
+    /// The broker whose replica it replaces.
+    source: Option<BrokerId>,
+}
+
+/// Starts one repair for each partition that needs one, first for those with the fewest in-sync replicas.
+pub(super) fn repair(layout: &mut Layout<'_>, rules: &Rules) -> Rebuilds {
+    let mut needs = needs(layout, rules);
+    needs.sort_by_key(|need| need.entry.partition.isr.len());
+    let (mut rebuilds, has_outage) = (Rebuilds::new(), layout.roster.has_outage());
+    for Need { entry, reason, source } in needs {
+        let started = if !is_allowed(layout.image, reason) {
+            Err(Setback::Blocked(Hindrance::SwitchedOff))
+        } else if reason == MoveReason::Heal && has_outage {
+            Err(Setback::Blocked(Hindrance::Outage))
+        } else if layout.is_touched(entry) || is_occupied(layout, entry, reason) {
+            Err(Setback::Busy)
+        } else {
+            layout.start_move(entry, source, reason, |_, _| true)
+        };
+        let Err(setback) = started else { continue };
+        let lacks_target =
+            matches!(setback, Setback::Blocked(Hindrance::NoBroker | Hindrance::NoRoom));
+        let in_place = source.filter(|_| reason == MoveReason::Heal && lacks_target);
+        if let Some(broker) = in_place.filter(|broker| reserve_rebuild(layout, entry, *broker)) {
+            rebuilds.entry(broker).or_default().push((entry.at(), entry.partition.partition_epoch));
+        } else {
+            layout.note(entry, reason, setback);
+        }
+    }
+    rebuilds
+}
+
+fn needs<'a>(layout: &Layout<'a>, rules: &Rules) -> Vec<Need<'a>> {
+    let (image, roster) = (layout.image, layout.roster);
+    let may_grow = is_allowed(image, MoveReason::Grow);
+    let mut needs = Vec::new();
+    for (position, planned) in layout.topics.iter().enumerate() {
+        let factor = if may_grow { rules.wanted_factor(image, planned.topic) } else { 0 };
+        for entry in layout.entries_of(position) {
+            let partition = entry.partition;
+            if partition.moving.as_ref().is_some_and(|moving| moving.reason.is_manual()) {
+                continue;
+            }
+            let mut need = |reason, source| needs.push(Need { entry, reason, source });
+            if partition.target().count() < factor {
+                need(MoveReason::Grow, None);
+            }
+            let staying =
+                || partition.replicas.iter().filter(|it| !partition.is_leaving(it.broker));
+            // A drain needs no permission, and does not pause.
+            let is_draining = |replica: &&Replica| image.is_draining(replica.broker);
+            if let Some(lost) = staying().find(|it| roster.is_lost(it) && !is_draining(it)) {
+                need(MoveReason::Heal, Some(lost.broker));
+            }
+            if let Some(draining) = staying().find(is_draining) {
+                need(MoveReason::Drain, Some(draining.broker));
+            }
+        }
+    }
+    needs
+}
+
+/// Whether the repair has to wait for the partition's move, or for other copies from its leader.
+fn is_occupied(layout: &Layout<'_>, entry: Entry<'_>, reason: MoveReason) -> bool {
+    let partition = entry.partition;
+    !layout.capacity.can_send(partition.leader, reason)
+        || partition.moving.is_some()
+            && partition.leader != BrokerId::NONE
+            && !is_stuck(layout.image, entry)
+}
+
+/// Whether the move has copied everything, and only another replica can let it end. The repair then joins the move.
+fn is_stuck(image: &Image, entry: Entry<'_>) -> bool {
+    matches!(check_finish(image, entry.topic, entry.partition), Err(MoveWait::TooFewInSync { .. }))
+}
+
+/// Reserves space for copying a replica again onto another disk of its broker. Returns `false` if that is impossible, or if
+/// too few other replicas are in sync to give up the old one.
+fn reserve_rebuild(layout: &mut Layout<'_>, entry: Entry<'_>, broker: BrokerId) -> bool {
+    let (image, partition) = (layout.image, entry.partition);
+    let is_copy = |it: &&Replica| partition.isr.contains(&it.broker) && is_healthy(image, it);
+    let copies = partition.replicas.iter().filter(is_copy).count();
+    let bytes = layout.measurements.size(entry.at(), partition).unwrap_or(0);
+    let is_possible = copies >= entry.topic.insync_replicas_min().max(1)
+        && partition.moving.is_none()
+        && layout.roster.receivers.contains(&broker)
+        && layout.capacity.has_room(broker, bytes, MoveReason::Heal);
+    if is_possible {
+        layout.capacity.reserve(&Replica { broker, directory: DirectoryId::NONE }, bytes);
+        layout.touch(entry);
+    }
+    is_possible
+}

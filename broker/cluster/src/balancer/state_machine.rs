@@ -1,0 +1,228 @@
+//! Runs the rules in their order, whenever something has changed on which they depend.
+
+use std::time::Duration;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::{BrokerId, TopicPartition};
+
+use super::elections::Elections;
+use super::layout::{Decisions, Layout};
+use super::measurements::Measurements;
+use super::oversight::Oversight;
+use super::progress::Progress;
+use super::repairs::{self, Rebuilds};
+use super::report::{BalanceReport, saturated};
+use super::roster::{Roster, Timers};
+use super::{leaders, spreading};
+use crate::controller::{MoveOrder, Rules};
+use crate::metadata::cluster_settings::Balance;
+use crate::metadata::entry_id::MetadataIndex;
+use crate::metadata::image::Image;
+use crate::metadata::record::OPERATIONS_SINCE;
+use crate::request::ControllerRequest;
+use crate::usage::Usage;
+
+/// The time after which requests that have not changed the image are planned again.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The time after which a decision that depends on free space is reviewed.
+const SPACE_REVIEWED_AFTER: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BalancerOptions {
+    /// The time for which nothing is evened out after a broker has joined or returned. It can be short: only a few copies run at
+    /// a time, so little is wasted if more brokers follow.
+    pub settle: Duration,
+    /// The time for which the target of an own move may be unable to copy, if `heal_after_ms` is not shorter.
+    pub patience: Duration,
+    /// The age from which a usage report is ignored.
+    pub report_age_max: Duration,
+    /// The interval in which preferred leaders get their partitions back, unless there is a cause to do it earlier.
+    pub election_interval: Duration,
+}
+
+impl Default for BalancerOptions {
+    fn default() -> Self {
+        Self {
+            settle: Duration::from_secs(5),
+            patience: Duration::from_mins(1),
+            report_age_max: Duration::from_mins(1),
+            election_interval: Duration::from_mins(5),
+        }
+    }
+}
+
+/// The balancer of one term of a controller.
+#[derive(Debug)]
+pub struct Balancer {
+    rules: Rules,
+    options: BalancerOptions,
+    measurements: Measurements,
+    timers: Timers,
+    roster: Roster,
+    oversight: Oversight,
+    elections: Elections,
+    progress: Progress,
+    /// The last change of the image on which the rules have run with the present roster.
+    planned: Option<MetadataIndex>,
+    /// The time at which the rules run again although image and roster are the same.
+    review_at: Option<Monotonic>,
+    report: BalanceReport,
+    is_report_stale: bool,
+}
+
+impl Balancer {
+    pub fn new(rules: Rules, options: BalancerOptions) -> Self {
+        Self {
+            rules,
+            options,
+            measurements: Measurements::default(),
+            timers: Timers::default(),
+            roster: Roster::default(),
+            oversight: Oversight::default(),
+            elections: Elections::default(),
+            progress: Progress::default(),
+            planned: None,
+            review_at: None,
+            report: BalanceReport::default(),
+            is_report_stale: false,
+        }
+    }
+
+    pub fn reported(&mut self, usage: Usage, now: Monotonic) {
+        self.measurements.insert(usage, now);
+        self.is_report_stale = true;
+    }
+
+    /// The state after the last round.
+    pub const fn report(&self) -> &BalanceReport {
+        &self.report
+    }
+
+    /// Whether a round would look at partitions. Otherwise it takes time only for each broker.
+    pub fn has_work(&mut self, image: &Image, now: Monotonic) -> bool {
+        self.observe(image, now) || self.is_report_stale && !self.progress.is_empty()
+    }
+
+    /// The requests to submit, in this order. Call this with each new image, and at least once a second.
+    pub fn round(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
+        let requests = if self.observe(image, now) { self.plan(image, now) } else { Vec::new() };
+        if std::mem::take(&mut self.is_report_stale) {
+            self.progress.describe(image, &self.measurements, &mut self.report);
+            self.report.log_bytes = self.measurements.log_bytes();
+        }
+        requests
+    }
+
+    /// Advances the timers, which also run while the balancer is off. Returns whether the rules have to run.
+    fn observe(&mut self, image: &Image, now: Monotonic) -> bool {
+        if image.metadata_version() < OPERATIONS_SINCE {
+            return false;
+        }
+        self.measurements.expire(image, now, self.options.report_age_max);
+        self.timers.observe(image, now);
+        let roster = Roster::new(image, &self.measurements, &self.timers, now, self.options.settle);
+        if roster != self.roster {
+            (self.roster, self.planned) = (roster, None);
+            self.elections.make_due();
+        }
+        let may_elect = image.settings().balance() != Balance::Off;
+        if may_elect && self.elections.tick(image, now, self.options.election_interval) {
+            self.planned = None;
+        }
+        self.planned != Some(image.changed()) || self.review_at.is_some_and(|at| now >= at)
+    }
+
+    fn plan(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
+        let balance = image.settings().balance();
+        let patience = self.options.patience.min(image.settings().heal_after());
+        self.report.pause = self.roster.pause().filter(|_| balance == Balance::On);
+        let may_even_out = balance == Balance::On && self.report.pause.is_none();
+
+        let mut layout = Layout::new(image, &self.roster, &self.measurements);
+        let finished = self.oversight.review(&mut layout, now, patience);
+        let rebuilds = repairs::repair(&mut layout, &self.rules);
+        if balance == Balance::On {
+            spread_replicas(&mut layout, may_even_out, self.options.settle);
+        }
+        let may_elect = balance != Balance::Off;
+        let elected = if may_elect { self.elections.choose(&mut layout, now) } else { Vec::new() };
+        // Leaders come last, because each copy changes their counts again.
+        if may_even_out && !has_own_moves(&layout) {
+            if !self.elections.are_allowed(now) {
+                layout.decisions.queued += 1;
+            } else if leaders::even_out_leaders(&mut layout) {
+                self.elections.hold(now);
+            }
+        }
+
+        self.progress.follow(layout.moving.iter().map(|entry| entry.at()));
+        self.report.replica_skew = saturated(layout.replicas.skew(&self.roster.sharers));
+        self.report.leader_skew =
+            saturated(layout.leaders.skew(&leaders::leading_brokers(&layout)));
+        let Decisions { orders, queued, obstacles } = layout.decisions;
+        self.report.queued = saturated(queued.max(orders.len() + rebuilds.len()));
+        self.report.obstacles = obstacles.describe();
+        self.anticipate_ends(image, &finished, now);
+
+        let requests = requests(finished, orders, rebuilds, elected);
+        let is_timed = !self.elections.are_allowed(now) || self.oversight.is_waiting();
+        let review_after = if !requests.is_empty() || is_timed {
+            Some(RETRY_AFTER)
+        } else {
+            let is_relieving = balance == Balance::On && self.roster.has_overfull_disk();
+            (is_relieving || obstacles.depend_on_space()).then_some(SPACE_REVIEWED_AFTER)
+        };
+        self.review_at = review_after.map(|after| now.plus(after));
+        (self.planned, self.is_report_stale) = (Some(image.changed()), true);
+        requests
+    }
+
+    fn anticipate_ends(&mut self, image: &Image, finished: &[TopicPartition], now: Monotonic) {
+        for at in finished {
+            if let Some(partition) = image.partition(*at) {
+                self.measurements.anticipate_end(*at, partition, now);
+            }
+        }
+    }
+}
+
+/// Runs rules 4 to 6. Rules 4 and 6 wait for earlier rules whose moves are queued, because those change the counts. Rule 5 never
+/// pauses: a disk that has filled up is itself a cause of pauses.
+fn spread_replicas(layout: &mut Layout<'_>, may_even_out: bool, settle: Duration) {
+    if may_even_out && layout.decisions.queued == 0 {
+        spreading::spread_over_racks(layout);
+    }
+    spreading::relieve_disks(layout, settle);
+    if may_even_out && layout.decisions.queued == 0 {
+        spreading::even_out_replicas(layout);
+    }
+}
+
+fn has_own_moves(layout: &Layout<'_>) -> bool {
+    let mut moves = layout.moving.iter().filter_map(|entry| entry.partition.moving.as_ref());
+    !layout.decisions.orders.is_empty() || moves.any(|moving| !moving.reason.is_manual())
+}
+
+fn requests(
+    finished: Vec<TopicPartition>,
+    orders: Vec<MoveOrder>,
+    rebuilds: Rebuilds,
+    elected: Vec<TopicPartition>,
+) -> Vec<ControllerRequest> {
+    let mut requests = Vec::new();
+    if !finished.is_empty() {
+        requests.push(ControllerRequest::FinishMoves { partitions: finished });
+    }
+    if !orders.is_empty() {
+        requests.push(ControllerRequest::MoveReplicas { orders, validate_only: false });
+    }
+    for (broker, partitions) in rebuilds {
+        requests.push(ControllerRequest::RebuildInPlace { broker, partitions });
+    }
+    if !elected.is_empty() {
+        let leader = BrokerId::NONE;
+        requests.push(ControllerRequest::Elect { partitions: elected, leader, unclean: false });
+    }
+    requests
+}

@@ -1,0 +1,175 @@
+//! Rules 1 to 3: growing, healing and draining.
+
+use super::*;
+
+const HEAL_AFTER: u64 = 15 * 60;
+
+impl World {
+    /// Fences the brokers, and lets the time pass after which they are lost.
+    pub(super) fn lose(&mut self, brokers: &[i32]) {
+        for broker in brokers {
+            self.set_fenced(*broker, true);
+        }
+        self.pass(0);
+        self.pass(HEAL_AFTER);
+    }
+}
+
+#[test]
+fn automatic_topic_grows_and_a_chosen_factor_stays() {
+    let mut world = World::of(1);
+    world.create("default", 6, None);
+    world.create("single", 4, Some(1));
+    (0..4).for_each(|_| world.join(None));
+    world.settle();
+    let topic = world.image.topic_named("default").unwrap();
+    assert_eq!((topic.replication_factor(), topic.insync_replicas_min()), (3, 2));
+    assert_eq!(world.replicas(Some("default")).iter().sum::<usize>(), 18);
+    assert_eq!(world.replicas(Some("single")).iter().sum::<usize>(), 4);
+    assert_eq!((skew(&world.replicas(None)), skew(&world.leaders(None))), (1, 0));
+    world.check_silence();
+}
+
+#[test]
+fn broker_is_replaced_only_after_the_delay() {
+    let mut world = World::of(4);
+    world.create("t", 8, Some(3));
+    world.settle();
+    world.set_fenced(4, true);
+    assert_eq!(world.pass(0) + world.pass(HEAL_AFTER - 1), 0);
+    assert_eq!(world.balancer.report().activity(), "paused: broker 4 is down");
+    world.settle();
+    assert_eq!(world.replicas(None), [8, 8, 8, 0]);
+    assert!(world.copies.iter().all(|(_, reason)| *reason == MoveReason::Heal));
+    assert_eq!(world.balancer.report().activity(), "idle");
+}
+
+#[test]
+fn rolling_restart_moves_no_data() {
+    let mut world = World::of(5);
+    world.create("t", 10, Some(3));
+    world.settle();
+    world.copies.clear();
+    for broker in 1..=5 {
+        world.set_fenced(broker, true);
+        world.pass(1);
+        world.pass(120);
+        world.set_fenced(broker, false);
+        world.settle();
+    }
+    assert_eq!((world.copies.len(), world.leaders(None)), (0, vec![2; 5]));
+}
+
+#[test]
+fn outage_of_a_third_starts_no_healing() {
+    let mut world = World::of(6);
+    world.create("t", 6, Some(3));
+    world.lose(&[5, 6]);
+    world.check_silence();
+    assert!(world.obstacles()[0].contains("a third or more"), "{:?}", world.obstacles());
+    world.set_fenced(5, false);
+    world.settle();
+    assert_eq!(world.replicas(None)[5], 0);
+}
+
+#[test]
+fn failure_during_off_is_not_forgotten() {
+    let mut world = World::of(4);
+    world.create("t", 4, Some(3));
+    world.set("balance", "off");
+    world.lose(&[4]);
+    assert_eq!(world.copies.len(), 0);
+    let obstacle = &world.balancer.report().obstacles[0];
+    assert_eq!((obstacle.partitions, obstacle.is_urgent), (3, false));
+    world.set("balance", "heal");
+    world.pass(0);
+    assert_eq!(world.copies.len(), 3);
+}
+
+#[test]
+fn missing_broker_and_missing_leader_are_reported() {
+    let mut world = World::of(3);
+    world.place("t", &[&[1, 2, 3], &[2, 3, 1]]);
+    world.place("single", &[&[3]]);
+    world.lose(&[3]);
+    assert_eq!(
+        world.obstacles(),
+        [
+            "cannot replace the lost replicas of 1 partition: there is no leader to copy from; start a broker that has a replica",
+            "cannot replace the lost replicas of 2 partitions: no other broker runs and has a usable disk; start or add a broker",
+        ]
+    );
+    let obstacle = &world.balancer.report().obstacles[0];
+    assert_eq!((obstacle.is_urgent, obstacle.example), (true, Some(world.at("single", 0))));
+    world.join(None);
+    world.settle();
+    assert_eq!(world.replicas(Some("t")), [2, 2, 0, 2]);
+}
+
+#[test]
+fn partition_with_fewest_copies_is_healed_first() {
+    let mut world = World::of(4);
+    world.place("safe", &[&[1, 2, 4], &[1, 2, 4]]);
+    world.place("risky", &[&[1, 4], &[1, 4]]);
+    world.fill("safe", GIB);
+    world.fill("risky", GIB);
+    world.set("balance", "heal");
+    world.lose(&[4]);
+    let started: Vec<_> = world.copies.iter().map(|(at, _)| *at).collect();
+    assert_eq!(started, [world.at("risky", 0), world.at("risky", 1)]);
+    assert_eq!(world.balancer.report().queued, 2);
+}
+
+#[test]
+fn rebuild_in_place_needs_the_minimum_of_other_copies() {
+    let mut world = World::of(3);
+    world.place("t", &[&[1, 2, 3]]);
+    world.set_disks(3, &[0], &[]);
+    world.pass(0);
+    world.pass(HEAL_AFTER - 1);
+    world.set_fenced(2, true);
+    assert_eq!(world.pass(1), 0);
+    assert_eq!(world.obstacles().len(), 1);
+    world.set_fenced(2, false);
+    world.settle();
+    let partition = world.partition("t", 0);
+    assert_eq!((partition.replicas[2].directory, partition.isr.len()), (directory(id(3), 1), 3));
+}
+
+#[test]
+fn drain_works_while_off_and_moves_pinned_replicas() {
+    let mut world = World::of(4);
+    world.create("t", 8, Some(2));
+    world.move_by_hand(world.at("t", 0), &[4, 1]);
+    world.set("balance", "off");
+    world.settle();
+    world.set_draining(4, true);
+    world.settle();
+    assert_eq!((world.replicas(None)[3], world.replicas(None).iter().sum::<usize>()), (0, 16));
+}
+
+#[test]
+fn repair_fills_a_disk_further_than_evening_out() {
+    let mut world = World::of(3);
+    world.place("t", &[&[3], &[3]]);
+    world.fill("t", 80 * GIB);
+    world.capacities = [(id(1), 100 * GIB), (id(2), 90 * GIB)].into();
+    world.settle();
+    assert_eq!(world.replicas(None), [0, 0, 2]);
+    world.set_draining(3, true);
+    world.settle();
+    assert_eq!(world.replicas(None), [1, 0, 1]);
+    assert!(world.obstacles()[0].contains("would exceed 85 %"), "{:?}", world.obstacles());
+    world.capacities.insert(id(2), 100 * GIB);
+    world.settle();
+    assert_eq!(world.replicas(None), [1, 1, 0]);
+}
+
+#[test]
+fn lost_replica_is_replaced_in_its_rack() {
+    let mut world = World::in_racks(&["a", "b", "c", "a", "c"].map(Some));
+    world.place("t", &[&[1, 2, 3]]);
+    world.lose(&[3]);
+    world.settle();
+    assert_eq!((world.brokers_of("t", 0), world.copies.len()), (vec![1, 2, 5], 1));
+}

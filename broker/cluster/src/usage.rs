@@ -1,0 +1,94 @@
+//! The measurements that each broker sends to the controller, which keeps them in memory only.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use thalweg_protocol::{BrokerId, DirectoryId, TopicPartition};
+
+use crate::metadata::field::fields;
+use crate::metadata::image::Image;
+
+/// The number of replicas that a report lists because they are large, and again because they move. A replica that is not
+/// listed takes at most a thousandth of its broker's space.
+const LISTED_MAX: usize = 1_000;
+
+fields! {
+    /// The measurements of one start of a broker.
+    pub struct Usage {
+        pub broker: BrokerId,
+        /// The random number of this start.
+        pub incarnation: u64,
+        /// The median of the recent syncs on its slowest disk, in whole milliseconds; `None` if there were too few.
+        pub sync_median: Option<Duration>,
+        /// The brokers to which it has just failed to open a connection.
+        pub unreachable: Vec<BrokerId>,
+        /// Its log directories that are not offline.
+        pub disks: Vec<DiskUsage>,
+        /// The bytes of its largest replicas, and of those that take part in a move.
+        pub replicas: Vec<(TopicPartition, u64)>,
+        /// The bytes of the largest replica that is not listed.
+        pub other_replica_bytes_max: u64,
+    }
+
+    /// The space of a log directory. Files of other programs count as a smaller disk, not as a fuller one.
+    #[derive(Copy)]
+    pub struct DiskUsage {
+        pub directory: DirectoryId,
+        pub log_bytes: u64,
+        /// The bytes that can be written before the directory becomes read-only.
+        pub free_bytes: u64,
+    }
+}
+
+impl Usage {
+    /// A report without measurements.
+    pub const fn new(broker: BrokerId, incarnation: u64) -> Self {
+        Self {
+            broker,
+            incarnation,
+            sync_median: None,
+            unreachable: Vec::new(),
+            disks: Vec::new(),
+            replicas: Vec::new(),
+            other_replica_bytes_max: 0,
+        }
+    }
+
+    /// Lists those of the broker's replicas whose sizes matter to the balancer.
+    pub fn list_replicas(&mut self, image: &Image, mut sizes: Vec<(TopicPartition, u64)>) {
+        sizes.retain(|(_, bytes)| *bytes > 0);
+        sizes.sort_unstable_by_key(|(partition, bytes)| (Reverse(*bytes), *partition));
+        let smaller = sizes.split_off(sizes.len().min(LISTED_MAX));
+        self.other_replica_bytes_max = smaller.first().map_or(0, |(_, bytes)| *bytes);
+        let is_moving = |(partition, _): &(TopicPartition, u64)| {
+            image.partition(*partition).is_some_and(|entry| entry.moving.is_some())
+        };
+        sizes.extend(smaller.into_iter().filter(is_moving).take(LISTED_MAX));
+        self.replicas = sizes;
+    }
+}
+
+impl DiskUsage {
+    /// The bytes that the logs may take together.
+    pub const fn capacity(&self) -> u64 {
+        self.log_bytes.saturating_add(self.free_bytes)
+    }
+
+    /// Whether `bytes` of logs would fill more than this share of the capacity.
+    pub fn is_exceeded_by(&self, bytes: u64, percent: u8) -> bool {
+        let allowed = u128::from(self.capacity()) * u128::from(percent);
+        self.capacity() == 0 || u128::from(bytes) * 100 > allowed
+    }
+
+    /// Whether the balancer moves replicas away from this directory.
+    pub fn is_overfull(&self) -> bool {
+        self.is_exceeded_by(self.log_bytes, Self::FULL_PERCENT)
+    }
+
+    /// The share above which a disk is relieved, and takes no replica at all.
+    pub const FULL_PERCENT: u8 = 85;
+
+    /// The share up to which a disk takes replicas that could stay where they are. The gap to [`Self::FULL_PERCENT`] keeps two
+    /// disks from trading a replica.
+    pub const FILLED_PERCENT: u8 = 75;
+}
