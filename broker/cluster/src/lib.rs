@@ -56,9 +56,10 @@ pub use controller::{
     ACLS_MAX, ACLS_REMOVED_MAX, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, EDITS_MAX,
     EPOCHS_SKIPPED, Each, IsrChange, IsrMember, MoveAction, MoveOrder, MoveWait, NewTopic,
     OFFSETS_TOPIC, ProducerIdBlock, QUOTAS_MAX, Refusal, RegisteredDirectory, Registration,
-    RemovalReason, ReplicaReport, Rules, SettingChange, TopicChange, TopicSelector, TopicSettings,
-    USERS_MAX, UpgradeTimer, VoterSelection, check_finish, check_upgrade, directory_for,
-    first_producer_id, is_healthy, may_join_isr, plan_new_cluster,
+    RemovalReason, ReplicaReport, RestoredCluster, RestoredTopic, Rules, SettingChange,
+    TopicChange, TopicSelector, TopicSettings, USERS_MAX, UpgradeTimer, VoterSelection,
+    check_finish, check_upgrade, directory_for, first_producer_id, is_healthy, may_join_isr,
+    plan_new_cluster, plan_restoration,
 };
 pub use forming::{
     BlankBroker, Forming, FormingError, FormingStep, JoinEntry, ListedBroker, broker_count,
@@ -84,6 +85,7 @@ pub use membership::{
 pub use metadata::cluster_settings::{Balance, ClusterSettings, SettingEdit};
 pub use metadata::delta::Delta;
 pub use metadata::entry_id::{EntryId, LastEntry, MetadataIndex, Term};
+pub use metadata::exported_access::ExportedAccess;
 pub use metadata::image::{
     Broker, Configs, Endpoint, Factor, Image, Partition, PartitionEpoch, RemovedBroker, Replica,
     ReplicaEnd, Topic,

@@ -25,6 +25,7 @@ mod refusal;
 mod registration;
 mod removal;
 mod replicas;
+mod restoration;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -49,6 +50,7 @@ pub use recovery::recover;
 pub use refusal::{Each, Refusal};
 pub use registration::{RegisteredDirectory, Registration};
 pub use removal::BrokerRemoval;
+pub use restoration::{RestoredCluster, RestoredTopic, plan_restoration};
 pub use rules::Rules;
 pub use topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,

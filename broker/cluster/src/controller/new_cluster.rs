@@ -1,7 +1,7 @@
 //! Plans a new cluster from a copy of one broker's disks, such as a backup.
 //!
 //! The new cluster has another id and this broker only, so it knows no address of the original, and the brokers of the two
-//! clusters refuse each other. The topics stay, each partition with one replica.
+//! clusters refuse each other. The topics stay, each partition with one replica, and so do users, ACLs and quotas.
 
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ pub fn plan_new_cluster(
         Record::TopicCreated(_) | Record::TopicsGone(_) | Record::ProducerIdsReserved(_) => {
             Some(record)
         }
-        _ => None,
+        other => other.is_of_access().then_some(other),
     };
     Ok(plan.image().to_records().into_iter().filter_map(keep).collect())
 }

@@ -14,6 +14,7 @@ mod placement;
 mod recovery;
 mod removal;
 mod replicas;
+mod restoration;
 mod succession;
 mod topics;
 mod versions;

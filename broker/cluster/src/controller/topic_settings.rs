@@ -41,6 +41,11 @@ impl TopicSettings {
         Self { sources: TopicSources { broker, ..TopicSources::default() } }
     }
 
+    /// Whether topics keep the default of this setting that they were created with.
+    pub fn keeps_default(name: &str) -> bool {
+        [MIN_INSYNC_REPLICAS, DURABILITY].contains(&name)
+    }
+
     pub fn of(topic: &Topic, topic_defaults: &TopicOverrides) -> Self {
         Self::new(topic_defaults, topic.internal).read(&topic.configs, topic.replication_factor())
     }

@@ -3,6 +3,7 @@
 pub(crate) mod cluster_settings;
 pub(crate) mod delta;
 pub(crate) mod entry_id;
+pub(crate) mod exported_access;
 pub(crate) mod field;
 pub(crate) mod image;
 mod invariants;

@@ -1,7 +1,9 @@
 //! A new cluster from a copy of one broker: another id, no other broker, and writable partitions.
 
+use thalweg_protocol::access::{Acl, Operation, Pattern, ResourceKind};
+
 use super::*;
-use crate::controller::plan_new_cluster;
+use crate::controller::{AccessEdit, plan_new_cluster};
 
 const NEW: ClusterId = ClusterId::from_bytes([9; 16]);
 
@@ -38,4 +40,12 @@ fn partition_without_a_replica_here_begins_empty() {
     let copy = copy_of(&original, 4);
     copy.check(4, &[4], &[]);
     assert_eq!(copy.partition(0).replica(id(4)).unwrap().directory, DirectoryId::NONE);
+}
+
+#[test]
+fn copy_of_a_secured_cluster_keeps_its_acls() {
+    let mut original = Cluster::with_partition(&[]);
+    let acl = Acl::allow("billing", Operation::Read, Pattern::literal(ResourceKind::Topic, "t"));
+    original.image = original.image.with_access(&[AccessEdit::AddAcl { acl }]).unwrap();
+    assert_eq!(copy_of(&original, 1).image.access(), original.image.access());
 }

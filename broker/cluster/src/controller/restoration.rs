@@ -1,0 +1,122 @@
+//! Plans the metadata of a cluster that is restored from a backup.
+//!
+//! The cluster has a new id and one broker, and knows no address of the original. Each partition has one replica, and each topic
+//! the replication factor of the original, so the balancer adds replicas when brokers join.
+
+use std::sync::Arc;
+
+use thalweg_base::config::TopicOverrides;
+use thalweg_protocol::{
+    BrokerId, ClusterId, DirectoryId, LeaderEpoch, PartitionIndex, ProducerId, TimestampMs,
+    TopicId, TopicName,
+};
+
+use super::partition_draft::EPOCHS_SKIPPED;
+use super::plan::Plan;
+use super::registration::{RegisteredDirectory, Registration, register};
+use super::{OFFSETS_TOPIC, Refusal, Rules, TopicSettings, producer_ids};
+use crate::metadata::exported_access::ExportedAccess;
+use crate::metadata::image::{Configs, Factor, Image, Partition, Replica};
+use crate::metadata::record::{METADATA_VERSION, Record, TopicCreated};
+
+/// A topic of a backup.
+#[derive(Clone, Debug)]
+pub struct RestoredTopic {
+    pub id: TopicId,
+    pub name: TopicName,
+    pub factor: Factor,
+    /// The settings that were set for the topic.
+    pub settings: Configs,
+    /// The settings that it got from the original's brokers. It keeps them, because another default could delete its records.
+    pub defaults: Configs,
+    /// For each partition, the highest leader epoch that the backup knows.
+    pub leader_epochs: Vec<LeaderEpoch>,
+}
+
+/// The new cluster, whose logs are in one log directory.
+#[derive(Debug)]
+pub struct RestoredCluster<'a> {
+    pub cluster: ClusterId,
+    pub broker: BrokerId,
+    pub directory: DirectoryId,
+    pub topics: &'a [RestoredTopic],
+    pub access: &'a ExportedAccess,
+    /// The highest producer id in the logs, or [`ProducerId::NONE`].
+    pub producer_max: ProducerId,
+}
+
+impl RestoredTopic {
+    /// A new `__consumer_offsets` with this number of shards.
+    pub fn of_groups(id: TopicId, shards: usize) -> Self {
+        Self {
+            id,
+            name: TopicName::new(OFFSETS_TOPIC).expect("the name is valid"),
+            factor: Factor { replicas: 1, is_automatic: true },
+            settings: [("cleanup.policy".to_owned(), "compact".to_owned())].into(),
+            defaults: Configs::new(),
+            leader_epochs: vec![LeaderEpoch::FIRST; shards],
+        }
+    }
+
+    /// The settings as the metadata stores them while the topic has one replica.
+    pub fn configs(&self) -> Configs {
+        let is_kept = |(name, _): &(String, String)| TopicSettings::keeps_default(name);
+        let (kept, mut own): (Configs, Configs) =
+            self.defaults.clone().into_iter().partition(is_kept);
+        own.extend(self.settings.clone());
+        let mut settings = TopicSettings::new(&TopicOverrides::new(), self.is_internal());
+        (settings.sources.own, settings.sources.kept) = (TopicOverrides::stored(own), kept);
+        settings.keep_defaults(usize::from(self.factor.replicas));
+        settings.to_stored(1, METADATA_VERSION)
+    }
+
+    fn is_internal(&self) -> bool {
+        self.name.as_str() == OFFSETS_TOPIC
+    }
+
+    /// Clients may know later epochs of the original than the backup does, so epochs are skipped as in a recovery.
+    fn record(&self, replica: &Replica) -> Record {
+        let partition = |(index, epoch): (i32, &LeaderEpoch)| {
+            let first = Partition::new(PartitionIndex::new(index), vec![replica.clone()]);
+            let leader_epoch = LeaderEpoch::new(epoch.get().saturating_add(EPOCHS_SKIPPED));
+            Arc::new(Partition { leader_epoch, ..first })
+        };
+        TopicCreated {
+            topic: self.id,
+            name: self.name.clone(),
+            internal: self.is_internal(),
+            configs: self.configs(),
+            partitions: (0..).zip(&self.leader_epochs).map(partition).collect(),
+            factor: Some(self.factor),
+        }
+        .into()
+    }
+}
+
+/// The records that lead from the empty image to the restored cluster.
+pub fn plan_restoration(
+    restored: &RestoredCluster<'_>,
+    now: TimestampMs,
+) -> Result<Vec<Record>, Refusal> {
+    let RestoredCluster { cluster, broker, directory, topics, access, producer_max } = *restored;
+    let registration = Registration {
+        cluster,
+        broker,
+        incarnation: 0,
+        endpoints: Vec::new(),
+        rack: None,
+        release: String::new(),
+        metadata_version_max: METADATA_VERSION,
+        directories: vec![RegisteredDirectory::new(directory)],
+    };
+    // The clock puts the ids above all that the original has assigned; the logs do so if a clock is wrong.
+    let producer_id_first = producer_ids::first_producer_id(now).max(producer_max);
+    let rules = Rules { producer_id_first, ..Rules::default() };
+    let mut plan = Plan::on(&Image::default());
+    plan.add(register(plan.image(), &registration, &rules)?.0)?;
+    plan.add(vec![producer_ids::skip_lost(plan.image())])?;
+    let replica = Replica { broker, directory };
+    plan.add(topics.iter().map(|topic| topic.record(&replica)).collect())?;
+    plan.add(access.records.clone())?;
+    Ok(plan.into_records())
+}

@@ -1,0 +1,63 @@
+//! The users, ACLs and quotas of a cluster as records, which a backup stores and a new cluster replays.
+
+use bytes::Bytes;
+use thalweg_protocol::access::Secret;
+use thalweg_protocol::codec::{Reader, Writer};
+
+use super::image::Image;
+use super::record::{METADATA_VERSION, Record};
+use super::record_error::RecordError;
+
+/// The records that lead from no access rules to those of an image.
+#[derive(Clone, Debug, Default)]
+pub struct ExportedAccess {
+    pub(crate) records: Vec<Record>,
+}
+
+impl ExportedAccess {
+    pub fn of(image: &Image) -> Self {
+        Self { records: image.to_records().into_iter().filter(Record::is_of_access).collect() }
+    }
+
+    pub fn encode(&self) -> Secret {
+        let mut writer = Writer::new();
+        Record::encode_all(&self.records, METADATA_VERSION, &mut writer);
+        Secret::from(&writer.into_bytes()[..])
+    }
+
+    /// Skips records of other kinds, so that the bytes can change nothing but access.
+    pub fn decode(bytes: Bytes) -> Result<Self, RecordError> {
+        let (mut reader, mut records) = (Reader::new(bytes), Vec::new());
+        while reader.remaining() > 0 {
+            records.push(Record::decode(&mut reader)?);
+        }
+        records.retain(Record::is_of_access);
+        Ok(Self { records })
+    }
+
+    pub fn user_count(&self) -> usize {
+        self.records.iter().filter(|it| matches!(it, Record::CredentialsChanged(_))).count()
+    }
+
+    pub fn acl_count(&self) -> usize {
+        let added = |it: &Record| if let Record::AclsChanged(it) = it { it.added.len() } else { 0 };
+        self.records.iter().map(added).sum()
+    }
+
+    pub fn quota_count(&self) -> usize {
+        self.records.iter().filter(|it| matches!(it, Record::QuotaChanged(_))).count()
+    }
+}
+
+impl Record {
+    /// Whether it concerns users, ACLs or quotas.
+    pub(crate) const fn is_of_access(&self) -> bool {
+        matches!(
+            self,
+            Self::SaltKeyChosen(_)
+                | Self::CredentialsChanged(_)
+                | Self::AclsChanged(_)
+                | Self::QuotaChanged(_)
+        )
+    }
+}
