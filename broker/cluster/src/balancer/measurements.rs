@@ -54,7 +54,10 @@ impl Measurements {
     /// The bytes that a new replica has to copy, at most. `None` without a leader that has reported.
     pub(super) fn size(&self, at: TopicPartition, partition: &Partition) -> Option<u64> {
         let leader = self.of(partition.leader)?;
-        Some(leader.replicas.get(&at).copied().unwrap_or(leader.other_replica_bytes_max))
+        let bytes = leader.replicas.get(&at).copied().unwrap_or(leader.other_replica_bytes_max);
+        // A new replica may lead before it has reported its full size.
+        let former = partition.moving.iter().flat_map(|moving| &moving.from);
+        Some(former.map(|broker| self.stored(at, *broker)).fold(bytes, u64::max))
     }
 
     /// The bytes that the broker's replica has, at least.
