@@ -5,6 +5,7 @@ mod cluster;
 mod group_lag;
 mod groups;
 mod membership;
+mod moves;
 mod survey;
 mod topic;
 
@@ -23,6 +24,7 @@ pub use access::{AlteredAccess, BrokerSecurity};
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;
+pub use moves::{AlterCluster, PartitionMove};
 pub use survey::{BrokerClock, ClusterSurvey};
 pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, ListedOffset, NewTopic, TopicListing};
 
@@ -111,7 +113,7 @@ impl Admin {
 
     async fn describe_created(&self, name: &str) -> Result<CreatedTopic, AdminError> {
         let topic = self.describe_topic(name).await?;
-        let replicas = topic.partitions.first().map_or(0, |p| p.replicas.len());
+        let replicas = topic.replication_factor();
         Ok(CreatedTopic {
             name: topic.name,
             id: topic.id,
@@ -346,7 +348,7 @@ fn refused(operation: &str, error: ApiError) -> AdminError {
 }
 
 fn listing(topic: TopicMetadata) -> TopicListing {
-    let replicas = topic.partitions.first().map(|first| first.replicas.len());
+    let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min();
     TopicListing {
         name: topic.name,
         id: topic.id,

@@ -77,16 +77,18 @@ pub use thalweg_protocol::batch::{
     Compression, HeaderRef, Headers, HeadersIter, HeadersRef, RecordRef,
 };
 pub use thalweg_protocol::native::{
-    AccessChange, Acks, ApiError, AssignedTopic, CheckClusterResponse as ClusterCheck,
-    ConfigSource, DescribeClusterResponse as ClusterDescription, DescribedBroker, DescribedConfig,
-    DescribedCredential, DescribedDirectory, DescribedGroup, DescribedMember, DescribedOffset,
-    DescribedPartition, DescribedTopic, DescribedTopicOffsets, DescribedUser, DescribedVoter,
-    Elected, EpochEnd, ExplainAccessResponse as AccessDecision, Finding, FollowerProgress,
-    GroupCoordinator, GroupKind, GroupState, GroupSubscription, LastCopy, ListedGroup,
-    ListenerSecurity, MissingShard, OffsetQuery, RebuildReplicasResponse as Rebuild,
-    RemoveBrokerResponse as BrokerRemoval, ReplicatedPartition, ReplicatedTopic,
-    SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId, StrayReplica,
-    UpgradeClusterResponse as ClusterUpgrade, VotersResponse as Voters,
+    AccessChange, Acks, ApiError, AssignedTopic, BalancerState,
+    CheckClusterResponse as ClusterCheck, ClusterSetting, ConfigSource,
+    DescribeClusterResponse as ClusterDescription, DescribeMovesResponse as Moves, DescribedBroker,
+    DescribedConfig, DescribedCredential, DescribedDirectory, DescribedDrain, DescribedGroup,
+    DescribedMember, DescribedMove, DescribedOffset, DescribedPartition, DescribedTopic,
+    DescribedTopicOffsets, DescribedUser, DescribedVoter, Elected, EpochEnd,
+    ExplainAccessResponse as AccessDecision, Finding, FollowerProgress, GroupCoordinator,
+    GroupKind, GroupState, GroupSubscription, LastCopy, ListedGroup, ListenerSecurity,
+    MissingShard, MovedPartition, Obstacle, OffsetQuery, RebuildReplicasResponse as Rebuild,
+    RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
+    ReplicationFactor, SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId,
+    StrayReplica, UpgradeClusterResponse as ClusterUpgrade, VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
     BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
@@ -94,9 +96,9 @@ pub use thalweg_protocol::{
 };
 
 pub use admin::{
-    Admin, AlterTopic, AlteredAccess, BrokerClock, BrokerSecurity, ClusterSurvey, CompactionStatus,
-    CreatedTopic, GroupListing, LeaderChoice, ListedOffset, NewTopic, OfflineReplica, PlannedReset,
-    ResetTo, TopicListing, VoterChoice,
+    Admin, AlterCluster, AlterTopic, AlteredAccess, BrokerClock, BrokerSecurity, ClusterSurvey,
+    CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset, NewTopic,
+    OfflineReplica, PartitionMove, PlannedReset, ResetTo, TopicListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

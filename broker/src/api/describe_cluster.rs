@@ -143,7 +143,7 @@ fn below_min_isr(image: &Image) -> usize {
 }
 
 fn has_one_replica(topic: &Topic) -> bool {
-    topic.partitions.iter().any(|partition| partition.replicas.len() == 1)
+    topic.partitions.iter().any(|partition| partition.settled_count() == 1)
 }
 
 fn count(image: &Image, wanted: impl Fn(&crate::cluster::Partition) -> bool) -> usize {

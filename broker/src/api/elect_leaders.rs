@@ -1,6 +1,7 @@
 //! Holds elections that an operator requests.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
@@ -9,8 +10,8 @@ use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, Wait,
 };
-use crate::cluster::request::Elect;
-use crate::cluster::{Image, Partition};
+use crate::cluster::request::{Elect, ElectLeaders};
+use crate::cluster::{Each, Image, MetadataError, MetadataHandle, OPERATIONS_SINCE, Partition};
 
 /// Elections; each succeeds or fails on its own.
 #[derive(Debug)]
@@ -60,13 +61,8 @@ impl Call for Request {
                     items.push((at, Err(no_leader(&image, at))));
                     continue;
                 }
-                let wanted = Elect {
-                    partitions: vec![at],
-                    leader: election.leader,
-                    unclean: election.unclean,
-                };
                 let left = deadline.saturating_duration_since(Instant::now());
-                let elected = services.metadata.execute(wanted, left).await?.pop();
+                let elected = elect(&services.metadata, &election, left).await?.pop();
                 let image = services.metadata.image();
                 let epoch =
                     image.partition(at).map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch);
@@ -80,6 +76,21 @@ impl Call for Request {
             Ok(Elected { items })
         })
     }
+}
+
+/// Pins a partition whose leader the operator has chosen freely: otherwise the balancer would undo the election.
+async fn elect(
+    metadata: &MetadataHandle,
+    election: &Election,
+    timeout: Duration,
+) -> Result<Each<BrokerId>, MetadataError> {
+    let Election { partition, leader, unclean } = *election;
+    let has_pins = metadata.image().metadata_version() >= OPERATIONS_SINCE;
+    if has_pins && leader != BrokerId::NONE && !unclean {
+        let leaders = vec![(partition, leader)];
+        return metadata.execute(ElectLeaders { leaders, unclean, pin: true }, timeout).await;
+    }
+    metadata.execute(Elect { partitions: vec![partition], leader, unclean }, timeout).await
 }
 
 /// Whether a replica would lead whose disk may have lost records, without the operator's consent to a loss. The controller

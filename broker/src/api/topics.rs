@@ -1,9 +1,11 @@
 //! Creates, deletes and alters topics: asks the controller, then waits until the change is in the image and, for new
 //! partitions, until their leaders serve them.
 
+use std::iter::{from_fn, once};
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_protocol::native::AlterTopic;
 use thalweg_protocol::{DirectoryId, ErrorCode, TopicId, TopicPartition};
 use tokio::time::{Instant, timeout_at};
 
@@ -11,9 +13,10 @@ use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, Wait, begin_checked,
 };
-use crate::cluster::request::{AlterTopics, DeleteTopics};
+use crate::cluster::request::{AlterTopics, ChangeFactor, DeleteTopics};
 use crate::cluster::{
-    CreatedTopic, Each, Image, NewTopic, Refusal, TopicChange, TopicSelector, TopicSettings,
+    CreatedTopic, Each, Image, MetadataError, NewTopic, OPERATIONS_SINCE, Refusal, TopicChange,
+    TopicSelector, TopicSettings,
 };
 use crate::config::{BrokerConfig, LikelySeconds};
 use crate::partition::refusal_of_all;
@@ -31,7 +34,7 @@ pub(crate) struct Delete {
     pub(crate) topics: Vec<TopicSelector>,
 }
 
-/// Topics to change. The changes of one topic are atomic.
+/// Topics to change. The changes of one topic are atomic. A replication factor may be [`AlterTopic::AUTOMATIC_FACTOR`].
 #[derive(Debug)]
 pub(crate) struct Alter {
     pub(crate) topics: Vec<TopicChange>,
@@ -378,21 +381,42 @@ async fn alter(
 /// exceed the size of a call between brokers, and hold up the controller's other decisions.
 const ALTERED_TOPICS_MAX: usize = 1_000;
 
+/// Sends the changes to the controller, in their order. Each change that starts moves is a request of its own.
 async fn alter_in_parts(
     services: &Services,
     changes: Vec<TopicChange>,
     validate_only: bool,
     deadline: Instant,
 ) -> Result<Each<()>, Failure> {
+    let metadata = &services.metadata;
+    let version = metadata.image().metadata_version();
     let mut results = Vec::with_capacity(changes.len());
-    let mut rest = changes.into_iter();
-    while rest.len() > 0 {
-        let changes = rest.by_ref().take(ALTERED_TOPICS_MAX).collect();
+    let mut rest = changes.into_iter().peekable();
+    while let Some(mut change) = rest.next() {
         let left = deadline.saturating_duration_since(Instant::now());
-        results
-            .extend(services.metadata.execute(AlterTopics { changes, validate_only }, left).await?);
+        if starts_moves(&change, version) {
+            change.replication_factor.take_if(|factor| *factor == AlterTopic::AUTOMATIC_FACTOR);
+            results.push(
+                match metadata.execute(ChangeFactor { change, validate_only }, left).await {
+                    Err(MetadataError::Refused(refusal)) => Err(refusal),
+                    changed => Ok(changed?),
+                },
+            );
+        } else {
+            let next = from_fn(|| rest.next_if(|next| !starts_moves(next, version)));
+            let changes = once(change).chain(next).take(ALTERED_TOPICS_MAX).collect();
+            results.extend(metadata.execute(AlterTopics { changes, validate_only }, left).await?);
+        }
     }
     Ok(results)
+}
+
+/// Without moves in the metadata version, a new replication factor takes effect at once, and an automatic factor is refused.
+fn starts_moves(change: &TopicChange, version: u16) -> bool {
+    let is_automatic = |factor| factor == AlterTopic::AUTOMATIC_FACTOR;
+    change
+        .replication_factor
+        .is_some_and(|factor| version >= OPERATIONS_SINCE || is_automatic(factor))
 }
 
 fn affects_minimum(change: &TopicChange) -> bool {

@@ -112,10 +112,16 @@ impl AlterTopic {
     }
 
     /// Sets the number of replicas of each partition. New ones copy the log from their leaders in
-    /// the background.
+    /// the background; see [`Admin::describe_moves`](super::Admin::describe_moves).
     pub const fn replication_factor(mut self, count: i16) -> Self {
         self.wire.replication_factor = Some(count);
         self
+    }
+
+    /// Lets the number of replicas grow with the cluster, as for a topic that was created without a
+    /// replication factor. Needs metadata version 4.
+    pub const fn automatic_replication_factor(self) -> Self {
+        self.replication_factor(thalweg_protocol::native::AlterTopic::AUTOMATIC_FACTOR)
     }
 
     /// Sets the number of partitions, which can only grow. Afterwards, many keys belong to other
@@ -164,7 +170,8 @@ pub struct TopicListing {
     pub internal: bool,
     /// The number of partitions.
     pub partitions: usize,
-    /// The number of replicas of the first partition.
+    /// The number of replicas of the partition with the fewest. A partition that moves has its former
+    /// and its new replicas; [`Admin::describe_topic`](super::Admin::describe_topic) has the exact factor.
     pub replication_factor: usize,
 }
 

@@ -582,9 +582,12 @@ impl Server {
                         log_end: Offset::new(log.log_end),
                         log_bytes: 0,
                         eligible: Vec::new(),
+                        moving: None,
+                        is_pinned: false,
                     })
                     .collect(),
                 configs: Vec::new(),
+                factor: None,
             }
         });
         DescribeTopicsResponse { topics: topics.collect() }

@@ -20,7 +20,7 @@ message! {
         pub partitions: Option<i32>,
         /// Settings to change.
         pub configs: Vec<ConfigChange>,
-        /// The new number of replicas of each partition.
+        /// The new number of replicas of each partition, or [`AlterTopic::AUTOMATIC_FACTOR`].
         pub replication_factor: Option<i16> where version >= 1,
     }
 
@@ -37,6 +37,11 @@ message! {
         /// The topics.
         pub topics: Vec<TopicResult>,
     }
+}
+
+impl AlterTopic {
+    /// The replication factor that grows with the cluster. Needs metadata version 4.
+    pub const AUTOMATIC_FACTOR: i16 = -1;
 }
 
 impl Request for AlterTopicsRequest {

@@ -83,13 +83,19 @@ apis! {
     /// Adds partitions, changes settings.
     AlterTopics(AlterTopicsRequest) = 12, "alter_topics", 0..=1;
     /// Settings, offsets and sizes of topics.
-    DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 0..=1;
+    DescribeTopics(DescribeTopicsRequest) = 13, "describe_topics", 0..=2;
     /// Requests compaction runs, and reports the state of compacted logs.
     CompactTopics(CompactTopicsRequest) = 14, "compact_topics", 0..=0;
     /// Checks that the cluster is healthy, or that a broker may be stopped.
     CheckCluster(CheckClusterRequest) = 15, "check_cluster", 0..=0;
     /// Raises the version of the metadata.
     UpgradeCluster(UpgradeClusterRequest) = 16, "upgrade_cluster", 0..=0;
+    /// Starts or cancels moves of replicas.
+    MoveReplicas(MoveReplicasRequest) = 17, "move_replicas", 0..=0;
+    /// The progress of moves and drains, and the state of the balancer.
+    DescribeMoves(DescribeMovesRequest) = 18, "describe_moves", 0..=0;
+    /// Starts or cancels the drain of a broker.
+    DrainBroker(DrainBrokerRequest) = 19, "drain_broker", 0..=0;
     /// Appends record batches.
     Produce(ProduceRequest) = 20, "produce", 0..=0;
     /// Reads record batches, waiting for new ones.
@@ -102,6 +108,8 @@ apis! {
     LeaderEpoch(LeaderEpochRequest) = 24, "leader_epoch", 0..=0;
     /// Deletes records below an offset.
     DeleteRecords(DeleteRecordsRequest) = 25, "delete_records", 0..=0;
+    /// Lists or changes the settings of the cluster.
+    ClusterSettings(ClusterSettingsRequest) = 26, "cluster_settings", 0..=0;
     /// The coordinator of a group.
     FindCoordinator(FindCoordinatorRequest) = 30, "find_coordinator", 0..=0;
     /// Joins, renews or leaves a group membership.

@@ -64,6 +64,18 @@ message! {
         pub partitions: Vec<DescribedPartition>,
         /// Every setting, by name.
         pub configs: Vec<DescribedConfig>,
+        /// Its replication factor. Partitions have more replicas while they move, and fewer while
+        /// brokers are missing.
+        pub factor: Option<ReplicationFactor> where version >= 2,
+    }
+
+    /// The number of replicas that each partition of a topic is to have.
+    #[derive(Copy)]
+    pub struct ReplicationFactor {
+        /// The number.
+        pub replicas: u16,
+        /// Whether it grows with the cluster.
+        pub is_automatic: bool,
     }
 
     /// One partition. Offsets and sizes are those of the responding broker; -1 if it has no
@@ -93,6 +105,19 @@ message! {
         /// Replicas that are not in sync but have all committed records: they can be elected if no
         /// in-sync replica is alive.
         pub eligible: Vec<BrokerId> where version >= 1,
+        /// Its move, if it has one. `replicas` then lists the former and the new brokers.
+        pub moving: Option<ReplicaMove> where version >= 2,
+        /// Whether an operator has placed it, so that the balancer does not move it to even out
+        /// the load.
+        pub is_pinned: bool where version >= 2,
+    }
+
+    /// The move of a partition to other brokers.
+    pub struct ReplicaMove {
+        /// The brokers with a replica before the move.
+        pub from: Vec<BrokerId>,
+        /// The brokers with a replica after the move.
+        pub to: Vec<BrokerId>,
     }
 
     /// One setting.
@@ -105,6 +130,15 @@ message! {
         pub source: ConfigSource,
         /// A sentence about the setting.
         pub doc: String,
+    }
+}
+
+impl DescribedTopic {
+    /// The number of replicas that each partition is to have, also from a broker that does not
+    /// report [`factor`](Self::factor).
+    pub fn replication_factor(&self) -> usize {
+        let longest = || self.partitions.iter().map(|it| it.replicas.len()).max().unwrap_or(1);
+        self.factor.map_or_else(longest, |factor| factor.replicas.into())
     }
 }
 

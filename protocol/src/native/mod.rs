@@ -10,6 +10,7 @@ mod api;
 mod authenticate;
 mod check_cluster;
 mod cluster_call;
+mod cluster_settings;
 mod commit_offsets;
 mod compact_topics;
 mod create_topics;
@@ -20,8 +21,10 @@ mod delete_topics;
 mod describe_access;
 mod describe_cluster;
 mod describe_groups;
+mod describe_moves;
 mod describe_replicas;
 mod describe_topics;
+mod drain_broker;
 mod elect_leaders;
 mod explain_access;
 mod fetch;
@@ -35,6 +38,7 @@ mod leader_epoch;
 mod list_groups;
 mod list_offsets;
 mod metadata;
+mod move_replicas;
 mod probe;
 mod produce;
 mod rebuild_replicas;
@@ -54,6 +58,7 @@ pub use api::{Api, ApiRange, Request};
 pub use authenticate::{AuthenticateRequest, AuthenticateResponse};
 pub use check_cluster::{CheckClusterRequest, CheckClusterResponse, Finding};
 pub use cluster_call::{CLUSTER_CALL_BYTES_MAX, ClusterCallRequest, ClusterCallResponse};
+pub use cluster_settings::{ClusterSetting, ClusterSettingsRequest, ClusterSettingsResponse};
 pub use commit_offsets::{
     CommitOffsetsRequest, CommitOffsetsResponse, CommitPartition, CommitTopic,
     GroupPartitionResult, GroupTopicResult,
@@ -81,14 +86,19 @@ pub use describe_groups::{
     DescribeGroupsRequest, DescribeGroupsResponse, DescribedGroup, DescribedMember,
     DescribedOffset, DescribedTopicOffsets,
 };
+pub use describe_moves::{
+    BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,
+    Obstacle,
+};
 pub use describe_replicas::{
     DescribeReplicasRequest, DescribeReplicasResponse, FollowerProgress, ReplicatedPartition,
     ReplicatedTopic,
 };
 pub use describe_topics::{
     ConfigSource, DescribeTopicsRequest, DescribeTopicsResponse, DescribedConfig,
-    DescribedPartition, DescribedTopic,
+    DescribedPartition, DescribedTopic, ReplicaMove, ReplicationFactor,
 };
+pub use drain_broker::{DrainBrokerRequest, DrainBrokerResponse};
 pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, Elected, Election};
 pub use explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 #[expect(deprecated, reason = "the released names stay")]
@@ -120,6 +130,9 @@ pub use list_offsets::{
 pub use metadata::{
     BrokerEndpoint, KeyPartitioning, LeaderHint, MetadataRequest, MetadataResponse,
     PartitionMetadata, TopicMetadata,
+};
+pub use move_replicas::{
+    MoveAction, MoveReplicasRequest, MoveReplicasResponse, MovedPartition, PartitionMove,
 };
 pub use probe::{ProbeRequest, ProbeResponse};
 pub use produce::{

@@ -8,7 +8,7 @@ message! {
     /// Requests that the cluster removes a broker, and that others take over its replicas.
     #[derive(Copy)]
     pub struct RemoveBrokerRequest {
-        /// The broker, which must be stopped.
+        /// The broker, which must be stopped or drained.
         pub broker: BrokerId,
         /// Whether to remove it although records are lost of which no other broker has a complete
         /// copy.

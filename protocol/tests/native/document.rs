@@ -83,7 +83,7 @@ fn wire_type(kind: &str) -> (String, Option<String>) {
         "ErrorCode" | "KeyPartitioning" => "u16",
         "Acks" => "i8",
         "Purpose" | "ConfigSource" | "GroupKind" | "GroupState" | "Operation" | "ResourceKind"
-        | "ScramHash" => "u8",
+        | "ScramHash" | "MoveAction" => "u8",
         "Acl" => "acl",
         "AclFilter" => "filter",
         "Quota" => "quota",

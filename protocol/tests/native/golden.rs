@@ -20,6 +20,7 @@ use super::access_samples;
 use super::broker_samples;
 use super::cluster_samples;
 use super::group_samples;
+use super::move_samples;
 use super::samples;
 use super::vectors::{self, Kind};
 use super::whole::echo;
@@ -104,6 +105,15 @@ fn replica_requests_match_vectors() {
     check(cluster_samples::remove_broker());
     check(cluster_samples::upgrade_cluster());
     check(cluster_samples::voters());
+}
+
+#[test]
+fn move_requests_match_vectors() {
+    check_version("describe_topics_2", 2, move_samples::describe_topics_2());
+    check(move_samples::move_replicas());
+    check(move_samples::describe_moves());
+    check(move_samples::drain_broker());
+    check(move_samples::cluster_settings());
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod document;
 mod golden;
 mod group_samples;
 mod hostile;
+mod move_samples;
 mod random;
 mod ranges;
 mod samples;

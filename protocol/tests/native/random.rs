@@ -120,6 +120,7 @@ choices! {
     Acks: Self::None, Self::Leader, Self::All;
     Purpose: Self::Data, Self::Control, Self::Broker, Self::Replica;
     ConfigSource: Self::Default, Self::Topic, Self::Broker;
+    MoveAction: Self::Start, Self::Cancel, Self::Unpin;
     GroupKind: Self::Consumer, Self::Classic;
 }
 
@@ -268,6 +269,24 @@ messages! {
     LastCopy { topic, partition, others }
     UpgradeClusterRequest { validate_only }
     UpgradeClusterResponse { former_version, version }
+    MoveReplicasRequest { moves, validate_only }
+    PartitionMove { topic, partition, action, to }
+    MoveReplicasResponse { moves }
+    MovedPartition { topic, partition, error, changed }
+    DescribeMovesRequest {}
+    DescribeMovesResponse { balance, moves, drains, balancer }
+    DescribedMove {
+        topic, partition, from, to, reason, total_bytes, remaining_bytes, bytes_per_second,
+        remaining_ms, waits_for,
+    }
+    DescribedDrain { broker, replicas, log_bytes, is_voter }
+    BalancerState { activity, is_settled, queued, pause, replica_skew, leader_skew, obstacles }
+    Obstacle { reason, partitions, is_urgent, message, example }
+    DrainBrokerRequest { broker, cancel, validate_only }
+    DrainBrokerResponse {}
+    ClusterSettingsRequest { changes }
+    ClusterSettingsResponse { settings }
+    ClusterSetting { key, value, is_default }
     VotersRequest { choose, accept_single }
     VotersResponse { chosen, voters }
     DescribedVoter { broker, role, host, port, state }
@@ -285,10 +304,12 @@ messages! {
     AlterTopicsResponse { topics }
     DescribeTopicsRequest { names }
     DescribeTopicsResponse { topics }
-    DescribedTopic { error, name, id, internal, partitions, configs }
+    DescribedTopic { error, name, id, internal, partitions, configs, factor }
+    ReplicationFactor { replicas, is_automatic }
+    ReplicaMove { from, to }
     DescribedPartition {
         partition, error, leader, leader_epoch, replicas, isr, log_start, high_watermark, log_end,
-        log_bytes, eligible,
+        log_bytes, eligible, moving, is_pinned,
     }
     DescribedConfig { key, value, source, doc }
     CompactTopicsRequest { topics, run }

@@ -291,6 +291,8 @@ pub(crate) fn describe_topics() -> (DescribeTopicsRequest, DescribeTopicsRespons
             log_end: offset(45),
             log_bytes: 4096,
             eligible: vec![],
+            moving: None,
+            is_pinned: false,
         },
         DescribedPartition {
             partition: partition(1),
@@ -304,6 +306,8 @@ pub(crate) fn describe_topics() -> (DescribeTopicsRequest, DescribeTopicsRespons
             log_end: Offset::NONE,
             log_bytes: -1,
             eligible: vec![],
+            moving: None,
+            is_pinned: false,
         },
     ];
     let topic = DescribedTopic {
@@ -316,6 +320,7 @@ pub(crate) fn describe_topics() -> (DescribeTopicsRequest, DescribeTopicsRespons
             setting("retention.ms", "604800000", ConfigSource::Topic, "How long records stay."),
             setting("durability", "synced", ConfigSource::Default, "When a record counts."),
         ],
+        factor: None,
     };
     (
         DescribeTopicsRequest { names: Some(vec!["earthquakes".into()]) },

@@ -28,6 +28,8 @@ fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
         log_end: Offset::new(end),
         log_bytes: end * 100,
         eligible: Vec::new(),
+        moving: None,
+        is_pinned: false,
     };
     let partitions = vec![partition];
     DescribedTopic {
@@ -37,6 +39,7 @@ fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
         internal: name.starts_with("__"),
         partitions,
         configs: Vec::new(),
+        factor: None,
     }
 }
 

@@ -269,6 +269,8 @@ mod tests {
             log_end: Offset::ZERO,
             log_bytes: 0,
             error: None,
+            moving: None,
+            is_pinned: false,
         }
     }
 

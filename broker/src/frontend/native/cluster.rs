@@ -1,11 +1,9 @@
 //! Translates requests about brokers and replicas.
 
-use std::time::Duration;
-
 use thalweg_protocol::native;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
-use super::fields::{count, endpoint, split};
+use super::fields::{count, endpoint, millis, split};
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::describe_replicas::{self, LedPartition};
 use crate::api::{
@@ -89,10 +87,6 @@ fn checked(result: CheckResult) -> Reply<native::CheckClusterResponse> {
 
 fn finding(finding: Finding) -> native::Finding {
     native::Finding { code: finding.code.to_owned(), message: finding.message }
-}
-
-fn millis(duration: Duration) -> u64 {
-    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 impl Translate for native::DescribeReplicasRequest {

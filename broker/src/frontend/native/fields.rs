@@ -1,4 +1,6 @@
-//! Converts the values that many responses contain: counts, errors and addresses.
+//! Converts the values that many responses contain: counts, times, errors and addresses.
+
+use std::time::Duration;
 
 use thalweg_protocol::native::ApiError;
 
@@ -8,6 +10,10 @@ use crate::cluster::Broker;
 /// Converts a number. One beyond `u32` becomes the maximum.
 pub(super) fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+pub(super) fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
 }
 
 pub(super) fn error(failure: Failure) -> ApiError {

@@ -11,6 +11,7 @@ mod fields;
 mod frames;
 mod groups;
 mod log_ends;
+mod moves;
 mod peers;
 mod records;
 mod replicas;

@@ -149,6 +149,10 @@ fn described(response: describe_topics::Response) -> Reply<native::DescribeTopic
             internal: description.topic.internal,
             partitions: description.partitions.into_iter().map(described_partition).collect(),
             configs: description.configs.into_iter().map(config).collect(),
+            factor: Some(native::ReplicationFactor {
+                replicas: description.topic.replication_factor().try_into().unwrap_or(u16::MAX),
+                is_automatic: description.topic.is_automatic(),
+            }),
         },
         Err(missing) => native::DescribedTopic {
             error: Some(error(missing.failure)),
@@ -157,6 +161,7 @@ fn described(response: describe_topics::Response) -> Reply<native::DescribeTopic
             internal: false,
             partitions: Vec::new(),
             configs: Vec::new(),
+            factor: None,
         },
     };
     let message =
@@ -168,6 +173,7 @@ fn described_partition(
     described: describe_topics::PartitionDescription,
 ) -> native::DescribedPartition {
     let (log, failed) = split(described.log);
+    let moving = described.partition.moving.as_ref();
     native::DescribedPartition {
         partition: described.partition.index,
         error: failed,
@@ -180,6 +186,8 @@ fn described_partition(
         log_end: log.map_or(Offset::NONE, |log| log.log_end),
         log_bytes: log.map_or(-1, |log| i64::try_from(log.bytes).unwrap_or(i64::MAX)),
         eligible: described.partition.eligible.clone(),
+        moving: moving.map(|it| native::ReplicaMove { from: it.from.clone(), to: it.to.clone() }),
+        is_pinned: described.partition.pinned,
     }
 }
 

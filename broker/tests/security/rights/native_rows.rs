@@ -17,7 +17,7 @@ use super::setup::{FIRST, USER, allow, commit, create, fetch, join, produce};
 const ABSENT_BROKER: BrokerId = BrokerId::new(99);
 
 pub fn all() -> Vec<Row> {
-    [records(), topics(), groups(), cluster(), access(), between_brokers()]
+    [records(), topics(), groups(), cluster(), moves(), access(), between_brokers()]
         .into_iter()
         .flatten()
         .collect()
@@ -168,6 +168,29 @@ fn cluster() -> Vec<Row> {
             accept_loss: false,
         }),
         native(&[(Alter, Cluster)], |_| n::UpgradeClusterRequest { validate_only: false }),
+    ]
+}
+
+fn moves() -> Vec<Row> {
+    let reset = || n::ConfigChange { key: "heal_after_ms".to_owned(), value: None };
+    vec![
+        native(&[(Describe, Cluster)], |_| n::DescribeMovesRequest {}),
+        native(&[(Alter, Cluster)], |it| {
+            let (action, to) = (n::MoveAction::Start, vec![BrokerId::new(1)]);
+            let moves = vec![n::PartitionMove { topic: it.topic, partition: FIRST, action, to }];
+            n::MoveReplicasRequest { moves, validate_only: false }
+        }),
+        native(&[(Alter, Cluster)], |_| n::DrainBrokerRequest {
+            broker: ABSENT_BROKER,
+            cancel: false,
+            validate_only: false,
+        }),
+        native(&[(DescribeConfigs, Cluster)], |_| n::ClusterSettingsRequest {
+            changes: Vec::new(),
+        }),
+        native(&[(AlterConfigs, Cluster)], move |_| n::ClusterSettingsRequest {
+            changes: vec![reset()],
+        }),
     ]
 }
 

@@ -1,0 +1,84 @@
+//! Moves the replicas of partitions to other brokers.
+
+use super::wire::message;
+use super::{Api, ApiError, Request, Wire};
+use crate::codec::{DecodeError, Reader, Writer};
+use crate::{BrokerId, PartitionIndex};
+
+/// The change to the placement of a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MoveAction {
+    /// Starts a move, or replaces the target of the current move. Pins the partition.
+    Start,
+    /// Returns to the brokers that had the replicas before the current move.
+    Cancel,
+    /// Leaves the placement to the balancer again.
+    Unpin,
+}
+
+impl Wire for MoveAction {
+    const BYTES_MIN: usize = 1;
+
+    fn encode(&self, writer: &mut Writer) {
+        writer.u8(match self {
+            Self::Start => 0,
+            Self::Cancel => 1,
+            Self::Unpin => 2,
+        });
+    }
+
+    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
+        match reader.u8(what)? {
+            0 => Ok(Self::Start),
+            1 => Ok(Self::Cancel),
+            2 => Ok(Self::Unpin),
+            found => Err(DecodeError::Value { what, found: i64::from(found) }),
+        }
+    }
+}
+
+message! {
+    /// Requests changes of placements; each succeeds or fails on its own.
+    pub struct MoveReplicasRequest {
+        /// The partitions.
+        pub moves: Vec<PartitionMove>,
+        /// Check only; change nothing.
+        pub validate_only: bool,
+    }
+
+    /// The change to one partition.
+    pub struct PartitionMove {
+        /// The topic's name.
+        pub topic: String,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// The kind of change.
+        pub action: MoveAction,
+        /// The brokers that are to have a replica, the preferred leader first. Only for the start of
+        /// a move.
+        pub to: Vec<BrokerId>,
+    }
+
+    /// The results, in the order of the request. The moves go on after the response.
+    pub struct MoveReplicasResponse {
+        /// The partitions.
+        pub moves: Vec<MovedPartition>,
+    }
+
+    /// The result for one partition.
+    pub struct MovedPartition {
+        /// The topic's name.
+        pub topic: String,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// Why the change was refused.
+        pub error: Option<ApiError>,
+        /// Whether anything was changed, or would be. A cancellation without a move changes nothing.
+        pub changed: bool,
+    }
+}
+
+impl Request for MoveReplicasRequest {
+    const API: Api = Api::MoveReplicas;
+    type Response = MoveReplicasResponse;
+}
