@@ -1,4 +1,4 @@
-//! Shell completion of commands and options, and of the names of topics, groups and contexts.
+//! Shell completion of commands and options, and of the names of topics, groups, brokers and contexts.
 //!
 //! Names from a broker are left out if it does not answer at once.
 
@@ -66,6 +66,15 @@ pub(crate) fn groups() -> Vec<CompletionCandidate> {
         groups.into_iter().map(|it| it.group).collect()
     });
     candidates(names)
+}
+
+/// The ids of all brokers.
+pub(crate) fn brokers() -> Vec<CompletionCandidate> {
+    let ids = ask(async |admin| {
+        let brokers = admin.describe_cluster().await.map(|it| it.brokers).unwrap_or_default();
+        brokers.iter().map(|it| it.id.to_string()).collect()
+    });
+    candidates(ids)
 }
 
 fn candidates(names: Vec<String>) -> Vec<CompletionCandidate> {

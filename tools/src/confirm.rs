@@ -34,7 +34,8 @@ pub(crate) fn ask_people(console: &Console, question: &str) -> Result<(), Failur
     if can_ask(console) { ask(console, question) } else { Ok(()) }
 }
 
-fn can_ask(console: &Console) -> bool {
+/// Whether there is a terminal for a question and its answer.
+pub(crate) fn can_ask(console: &Console) -> bool {
     console.errors_are_terminal() && io::IsTerminal::is_terminal(&io::stdin())
 }
 

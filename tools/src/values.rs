@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::LikelySeconds;
+use thalweg_client::BrokerId;
 
 use crate::stderr::note;
 
@@ -161,6 +162,16 @@ pub(crate) fn partitions<'a>(all: impl IntoIterator<Item = (&'a str, i32)>) -> S
         names.push(format!("{more} more"));
     }
     names.join(", ")
+}
+
+/// Lists brokers as options take them: `4,2,3`.
+pub(crate) fn brokers(brokers: &[impl ToString]) -> String {
+    brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// The ids of brokers, for JSON.
+pub(crate) fn broker_numbers(brokers: &[BrokerId]) -> Vec<i32> {
+    brokers.iter().map(|broker| broker.get()).collect()
 }
 
 #[cfg(test)]

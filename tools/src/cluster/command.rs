@@ -4,9 +4,11 @@ use clap::Subcommand;
 
 use super::check::CheckArgs;
 use super::elect::ElectArgs;
+use super::moves::{DrainArgs, MoveArgs, MovesArgs};
 use super::rebuild::RebuildArgs;
 use super::recover::RecoverArgs;
 use super::remove::RemoveArgs;
+use super::set::SetArgs;
 use super::status::StatusArgs;
 use super::stray::StrayArgs;
 use super::upgrade::UpgradeArgs;
@@ -22,11 +24,19 @@ pub(crate) enum ClusterCommand {
     Status(StatusArgs),
     /// Check that the cluster is healthy, or that a broker may be stopped; the exit code is 1 if not
     Check(CheckArgs),
+    /// Show or change the settings of the whole cluster: the balancer, healing, the speed of moves
+    Set(SetArgs),
+    /// Move the replicas of partitions to other brokers, or cancel such moves
+    Move(MoveArgs),
+    /// Show the moves of replicas with their progress, or wait for their end
+    Moves(MovesArgs),
+    /// Move all replicas away from a broker that is to be retired
+    Drain(DrainArgs),
     /// Move the leadership of a partition, or choose a leader for a partition without one
     Elect(ElectArgs),
     /// Copy the replicas of a broker again whose disk, folder or log is lost
     Rebuild(RebuildArgs),
-    /// Remove a broker that never comes back, and have others take over its replicas
+    /// Remove a drained broker, or one that never comes back and whose replicas others take over
     Remove(RemoveArgs),
     /// Show or choose the voters: the brokers that keep the metadata together
     Voters(VotersArgs),
@@ -45,6 +55,10 @@ impl ClusterCommand {
             match self {
                 Self::Status(args) => args.run(console).await,
                 Self::Check(args) => args.run(console).await,
+                Self::Set(args) => args.run(console).await,
+                Self::Move(args) => args.run(console).await,
+                Self::Moves(args) => args.run(console).await,
+                Self::Drain(args) => args.run(console).await,
                 Self::Elect(args) => args.run(console).await,
                 Self::Rebuild(args) => args.run(console).await,
                 Self::Remove(args) => args.run(console).await,

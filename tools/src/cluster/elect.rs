@@ -1,9 +1,11 @@
 //! `thalweg cluster elect`: moves a leadership, or chooses a leader for a partition without one.
 
 use clap::Args;
+use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode, LeaderChoice};
 
+use crate::complete;
 use crate::confirm::agree;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -15,9 +17,10 @@ pub(crate) struct ElectArgs {
     /// The partition, such as events:0
     #[arg(value_name = "TOPIC:PARTITION", value_parser = partition)]
     partition: (String, i32),
-    /// The broker to elect (default: the partition's first replica that is in sync, and with one or two
+    /// The broker to elect. Without --unclean it also becomes the preferred leader, and the partition is pinned until
+    /// `thalweg cluster move --unpin` (default: the partition's first replica that is in sync, and with one or two
     /// brokers, the controller only if there is no other. With --unclean: the replica with the most records)
-    #[arg(long, value_name = "BROKER")]
+    #[arg(long, value_name = "BROKER", add = ArgValueCandidates::new(complete::brokers))]
     leader: Option<i32>,
     /// Accept a leader that may lack acknowledged records; use it only if no better copy will come back, or
     /// with --leader for a replica that has stopped because the leader lacks its records

@@ -1,14 +1,16 @@
-//! `thalweg cluster`: shows and checks brokers, disks and replicas; elects leaders, rebuilds replicas, chooses voters, removes brokers,
-//! recovers the controller.
+//! `thalweg cluster`: shows and checks brokers, disks and replicas; elects leaders, moves and rebuilds replicas, chooses
+//! voters, drains and removes brokers, changes the cluster's settings, recovers the controller.
 
 mod check;
 mod clocks;
 mod command;
 mod elect;
+mod moves;
 mod progress;
 mod rebuild;
 mod recover;
 mod remove;
+mod set;
 mod status;
 mod stray;
 mod trouble;

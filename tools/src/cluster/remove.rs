@@ -1,12 +1,14 @@
-//! `thalweg cluster remove`: removes a broker that never comes back.
+//! `thalweg cluster remove`: removes a broker that is drained, or never comes back.
 
 use std::collections::BTreeMap;
 
 use clap::Args;
+use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, BrokerRemoval, LastCopy, LeaderChoice};
 
 use super::elect::{Chosen, end};
+use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
@@ -15,8 +17,8 @@ use crate::values::{self, count};
 /// Options of `thalweg cluster remove`.
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArgs {
-    /// The broker that never comes back; it must be stopped
-    #[arg(value_name = "BROKER")]
+    /// The broker; it must be stopped, or drained with `thalweg cluster drain`, and then exits by itself
+    #[arg(value_name = "BROKER", add = ArgValueCandidates::new(complete::brokers))]
     id: i32,
     /// Accept the loss of records of which no other broker has a complete copy
     #[arg(long)]
@@ -81,7 +83,7 @@ async fn elect_other(admin: &Admin, copy: &LastCopy) -> Result<Option<BrokerId>,
 fn refusal(broker: BrokerId, copies: &[LastCopy]) -> String {
     format!(
         "nothing was changed: no other broker is known to have all records of {}\n  hint: start broker {broker} again, and let other \
-         brokers copy them (`thalweg topic alter TOPIC --replication-factor 3`). Only if its disks are lost: --force \
+         brokers copy them (`thalweg cluster drain {broker}`). Only if its disks are lost: --force \
          gives up what the others lack",
         names(copies)
     )
@@ -114,7 +116,8 @@ fn show(
     })?;
     if not_replaced > 0 {
         console.line(&format!(
-            "{} without another broker: start a new one, then `thalweg topic alter TOPIC --replication-factor`",
+            "{} without another broker: start a new one. If the balancer does not run, `thalweg topic alter TOPIC \
+             --replication-factor` then adds the replicas",
             count(not_replaced, "replica")
         ))?;
         console.flush()?;

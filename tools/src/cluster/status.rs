@@ -1,4 +1,4 @@
-//! `thalweg cluster status`: brokers, their disks, lagging replicas, and problems.
+//! `thalweg cluster status`: brokers, their disks, lagging replicas, the balancer, and problems.
 
 use std::time::Duration;
 
@@ -6,10 +6,11 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_client::{
     Admin, AdminError, BrokerId, CallError, ClusterDescription, ClusterSurvey, DescribedBroker,
-    DescribedDirectory, OfflineReplica, ReplicatedTopic, VoterAttendance,
+    DescribedDirectory, Moves, OfflineReplica, ReplicatedTopic, VoterAttendance,
 };
 
 use super::clocks;
+use super::moves::{ShownBalancer, balancer_summary, describe_drain, obstacle_lines};
 use super::progress::{CatchUp, catch_up};
 use super::trouble::Trouble;
 use super::upgrade::Versions;
@@ -38,13 +39,22 @@ impl StatusArgs {
             (behind, offline) = look_twice(&survey.admin).await?;
         }
         let voters = attendance(&survey).await?;
+        let moves = moves(&survey).await;
         if console.is_json() {
-            console.json(&Shown::of(&survey, &behind, &voters))
+            console.json(&Shown::of(&survey, &behind, &voters, moves.as_ref()))
         } else {
             let trouble = Trouble::find(&survey, voters, offline).await;
-            table(&survey.cluster, &behind, &trouble, console)
+            table(&survey.cluster, &behind, &trouble, moves.as_ref(), console)
         }
     }
+}
+
+/// The moves, if a controller can report them. The rest of the status must not depend on it.
+async fn moves(survey: &ClusterSurvey) -> Option<Moves> {
+    if !survey.cluster.is_current {
+        return None;
+    }
+    survey.admin.describe_moves().await.ok()
 }
 
 /// The voters that have answered. In a cluster of one broker, or of a release without voters, the controller is the only one.
@@ -96,6 +106,9 @@ struct Shown<'a> {
     topics_with_one_replica: u32,
     metadata_version: Option<u16>,
     can_downgrade: Option<bool>,
+    balance: Option<&'a str>,
+    partitions_moving: Option<usize>,
+    balancer: Option<ShownBalancer<'a>>,
     brokers: Vec<ShownBroker<'a>>,
     behind: &'a [CatchUp],
 }
@@ -114,6 +127,7 @@ struct ShownBroker<'a> {
     #[serde(flatten)]
     health: ShownState,
     answers: bool,
+    draining: Option<bool>,
     clock_ahead_ms: Option<i64>,
     leaders: u32,
     replicas: u32,
@@ -134,7 +148,12 @@ struct ShownDirectory<'a> {
 }
 
 impl<'a> Shown<'a> {
-    fn of(survey: &'a ClusterSurvey, behind: &'a [CatchUp], voters: &VoterAttendance) -> Self {
+    fn of(
+        survey: &'a ClusterSurvey,
+        behind: &'a [CatchUp],
+        voters: &VoterAttendance,
+        moves: Option<&'a Moves>,
+    ) -> Self {
         let ClusterSurvey { cluster, silent, .. } = survey;
         Self {
             cluster: cluster.cluster.to_string(),
@@ -151,13 +170,20 @@ impl<'a> Shown<'a> {
             topics_with_one_replica: cluster.topics_with_one_replica,
             metadata_version: Versions::of(cluster).map(|it| it.cluster),
             can_downgrade: Versions::of(cluster).map(Versions::can_downgrade),
-            brokers: cluster.brokers.iter().map(|it| broker(it, survey)).collect(),
+            balance: moves.and_then(|it| it.balance.as_deref()),
+            partitions_moving: moves.map(|it| it.moves.len()),
+            balancer: moves.and_then(|it| it.balancer.as_ref()).map(ShownBalancer::of),
+            brokers: cluster.brokers.iter().map(|it| broker(it, survey, moves)).collect(),
             behind,
         }
     }
 }
 
-fn broker<'a>(it: &'a DescribedBroker, survey: &ClusterSurvey) -> ShownBroker<'a> {
+fn broker<'a>(
+    it: &'a DescribedBroker,
+    survey: &ClusterSurvey,
+    moves: Option<&Moves>,
+) -> ShownBroker<'a> {
     let answers = !survey.silent.contains(&it.id);
     let clock = survey.clocks.iter().find(|clock| clock.broker == it.id);
     let clocks = clock.zip(clocks::reference(&survey.clocks, survey.cluster.controller));
@@ -173,6 +199,7 @@ fn broker<'a>(it: &'a DescribedBroker, survey: &ClusterSurvey) -> ShownBroker<'a
         state: &it.state,
         health: ShownState::of(it, answers),
         answers,
+        draining: moves.map(|moves| is_draining(moves, it.id)),
         clock_ahead_ms: clocks
             .map(|(own, reference)| own.ahead_ms.saturating_sub(reference.ahead_ms)),
         leaders: it.leaders,
@@ -195,10 +222,15 @@ fn broker<'a>(it: &'a DescribedBroker, survey: &ClusterSurvey) -> ShownBroker<'a
     }
 }
 
+fn is_draining(moves: &Moves, broker: BrokerId) -> bool {
+    moves.drains.iter().any(|drain| drain.broker == broker)
+}
+
 fn table(
     cluster: &ClusterDescription,
     behind: &[CatchUp],
     trouble: &Trouble,
+    moves: Option<&Moves>,
     console: &mut Console,
 ) -> Result<(), Failure> {
     if let Some(line) = trouble.headline(cluster) {
@@ -219,14 +251,19 @@ fn table(
     if let Some(versions) = Versions::of(cluster) {
         console.line(&versions.describe())?;
     }
+    if let Some(summary) = moves.filter(|_| cluster.brokers.len() > 1).and_then(balancer_summary) {
+        console.line(&summary)?;
+    }
     console.line("")?;
     let heads = ["#broker", "address", "state", "rack", "?release", "#leaders", "#replicas"];
     let mut brokers = Table::new(&heads);
     for it in &cluster.brokers {
+        let draining =
+            if moves.is_some_and(|moves| is_draining(moves, it.id)) { ", draining" } else { "" };
         brokers.row([
             it.id.to_string(),
             format!("{}:{}", it.host, it.port),
-            trouble.state(it).to_string(),
+            format!("{}{draining}", trouble.state(it)),
             it.rack.clone().unwrap_or_else(|| "-".to_owned()),
             it.version.clone(),
             values::grouped(it.leaders),
@@ -236,7 +273,9 @@ fn table(
     console.table(&brokers)?;
     directories(cluster, console)?;
     replicas_behind(behind, trouble, cluster, console)?;
-    for line in trouble.warnings(cluster) {
+    let drains = moves.into_iter().flat_map(|it| &it.drains).map(describe_drain);
+    let obstacles = moves.into_iter().flat_map(obstacle_lines);
+    for line in trouble.warnings(cluster).into_iter().chain(drains).chain(obstacles) {
         console.line(&format!("\n{line}"))?;
     }
     Ok(())

@@ -3,11 +3,12 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::AlterTopic;
+use thalweg_client::{Admin, AdminError, AlterTopic, DescribedTopic, ErrorCode};
 
 use super::describe::{MINIMUM, insync_replicas_min, note_minimum};
 use super::seconds::note_seconds;
 use crate::complete;
+use crate::confirm::{ask, can_ask};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
@@ -22,9 +23,9 @@ pub(crate) struct AlterArgs {
     /// The new number of partitions; it can only grow, and many keys then belong to other partitions
     #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..), allow_negative_numbers = true)]
     partitions: Option<i32>,
-    /// The new number of replicas of each partition; new ones are copied in the background
-    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i16).range(1..), allow_negative_numbers = true)]
-    replication_factor: Option<i16>,
+    /// The new number of replicas of each partition; new ones are copied in the background. With auto, it grows with the cluster
+    #[arg(short, long, value_name = "COUNT", value_parser = factor, allow_negative_numbers = true)]
+    replication_factor: Option<Factor>,
     /// A setting to change, such as retention.ms=86400000
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = values::pair)]
     configs: Vec<(String, String)>,
@@ -34,8 +35,25 @@ pub(crate) struct AlterArgs {
     /// Only check whether the change is possible
     #[arg(long, visible_alias = "dry-run")]
     validate: bool,
+    /// Do not ask for confirmation on a terminal if the replication factor falls
+    #[arg(short, long, conflicts_with = "validate")]
+    yes: bool,
     #[command(flatten)]
     connect: Connect,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Factor {
+    Fixed(i16),
+    Automatic,
+}
+
+fn factor(text: &str) -> Result<Factor, String> {
+    match text.parse::<i16>() {
+        Ok(count @ 1..) => Ok(Factor::Fixed(count)),
+        _ if text == "auto" => Ok(Factor::Automatic),
+        _ => Err(format!("expected a number from 1 to {}, or auto", i16::MAX)),
+    }
 }
 
 impl AlterArgs {
@@ -49,24 +67,13 @@ impl AlterArgs {
         note_seconds(self.configs.iter().map(|(key, value)| (key, value)), console);
         let sets_minimum = self.configs.iter().any(|(key, _)| key == MINIMUM);
         let admin = self.connect.client()?.admin();
-        let mut change = AlterTopic::new(&self.name);
-        if let Some(count) = self.partitions {
-            change = change.partitions(count);
-        }
-        if let Some(count) = self.replication_factor {
-            change = change.replication_factor(count);
-        }
-        for (key, value) in self.configs {
-            change = change.set(key, value);
-        }
-        for key in self.resets {
-            change = change.reset(key);
-        }
-        if self.validate {
-            admin.validate_alter(change).await?;
+        let altered = if self.validate {
+            admin.validate_alter(self.change()).await
         } else {
-            admin.alter_topic(change).await?;
-        }
+            self.confirm_lower_factor(&admin, console).await?;
+            admin.alter_topic(self.change()).await
+        };
+        altered.map_err(|error| self.failure(error))?;
         if self.partitions.is_some() {
             note_moved_keys(&self.name, console);
         }
@@ -83,10 +90,53 @@ impl AlterArgs {
             note_minimum(topic, console);
         }
         if let Some(factor) = self.replication_factor.filter(|_| !console.is_json()) {
-            let needed = described.as_ref().map(insync_replicas_min);
-            console.line(&copies(&self.name, factor, needed))?;
+            console.line(&new_factor(&self.name, factor, described.as_ref()))?;
         }
         Ok(())
+    }
+
+    fn change(&self) -> AlterTopic {
+        let mut change = AlterTopic::new(&self.name);
+        if let Some(count) = self.partitions {
+            change = change.partitions(count);
+        }
+        change = match self.replication_factor {
+            Some(Factor::Fixed(count)) => change.replication_factor(count),
+            Some(Factor::Automatic) => change.automatic_replication_factor(),
+            None => change,
+        };
+        change = self.configs.iter().fold(change, |change, (key, value)| change.set(key, value));
+        self.resets.iter().fold(change, AlterTopic::reset)
+    }
+
+    /// Asks people before copies are deleted. Scripts go on, and need no right to describe the topic.
+    async fn confirm_lower_factor(&self, admin: &Admin, console: &Console) -> Result<(), Failure> {
+        let Some(Factor::Fixed(count)) = self.replication_factor else { return Ok(()) };
+        if self.yes || !can_ask(console) {
+            return Ok(());
+        }
+        let former = admin.describe_topic(&self.name).await?.replication_factor();
+        if usize::from(count.unsigned_abs()) >= former {
+            return Ok(());
+        }
+        admin.validate_alter(self.change()).await?;
+        let question = format!(
+            "Lower the replication factor of topic {} from {former} to {count}? This deletes copies of its records.",
+            self.name
+        );
+        ask(console, &question)
+    }
+
+    /// A broker of an earlier release takes an automatic factor for a wrong number.
+    fn failure(&self, error: AdminError) -> Failure {
+        match (self.replication_factor, error.code()) {
+            (Some(Factor::Automatic), Some(ErrorCode::InvalidReplicationFactor)) => {
+                Failure::failed(
+                    "the broker runs a release without automatic replication factors; upgrade the cluster, or name a number",
+                )
+            }
+            _ => error.into(),
+        }
     }
 }
 
@@ -97,8 +147,16 @@ pub(super) fn note_moved_keys(topic: &str, console: &Console) {
     ));
 }
 
+fn new_factor(name: &str, factor: Factor, topic: Option<&DescribedTopic>) -> String {
+    let Factor::Fixed(count) = factor else {
+        return "its replication factor grows with the cluster; `thalweg cluster moves` shows the progress".to_owned();
+    };
+    let is_moving = topic.is_some_and(|it| it.partitions.iter().any(|it| it.moving.is_some()));
+    copies(name, count, is_moving, topic.map(insync_replicas_min))
+}
+
 /// Explains the new number of replicas, of which `needed` must be in sync.
-fn copies(topic: &str, factor: i16, needed: Option<usize>) -> String {
+fn copies(topic: &str, factor: i16, is_moving: bool, needed: Option<usize>) -> String {
     let next = match (needed, factor) {
         (Some(needed @ ..=1), 3..) => format!(
             "\nacks=all still needs only {needed} of them in sync: `thalweg topic alter {topic} --config min.insync.replicas=2` asks for 2"
@@ -106,6 +164,11 @@ fn copies(topic: &str, factor: i16, needed: Option<usize>) -> String {
         _ => String::new(),
     };
     let replicas = values::count(factor, "replica");
+    if is_moving {
+        return format!(
+            "each partition gets {replicas}; `thalweg cluster moves` shows the progress{next}"
+        );
+    }
     format!(
         "each partition has {replicas} now; `thalweg topic describe {topic}` shows when new ones are in sync{next}"
     )
@@ -132,11 +195,14 @@ mod tests {
 
     #[test]
     fn low_minimum_is_said_with_its_command() {
-        let low = copies("events", 3, Some(1));
+        let low = copies("events", 3, false, Some(1));
         assert!(low.starts_with("each partition has 3 replicas"), "{low}");
         assert!(low.contains("topic alter events --config min.insync.replicas=2"), "{low}");
         for (factor, needed) in [(3, Some(2)), (3, None), (1, Some(1)), (2, Some(1))] {
-            assert!(!copies("events", factor, needed).contains("acks=all"), "{factor} {needed:?}");
+            assert!(
+                !copies("events", factor, true, needed).contains("acks=all"),
+                "{factor} {needed:?}"
+            );
         }
     }
 }

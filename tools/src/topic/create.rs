@@ -148,8 +148,7 @@ impl CreateArgs {
         let topic = admin.describe_topic(name).await?;
         let partitions = i64::try_from(topic.partitions.len()).unwrap_or(i64::MAX);
         if console.is_json() {
-            let replicas = topic.partitions.first().map_or(0, |it| it.replicas.len());
-            let replication_factor = i64::try_from(replicas).unwrap_or(i64::MAX);
+            let replication_factor = i64::try_from(topic.replication_factor()).unwrap_or(i64::MAX);
             let topic = Shown::new(topic.name, topic.id, partitions, replication_factor);
             return console.json(&Outcome { topic, created: false });
         }

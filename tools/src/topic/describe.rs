@@ -34,6 +34,8 @@ struct Described {
     #[serde(flatten)]
     topic: TopicNames,
     internal: bool,
+    replication_factor: usize,
+    automatic_factor: bool,
     partitions: Vec<ShownPartition>,
     configs: Vec<ShownConfig>,
 }
@@ -46,6 +48,8 @@ struct ShownPartition {
     replicas: Vec<i32>,
     isr: Vec<i32>,
     eligible: Vec<i32>,
+    moving_to: Option<Vec<i32>>,
+    pinned: bool,
     log_start: i64,
     high_watermark: i64,
     log_end: i64,
@@ -78,7 +82,7 @@ impl DescribeArgs {
         let insync_replicas_min = insync_replicas_min(&topic);
         if !self.all && !console.is_json() {
             // These decide when a write is acknowledged, so show their defaults, too.
-            let is_replicated = replication_factor(&topic) > 1;
+            let is_replicated = topic.replication_factor() > 1;
             let is_vital = |key: &str| key == MINIMUM || (key == "durability" && is_replicated);
             topic.configs.retain(|it| it.source != ConfigSource::Default || is_vital(&it.key));
         }
@@ -112,15 +116,18 @@ fn describe_json(topic: DescribedTopic, console: &mut Console) -> Result<(), Fai
         partition: it.partition.get(),
         leader: it.leader.get(),
         leader_epoch: it.leader_epoch.get(),
-        replicas: it.replicas.iter().map(|id| id.get()).collect(),
-        isr: it.isr.iter().map(|id| id.get()).collect(),
-        eligible: it.eligible.iter().map(|id| id.get()).collect(),
+        replicas: values::broker_numbers(&it.replicas),
+        isr: values::broker_numbers(&it.isr),
+        eligible: values::broker_numbers(&it.eligible),
+        moving_to: it.moving.map(|moving| values::broker_numbers(&moving.to)),
+        pinned: it.is_pinned,
         log_start: it.log_start.get(),
         high_watermark: it.high_watermark.get(),
         log_end: it.log_end.get(),
         log_bytes: it.log_bytes,
         error: it.error.map(|error| error.to_string()),
     };
+    let replication_factor = topic.replication_factor();
     let configs = topic.configs.into_iter().map(|config| ShownConfig {
         key: config.key,
         value: config.value,
@@ -130,6 +137,8 @@ fn describe_json(topic: DescribedTopic, console: &mut Console) -> Result<(), Fai
     console.json(&Described {
         topic: TopicNames::new(topic.name, topic.id),
         internal: topic.internal,
+        replication_factor,
+        automatic_factor: topic.factor.is_some_and(|factor| factor.is_automatic),
         partitions: topic.partitions.into_iter().map(partition).collect(),
         configs: configs.collect(),
     })
@@ -137,13 +146,13 @@ fn describe_json(topic: DescribedTopic, console: &mut Console) -> Result<(), Fai
 
 /// The number of replicas that must be in sync for writes with `acks=all`.
 pub(super) fn insync_replicas_min(topic: &DescribedTopic) -> usize {
-    configured_minimum(topic).min(replication_factor(topic))
+    configured_minimum(topic).min(topic.replication_factor())
 }
 
 /// Warns if `min.insync.replicas` asks for more copies than the topic can have.
 pub(super) fn note_minimum(topic: &DescribedTopic, console: &Console) {
     let (name, minimum, replicas) =
-        (&topic.name, configured_minimum(topic), replication_factor(topic));
+        (&topic.name, configured_minimum(topic), topic.replication_factor());
     if minimum > replicas {
         console.note(&format!(
             "warning: {MINIMUM}={minimum} counts as {replicas}, the number of replicas of topic {name}; \
@@ -155,10 +164,6 @@ pub(super) fn note_minimum(topic: &DescribedTopic, console: &Console) {
 fn configured_minimum(topic: &DescribedTopic) -> usize {
     let minimum = topic.configs.iter().find(|config| config.key == MINIMUM);
     minimum.and_then(|config| config.value.parse().ok()).unwrap_or(1)
-}
-
-fn replication_factor(topic: &DescribedTopic) -> usize {
-    topic.partitions.iter().map(|partition| partition.replicas.len()).max().unwrap_or(1)
 }
 
 /// Describes the problem of a partition; empty if there is none.
@@ -179,7 +184,10 @@ fn trouble(
         };
     }
     let mut trouble: Vec<String> = it.error.iter().map(ToString::to_string).collect();
-    let behind: Vec<_> = it.replicas.iter().filter(|id| !it.isr.contains(id)).collect();
+    // A replica that a move adds is expected to be behind.
+    let settled = it.moving.as_ref().map_or(&it.replicas, |moving| &moving.from);
+    trouble.extend(it.moving.iter().map(|it| format!("moving to {}", values::brokers(&it.to))));
+    let behind: Vec<_> = settled.iter().filter(|id| !it.isr.contains(id)).collect();
     if !behind.is_empty() {
         trouble.push(format!("not in sync: {}", list(behind)));
     }
@@ -195,6 +203,19 @@ fn trouble(
         trouble.push(format!("acks=all writes wait for broker {}", list(awaited)));
     }
     trouble.join("; ")
+}
+
+/// Lines about the freedom that the balancer has with the topic.
+fn placement(topic: &DescribedTopic) -> Vec<String> {
+    let automatic = topic.factor.filter(|factor| factor.is_automatic).map(|factor| {
+        format!("replication factor {}, automatic: it grows with the cluster", factor.replicas)
+    });
+    let pinned = topic.partitions.iter().filter(|it| it.is_pinned);
+    let pinned = values::partitions(pinned.map(|it| (topic.name.as_str(), it.partition.get())));
+    let pinned = (!pinned.is_empty()).then(|| {
+        format!("pinned: {pinned}; `thalweg cluster move {} --unpin` leaves the placement to the balancer", topic.name)
+    });
+    automatic.into_iter().chain(pinned).collect()
 }
 
 fn describe_table(
@@ -218,7 +239,7 @@ fn describe_table(
         "~trouble",
     ];
     let mut table = Table::new(&heads);
-    let ids = |ids: &[BrokerId]| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+    let placement = placement(&topic);
     let known = |number: i64| if number < 0 { "-".to_owned() } else { number.to_string() };
     for it in topic.partitions {
         let trouble = trouble(&it, insync_replicas_min, lagging);
@@ -226,9 +247,9 @@ fn describe_table(
             it.partition.to_string(),
             known(it.leader.get().into()),
             it.leader_epoch.to_string(),
-            ids(&it.replicas),
-            ids(&it.isr),
-            ids(&it.eligible),
+            values::brokers(&it.replicas),
+            values::brokers(&it.isr),
+            values::brokers(&it.eligible),
             known(it.log_start.get()),
             known(it.high_watermark.get()),
             known(it.log_end.get()),
@@ -237,6 +258,9 @@ fn describe_table(
         ]);
     }
     console.table(&table)?;
+    for line in placement {
+        console.line(&format!("\n{line}"))?;
+    }
     if !topic.configs.is_empty() {
         let mut table = Table::new(&["setting", "value", "from"]);
         for config in topic.configs {
@@ -250,7 +274,7 @@ fn describe_table(
 
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{LeaderEpoch, Offset};
+    use thalweg_client::{LeaderEpoch, Offset, ReplicaMove};
 
     use super::*;
 
@@ -277,6 +301,14 @@ mod tests {
     /// The text for a partition of which two replicas must be in sync.
     fn said(leader: i32, isr: &[i32], eligible: &[i32]) -> String {
         trouble(&partition(leader, isr, eligible), 2, &[])
+    }
+
+    #[test]
+    fn new_replica_of_a_move_is_no_trouble() {
+        let [from, to] = [[1, 2], [3, 2]].map(|ids| ids.map(BrokerId::new).to_vec());
+        let moving = Some(ReplicaMove { from, to });
+        let described = DescribedPartition { moving, ..partition(1, &[1, 2], &[]) };
+        assert_eq!(trouble(&described, 2, &[]), "moving to 3,2");
     }
 
     #[test]

@@ -47,7 +47,7 @@ impl Difference {
                 wanted.name
             ));
         }
-        let replicas = found.and_then(|it| it.partitions.first()).map(|it| it.replicas.len());
+        let replicas = found.map(DescribedTopic::replication_factor);
         let numbers = [
             (PARTITIONS, count, wanted.partitions.map(|it| it.to_string())),
             (REPLICAS, replicas, wanted.replication_factor.map(|it| it.to_string())),

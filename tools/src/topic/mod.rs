@@ -15,3 +15,4 @@ mod seconds;
 mod wanted;
 
 pub(crate) use command::TopicCommand;
+pub(crate) use seconds::note_seconds;

@@ -5,7 +5,7 @@ use thalweg_broker::config::LikelySeconds;
 use crate::console::Console;
 
 /// Prints a note for each such setting.
-pub(super) fn note_seconds<'a>(
+pub(crate) fn note_seconds<'a>(
     configs: impl IntoIterator<Item = (&'a String, &'a String)>,
     console: &Console,
 ) {

@@ -73,6 +73,9 @@ fn completions_include_topics_and_groups() {
     assert_eq!(offered(&broker, &["topic", "describe", "o"]), ["orders"]);
     assert_eq!(offered(&broker, &["consume", "q"]), ["quakes"]);
     assert_eq!(offered(&broker, &["group", "describe", "r"]), ["readers"]);
+    assert_eq!(offered(&broker, &["cluster", "move", "o"]), ["orders"]);
+    assert_eq!(offered(&broker, &["cluster", "drain", "1"]), ["1"]);
+    assert_eq!(offered(&broker, &["cluster", "set", "balance=h"]), ["balance=heal"]);
     assert_eq!(offered(&broker, &["topic", "comp"]), ["compact"]);
     assert_eq!(offered(&broker, &["consume", "--patt"]), ["--pattern"]);
     let closed = ClosedPort::reserve();

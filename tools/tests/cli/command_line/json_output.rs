@@ -31,7 +31,7 @@ fn inline(text: &str, names: &mut Names) {
 }
 
 /// The fields that the page lists for a command, either in a separate block or in a row of a table.
-fn documented(command: &str) -> Names {
+pub(super) fn documented(command: &str) -> Names {
     let mut names = Names::new();
     let mut lines = PAGE.lines();
     if lines.any(|line| line == command) {
@@ -54,6 +54,12 @@ fn documented(command: &str) -> Names {
 fn without(command: &str, unseen: &[&str]) -> Names {
     let mut names = documented(command);
     names.retain(|name| !unseen.contains(&name.as_str()));
+    names
+}
+
+/// Adds the fields of a balancer without obstacles.
+fn with_balancer(mut names: Names) -> Names {
+    names.extend(without("balancer", &["reason", "partitions", "urgent", "message", "example"]));
     names
 }
 
@@ -82,7 +88,7 @@ fn collect(value: &Value, names: &mut Names) {
     }
 }
 
-fn compare(what: &str, printed: &[Value], documented: &Names) {
+pub(super) fn compare(what: &str, printed: &[Value], documented: &Names) {
     let mut names = Names::new();
     for value in printed {
         collect(value, &mut names);
@@ -180,9 +186,14 @@ fn page_names_every_printed_field() {
     compare(
         "cluster status",
         &status,
-        &without("cluster status", &["offline_replicas", "lag_records", "remaining_ms"]),
+        &with_balancer(without(
+            "cluster status",
+            &["offline_replicas", "lag_records", "remaining_ms"],
+        )),
     );
     check(&broker, "cluster check", &["cluster", "check", "--stop", "1"]);
+    check(&broker, "cluster set", &["cluster", "set"]);
+    check(&broker, "cluster move", &["cluster", "move", "events", "--to", "1"]);
     check(&broker, "cluster elect", &["cluster", "elect", "events:0"]);
     check(&broker, "cluster rebuild", &["cluster", "rebuild", "1"]);
     check(&broker, "cluster upgrade", &["cluster", "upgrade"]);

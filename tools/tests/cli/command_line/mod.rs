@@ -9,6 +9,7 @@ mod from_kafka;
 mod input;
 mod json_output;
 mod logs;
+pub mod moves;
 mod records;
 mod secured;
 mod security_files;

@@ -3,6 +3,7 @@
 
 mod colours;
 mod documents;
+mod moves;
 mod questions;
 mod tables;
 mod terminal;

@@ -1,0 +1,184 @@
+//! `thalweg cluster drain`: moves all replicas away from a broker, so that it can be removed without giving up a copy.
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use serde::Serialize;
+use thalweg_client::{Admin, BalancerState, BrokerId, DescribedDrain, Moves};
+
+use super::balancer::describe_obstacle;
+use super::watch::{Remaining, WaitLimit};
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::{complete, values};
+
+/// Options of `thalweg cluster drain`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "The broker keeps running, and gives up each replica only once its new copy is in sync. Interrupting the \
+    command does not end the drain; running it again shows the progress again. `thalweg cluster remove` then retires the broker."
+)]
+pub(crate) struct DrainArgs {
+    /// The broker that is to be retired
+    #[arg(value_name = "BROKER", value_parser = clap::value_parser!(i32).range(0..), add = ArgValueCandidates::new(complete::brokers))]
+    id: i32,
+    /// End the drain, so that the broker may get replicas again
+    #[arg(long, conflicts_with_all = ["dry_run", "no_wait", "wait_max"])]
+    cancel: bool,
+    /// Only check whether the broker can be drained
+    #[arg(long, visible_alias = "validate", conflicts_with_all = ["no_wait", "wait_max"])]
+    dry_run: bool,
+    /// Start the drain, and do not wait for its end
+    #[arg(long, conflicts_with = "wait_max")]
+    no_wait: bool,
+    #[command(flatten)]
+    limit: WaitLimit,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// The result as JSON.
+#[derive(Serialize)]
+struct DrainReport {
+    broker: i32,
+    done: &'static str,
+    replicas: u32,
+}
+
+impl DrainArgs {
+    pub(in crate::cluster) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let (admin, broker) = (self.connect.client()?.admin(), BrokerId::new(self.id));
+        let mut replicas = count_replicas(&admin, broker).await?;
+        let counted = values::count(replicas, "replica");
+        let (done, line) = if self.cancel {
+            admin.cancel_drain(broker).await?;
+            ("cancelled", format!("broker {broker} is not draining, and may get replicas again"))
+        } else if self.dry_run {
+            admin.validate_drain(broker).await?;
+            ("could drain", format!("could drain broker {broker}: {counted} would move"))
+        } else if self.no_wait {
+            admin.drain_broker(broker).await?;
+            let hint = "`thalweg cluster moves` shows the progress";
+            ("draining", format!("broker {broker} is draining: {counted} to move; {hint}"))
+        } else {
+            admin.drain_broker(broker).await?;
+            console.note(&format!("draining broker {broker}: {counted} to move"));
+            self.limit
+                .watch(&admin, console, |moves, state| remaining(broker, moves, state))
+                .await?;
+            replicas = 0;
+            ("drained", drained(broker))
+        };
+        if console.is_json() {
+            return console.json(&DrainReport { broker: broker.get(), done, replicas });
+        }
+        Ok(console.line(&line)?)
+    }
+}
+
+/// 0 for an unknown broker, which the controller refuses.
+async fn count_replicas(admin: &Admin, broker: BrokerId) -> Result<u32, Failure> {
+    let brokers = admin.survey().await?.cluster.brokers;
+    Ok(brokers.iter().find(|it| it.id == broker).map_or(0, |it| it.replicas))
+}
+
+/// The work until the broker is drained; `None` if it is.
+fn remaining(
+    broker: BrokerId,
+    moves: &Moves,
+    balancer: &BalancerState,
+) -> Result<Option<Remaining>, Failure> {
+    let Some(drain) = moves.drains.iter().find(|drain| drain.broker == broker) else {
+        return Err(Failure::failed(format!(
+            "broker {broker} is not draining any more: somebody has cancelled the drain, or removed the broker"
+        )));
+    };
+    if drain.replicas == 0 {
+        let hindrance = Some(format!("broker {broker} is still a voter"));
+        return Ok(drain.is_voter.then_some(Remaining { hindrance, ..Remaining::default() }));
+    }
+    let leaving =
+        || moves.moves.iter().filter(|it| it.from.contains(&broker) && !it.to.contains(&broker));
+    let copied = leaving().map(|it| it.total_bytes.saturating_sub(it.remaining_bytes)).sum();
+    let moving = Remaining::of(leaving());
+    let obstacle = balancer.obstacles.iter().find(|obstacle| obstacle.reason == "drain");
+    Ok(Some(Remaining {
+        replicas: drain.replicas.into(),
+        // Queued replicas have no move yet, so only the broker's own report includes their size.
+        bytes: drain.log_bytes.unwrap_or(0).saturating_sub(copied).max(moving.bytes),
+        bytes_per_second: moving.bytes_per_second,
+        hindrance: obstacle.map(describe_obstacle).or(moving.hindrance),
+    }))
+}
+
+/// One line about the state of a drain.
+pub(in crate::cluster) fn describe_drain(drain: &DescribedDrain) -> String {
+    let DescribedDrain { broker, replicas, log_bytes, is_voter } = *drain;
+    let left = match (replicas, log_bytes) {
+        (0, _) if !is_voter => return drained(broker),
+        (0, _) => "only its vote".to_owned(),
+        (_, Some(bytes)) => {
+            format!("{}, {}", values::count(replicas, "replica"), values::size(bytes))
+        }
+        (_, None) => values::count(replicas, "replica"),
+    };
+    format!("broker {broker} is draining: {left} left")
+}
+
+fn drained(broker: BrokerId) -> String {
+    format!("broker {broker} is drained; `thalweg cluster remove {broker}` retires it")
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_client::{DescribedMove, PartitionIndex};
+
+    use super::*;
+
+    const DRAINED: BrokerId = BrokerId::new(1);
+
+    fn moving(from: i32, remaining_bytes: u64) -> DescribedMove {
+        DescribedMove {
+            topic: "events".to_owned(),
+            partition: PartitionIndex::new(0),
+            from: vec![BrokerId::new(from)],
+            to: vec![BrokerId::new(4)],
+            reason: "drain".to_owned(),
+            total_bytes: 1_000,
+            remaining_bytes,
+            bytes_per_second: 50,
+            remaining_ms: None,
+            waits_for: None,
+        }
+    }
+
+    fn check(replicas: u32, is_voter: bool, moves: Vec<DescribedMove>) -> Option<Remaining> {
+        let drain = DescribedDrain { broker: DRAINED, replicas, log_bytes: Some(5_000), is_voter };
+        let balancer = BalancerState {
+            activity: String::new(),
+            is_settled: false,
+            queued: 0,
+            pause: None,
+            replica_skew: 0,
+            leader_skew: 0,
+            obstacles: Vec::new(),
+        };
+        let moves = Moves { balance: None, moves, drains: vec![drain], balancer: None };
+        remaining(DRAINED, &moves, &balancer).unwrap()
+    }
+
+    #[test]
+    fn progress_counts_queued_replicas_and_copied_bytes() {
+        let found = check(5, false, vec![moving(1, 400), moving(2, 100)]);
+        let expected =
+            Remaining { replicas: 5, bytes: 4_400, bytes_per_second: 50, hindrance: None };
+        assert_eq!(found, Some(expected));
+    }
+
+    #[test]
+    fn drain_ends_only_without_the_vote() {
+        let hindrance = check(0, true, Vec::new()).unwrap().hindrance.unwrap();
+        assert_eq!(hindrance, "broker 1 is still a voter");
+        assert_eq!(check(0, false, Vec::new()), None);
+    }
+}

@@ -1,0 +1,282 @@
+//! `thalweg cluster move`: moves replicas to the brokers that an operator names, cancels moves, or unpins partitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use clap::{ArgGroup, Args, ValueHint};
+use clap_complete::ArgValueCandidates;
+use serde::Serialize;
+use thalweg_client::{
+    Admin, BrokerId, DescribedMove, DescribedPartition, DescribedTopic, MovedPartition,
+    PartitionMove,
+};
+
+use super::plan_file::{self, EXAMPLE, Placement};
+use super::watch::{Remaining, WaitLimit};
+use crate::confirm::ask_people;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::table::Table;
+use crate::{complete, values};
+
+/// The most refusals that an error names; it counts the others.
+const REFUSALS_MAX: usize = 10;
+
+/// Options of `thalweg cluster move`.
+#[derive(Debug, Args)]
+#[command(
+    group = ArgGroup::new("action").args(["to", "cancel", "unpin"]),
+    mut_arg("wait_max", |option| option.requires("wait")),
+    after_help = format!("The former replicas are deleted once the new ones are in sync. A partition that was moved by hand is \
+    pinned: the balancer moves it only to replace or drain a broker.\n\nA file:\n  {EXAMPLE}")
+)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of the command line")]
+pub(crate) struct MoveArgs {
+    /// The partition, such as events:0, or a topic for all its partitions
+    #[arg(
+        value_name = "TOPIC[:PARTITION]",
+        value_parser = subject,
+        required_unless_present = "file",
+        requires = "action",
+        add = ArgValueCandidates::new(complete::topics)
+    )]
+    subject: Option<(String, Option<i32>)>,
+    /// The brokers that are to have a replica, the preferred leader first, such as 4,2,3
+    #[arg(long, value_name = "BROKERS", value_delimiter = ',', value_parser = broker)]
+    to: Vec<BrokerId>,
+    /// A JSON file with partitions and their brokers, as for kafka-reassign-partitions; - is standard input
+    #[arg(long, value_hint = ValueHint::FilePath, conflicts_with_all = ["subject", "to"])]
+    file: Option<PathBuf>,
+    /// Return to the brokers that had the replicas before the move
+    #[arg(long)]
+    cancel: bool,
+    /// Leave the placement to the balancer again
+    #[arg(long)]
+    unpin: bool,
+    /// Only show what would change
+    #[arg(long, visible_alias = "validate")]
+    dry_run: bool,
+    /// Wait until the moves have ended
+    #[arg(long, conflicts_with_all = ["dry_run", "unpin"])]
+    wait: bool,
+    #[command(flatten)]
+    limit: WaitLimit,
+    /// Do not ask for confirmation on a terminal if a partition gets fewer replicas
+    #[arg(short, long, conflicts_with = "dry_run")]
+    yes: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+fn subject(text: &str) -> Result<(String, Option<i32>), String> {
+    let Some((topic, partition)) = text.rsplit_once(':') else {
+        return Ok((text.to_owned(), None));
+    };
+    let partition = partition.parse().ok().filter(|number| *number >= 0);
+    let partition = partition.ok_or("expected a topic, or a partition such as events:0")?;
+    Ok((topic.to_owned(), Some(partition)))
+}
+
+fn broker(text: &str) -> Result<BrokerId, &'static str> {
+    let id = text.trim().parse().ok().filter(|id| *id >= 0);
+    id.map(BrokerId::new).ok_or("expected the numbers of brokers, such as 4,2,3")
+}
+
+/// The result as JSON.
+#[derive(Serialize)]
+struct MoveReport<'a> {
+    executed: bool,
+    partitions: &'a [Change],
+}
+
+/// The effect on one partition.
+#[derive(Serialize)]
+struct Change {
+    topic: String,
+    partition: i32,
+    from: Vec<i32>,
+    to: Vec<i32>,
+    /// The size of the new replicas; `None` if the leader does not answer.
+    copy_bytes: Option<u64>,
+}
+
+impl MoveArgs {
+    pub(in crate::cluster) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let admin = self.connect.client()?.admin();
+        let (placements, topics) = self.placements(&admin).await?;
+        let requests: Vec<_> = placements.iter().map(|it| self.request(it)).collect();
+        // Check all moves first: if one is impossible, none is started.
+        let validated = admin.validate_moves(requests.clone()).await?;
+        check_results(&validated, "nothing was changed")?;
+        let changed = placements.iter().zip(&validated).filter(|(_, result)| result.changed);
+        let changes: Vec<_> = changed.map(|(it, _)| self.change(it, &topics)).collect();
+        if !self.dry_run {
+            if !self.yes {
+                confirm_fewer_replicas(&changes, console)?;
+            }
+            check_results(&admin.move_replicas(requests).await?, "all other changes were made")?;
+        }
+        if !console.is_json() {
+            self.show(&changes, console)?;
+        }
+        if self.wait {
+            self.wait_for(&placements, &admin, console).await?;
+        }
+        if console.is_json() {
+            console.json(&MoveReport { executed: !self.dry_run, partitions: &changes })?;
+        }
+        Ok(())
+    }
+
+    /// The partitions that the options name, and the descriptions of their topics by name.
+    async fn placements(
+        &self,
+        admin: &Admin,
+    ) -> Result<(Vec<Placement>, BTreeMap<String, DescribedTopic>), Failure> {
+        let (placements, topics) = match (&self.file, &self.subject) {
+            (Some(file), _) => (plan_file::read(file)?, admin.describe_topics().await?),
+            (None, Some((name, partition))) => {
+                let topic = admin.describe_topic(name).await?;
+                let all = || topic.partitions.iter().map(|it| it.partition.get()).collect();
+                let partitions: Vec<i32> = partition.map_or_else(all, |partition| vec![partition]);
+                let placement = |partition| Placement {
+                    topic: name.clone(),
+                    partition,
+                    brokers: self.to.clone(),
+                };
+                (partitions.into_iter().map(placement).collect(), vec![topic])
+            }
+            (None, None) => return Err(Failure::usage("name a topic, a partition or --file")),
+        };
+        Ok((placements, topics.into_iter().map(|topic| (topic.name.clone(), topic)).collect()))
+    }
+
+    fn request(&self, placement: &Placement) -> PartitionMove {
+        let Placement { topic, partition, brokers } = placement;
+        if self.cancel {
+            PartitionMove::cancel(topic, *partition)
+        } else if self.unpin {
+            PartitionMove::unpin(topic, *partition)
+        } else {
+            PartitionMove::to(topic, *partition, brokers.iter().copied())
+        }
+    }
+
+    fn change(&self, placement: &Placement, topics: &BTreeMap<String, DescribedTopic>) -> Change {
+        let index = usize::try_from(placement.partition).ok();
+        let described = topics.get(&placement.topic).and_then(|it| it.partitions.get(index?));
+        let (from, target) = described.map(endpoints).unwrap_or_default();
+        let to = match (self.cancel, self.unpin) {
+            (true, _) => from,
+            (_, true) => target,
+            _ => placement.brokers.as_slice(),
+        };
+        let copies = to.iter().filter(|broker| !from.contains(broker)).count();
+        let log_bytes = described.and_then(|it| u64::try_from(it.log_bytes).ok());
+        Change {
+            topic: placement.topic.clone(),
+            partition: placement.partition,
+            from: values::broker_numbers(from),
+            to: values::broker_numbers(to),
+            copy_bytes: log_bytes.and_then(|bytes| bytes.checked_mul(u64::try_from(copies).ok()?)),
+        }
+    }
+
+    fn show(&self, changes: &[Change], console: &mut Console) -> Result<(), Failure> {
+        let (names, count) = (names(changes), values::count(changes.len(), "partition"));
+        let line = match (self.cancel, self.unpin, self.dry_run) {
+            (true, _, _) if changes.is_empty() => "there is no move to cancel".to_owned(),
+            _ if changes.is_empty() => "nothing to change".to_owned(),
+            (true, _, true) => format!("could cancel the move of {names}"),
+            (true, _, false) => format!("cancelled the move of {names}"),
+            (_, true, true) => format!("could unpin {names}"),
+            (_, true, false) => format!("unpinned {names}"),
+            (false, false, dry_run) => {
+                console.table(&table(changes))?;
+                let bytes = values::size(changes.iter().filter_map(|it| it.copy_bytes).sum());
+                match (dry_run, self.wait) {
+                    (true, _) => format!("\ncould move {count}, with {bytes} to copy"),
+                    (_, true) => format!("\nmoving {count}, with {bytes} to copy"),
+                    _ => format!(
+                        "\nmoving {count}, with {bytes} to copy; `thalweg cluster moves` shows the progress"
+                    ),
+                }
+            }
+        };
+        Ok(console.line(&line)?)
+    }
+
+    async fn wait_for(
+        &self,
+        placements: &[Placement],
+        admin: &Admin,
+        console: &mut Console,
+    ) -> Result<(), Failure> {
+        let own: BTreeSet<_> =
+            placements.iter().map(|it| (it.topic.as_str(), it.partition)).collect();
+        let is_own = |it: &&DescribedMove| own.contains(&(it.topic.as_str(), it.partition.get()));
+        let watched = self.limit.watch(admin, console, |moves, _| {
+            Ok(Some(Remaining::of(moves.moves.iter().filter(is_own))).filter(|it| it.replicas > 0))
+        });
+        watched.await?;
+        if !console.is_json() {
+            console.line("the moves have ended")?;
+        }
+        Ok(())
+    }
+}
+
+/// The brokers of a partition before and after its current move. They are equal without a move.
+fn endpoints(partition: &DescribedPartition) -> (&[BrokerId], &[BrokerId]) {
+    match &partition.moving {
+        Some(moving) => (&moving.from, &moving.to),
+        None => (&partition.replicas, &partition.replicas),
+    }
+}
+
+/// Fails with the refusals among the results, followed by the `consequence`.
+fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Failure> {
+    let mut refusals = results.iter().filter_map(|it| {
+        let error = it.error.as_ref()?;
+        Some(values::printable(&format!("{}:{}: {error}", it.topic, it.partition)))
+    });
+    let mut lines: Vec<String> = refusals.by_ref().take(REFUSALS_MAX).collect();
+    if lines.is_empty() {
+        return Ok(());
+    }
+    if let more @ 1.. = refusals.count() {
+        lines.push(format!("and {more} more"));
+    }
+    lines.push(consequence.to_owned());
+    Err(Failure::failed(lines.join("\n")))
+}
+
+fn confirm_fewer_replicas(changes: &[Change], console: &Console) -> Result<(), Failure> {
+    let shrinking: Vec<_> = changes.iter().filter(|it| it.to.len() < it.from.len()).collect();
+    if shrinking.is_empty() {
+        return Ok(());
+    }
+    let names = names(shrinking);
+    ask_people(
+        console,
+        &format!("This leaves fewer copies of {names}, and lowers the replication factor. Go on?"),
+    )
+}
+
+fn names<'a>(changes: impl IntoIterator<Item = &'a Change>) -> String {
+    values::partitions(changes.into_iter().map(|it| (it.topic.as_str(), it.partition)))
+}
+
+fn table(changes: &[Change]) -> Table {
+    let mut table = Table::new(&["partition", "from", "to", "#to copy"]);
+    for change in changes {
+        table.row([
+            format!("{}:{}", change.topic, change.partition),
+            values::brokers(&change.from),
+            values::brokers(&change.to),
+            change.copy_bytes.map_or_else(|| "-".to_owned(), values::size),
+        ]);
+    }
+    table
+}

@@ -1,0 +1,93 @@
+//! `thalweg cluster set`: shows or changes the settings that apply to the whole cluster.
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use clap_complete::engine::CompletionCandidate;
+use serde::Serialize;
+use thalweg_client::{AlterCluster, ClusterSetting};
+
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::table::Table;
+use crate::topic::note_seconds;
+use crate::values;
+
+/// The names for completion. Only the controller decides which names and values are valid.
+const KEYS: [&str; 3] = ["balance", "heal_after_ms", "replica_catch_up_bytes_per_second_max"];
+
+/// Options of `thalweg cluster set`.
+#[derive(Debug, Args)]
+#[command(after_help = "Settings:\n  \
+    balance=on        the balancer does all its work\n  \
+    balance=heal      it only adds missing replicas and replaces lost ones\n  \
+    balance=off       it only drains brokers\n  \
+    heal_after_ms     how long a broker is down until its replicas are replaced\n  \
+    replica_catch_up_bytes_per_second_max\n                    \
+    how fast a broker copies old records, such as 50MiB")]
+pub(crate) struct SetArgs {
+    /// Settings to change, such as balance=off; without any, the command shows the settings
+    #[arg(value_name = "KEY=VALUE", value_parser = values::pair, add = ArgValueCandidates::new(assignments))]
+    settings: Vec<(String, String)>,
+    /// A setting to reset to its default
+    #[arg(long = "reset", value_name = "KEY", add = ArgValueCandidates::new(keys))]
+    resets: Vec<String>,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+fn keys() -> Vec<CompletionCandidate> {
+    KEYS.into_iter().map(CompletionCandidate::new).collect()
+}
+
+fn assignments() -> Vec<CompletionCandidate> {
+    let [balance, others @ ..] = KEYS;
+    let modes = ["on", "heal", "off"].map(|mode| format!("{balance}={mode}"));
+    let others = others.map(|key| format!("{key}="));
+    modes.into_iter().chain(others).map(CompletionCandidate::new).collect()
+}
+
+#[derive(Serialize)]
+struct ShownSetting<'a> {
+    key: &'a str,
+    value: Option<&'a str>,
+    source: &'static str,
+}
+
+impl SetArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let admin = self.connect.client()?.admin();
+        let settings = if self.settings.is_empty() && self.resets.is_empty() {
+            admin.cluster_settings().await?
+        } else {
+            admin.alter_cluster(self.change(console)?).await?
+        };
+        let settings: Vec<_> = settings.iter().map(shown).collect();
+        if console.is_json() {
+            return console.json(&settings);
+        }
+        let mut table = Table::new(&["setting", "value", "from"]);
+        for ShownSetting { key, value, source } in settings {
+            table.row([key, value.unwrap_or("-"), source].map(str::to_owned));
+        }
+        Ok(console.table(&table)?)
+    }
+
+    fn change(&self, console: &Console) -> Result<AlterCluster, Failure> {
+        if let Some((key, _)) = self.settings.iter().find(|(key, _)| self.resets.contains(key)) {
+            return Err(Failure::usage(format!("{key:?} is both set and reset; choose one")));
+        }
+        note_seconds(self.settings.iter().map(|(key, value)| (key, value)), console);
+        let change = self.resets.iter().fold(AlterCluster::new(), AlterCluster::reset);
+        Ok(self.settings.iter().fold(change, |change, (key, value)| change.set(key, value)))
+    }
+}
+
+fn shown(setting: &ClusterSetting) -> ShownSetting<'_> {
+    let source = match (setting.is_default, &setting.value) {
+        (false, _) => "cluster",
+        (true, Some(_)) => "default",
+        (true, None) => "broker",
+    };
+    ShownSetting { key: &setting.key, value: setting.value.as_deref(), source }
+}
