@@ -1,9 +1,9 @@
-//! Proves that the rules for ISR, epochs and elections lose no acknowledged record in any schedule, and that each rule
+//! Proves that the rules for ISR, epochs, elections and moves lose no acknowledged record in any schedule, and that each rule
 //! is necessary: without it a record is lost, or writes stop.
 //!
 //! Each search tries every schedule of a small scenario: power failures, kills, new disks, a disk that loses synced
-//! records or returns as an older copy, fencing of live brokers, late or repeated ISR requests and images, and a changed minimum. A record is lost if it was acknowledged and the
-//! leader of the newest epoch lacks it. Not modelled are time, and so the election of an intact log that has waited in
+//! records or returns as an older copy, fencing of live brokers, late or repeated ISR requests and images, a changed minimum, and moves of replicas.
+//! A record is lost if it was acknowledged and the leader of the newest epoch lacks it. Not modelled are time, and so the election of an intact log that has waited in
 //! vain for a comparison; damage in the middle of a log; compaction; `recover`; and the controller's own log.
 //!
 //! `RULE=JoiningNeedsEpochStart` omits one rule and prints the shortest schedule that fails without it. `N` is the limit
@@ -56,6 +56,8 @@ fn smallest(rule: Rule) -> Scenario {
         }
         Rule::RoleNeedsRegistration => Budget { power_losses: 1, ..one },
         Rule::LagKeepsMinimum => Budget { proposals: 1, ..one },
+        Rule::MoveKeepsReplicasInSync => Budget { reassignments: 1, proposals: 1, ..one },
+        Rule::RemovalStartsEpoch => Budget { reassignments: 2, moves: 1, proposals: 1, ..one },
         Rule::OtherEpochsAreIgnored => Budget { moves: 1, ..two },
         Rule::HistoriesAreCompared => Budget { moves: 2, ..two },
         Rule::RegistrationStartsEpoch => Budget { power_losses: 1, moves: 1, ..two },
@@ -69,7 +71,28 @@ fn smallest(rule: Rule) -> Scenario {
         _ => Durability::Synced,
     };
     let min_insync = if rule == Rule::JoiningNeedsSyncedLog { 1 } else { 2 };
-    Scenario { durability, min_insync, budget, commits_may_wait: false }
+    let replicas = if rule == Rule::MoveKeepsReplicasInSync { 2 } else { 3 };
+    Scenario { durability, replicas, min_insync, budget, commits_may_wait: false }
+}
+
+/// Moves to a broker without a replica, each scenario with another fault.
+fn with_moves() -> [Scenario; 6] {
+    let moved = Budget { records: 1, reassignments: 1, proposals: 1, ..Budget::default() };
+    [
+        (Durability::Synced, 1, 1, Budget { reassignments: 2, fences: 1, ..moved }),
+        (Durability::Synced, 2, 2, Budget { reassignments: 2, proposals: 2, ..moved }),
+        (Durability::Synced, 2, 2, Budget { power_losses: 1, ..moved }),
+        (Durability::Synced, 2, 2, Budget { kills: 1, new_disks: 1, ..moved }),
+        (Durability::Synced, 2, 1, Budget { minimum_changes: 1, fences: 1, ..moved }),
+        (Durability::Replicated, 2, 2, Budget { power_losses: 1, ..moved }),
+    ]
+    .map(|(durability, replicas, min_insync, budget)| Scenario {
+        durability,
+        replicas,
+        min_insync,
+        budget,
+        commits_may_wait: true,
+    })
 }
 
 /// Larger scenarios, with far more states than a test can visit on each change.
@@ -93,11 +116,16 @@ fn larger() -> Vec<Scenario> {
     let all = std::iter::once(without).chain(both).chain(damaged);
     let scenario = |(durability, budget)| Scenario {
         durability,
+        replicas: 3,
         min_insync: 2,
         budget,
         commits_may_wait: true,
     };
-    all.map(scenario).collect()
+    let moved = with_moves().map(|small| {
+        let budget = Budget { records: 2, reassignments: 2, proposals: 2, ..small.budget };
+        Scenario { budget, ..small }
+    });
+    all.map(scenario).chain(moved).collect()
 }
 
 /// Searches, and prints the result.
@@ -126,7 +154,7 @@ fn every_rule_is_necessary() {
     for rule in rules {
         let failure = run(Some(*rule), smallest(*rule), STATES_MAX).failure;
         let (failure, schedule) = failure.expect("something goes wrong without the rule");
-        let stops_writes = *rule == Rule::LagKeepsMinimum;
+        let stops_writes = matches!(rule, Rule::LagKeepsMinimum | Rule::MoveKeepsReplicasInSync);
         assert_eq!(failure == Failure::StoppedWrites, stops_writes, "{rule:?}\n{schedule}");
         if !wanted.is_empty() {
             eprintln!("{schedule}");
@@ -153,9 +181,24 @@ fn all_rules_together_lose_nothing() {
     }
 }
 
+#[test]
+#[ignore = "slow: tries many cases"]
+fn moves_lose_nothing() {
+    for scenario in with_moves() {
+        let found = find_no_loss(scenario, STATES_MAX);
+        assert!(found.is_complete, "vacuous: {found}");
+    }
+}
+
 fn with_old_copy(budget: Budget) -> Scenario {
     let budget = Budget { old_copies: 1, ..budget };
-    Scenario { durability: Durability::Synced, min_insync: 2, budget, commits_may_wait: false }
+    Scenario {
+        durability: Durability::Synced,
+        replicas: 3,
+        min_insync: 2,
+        budget,
+        commits_may_wait: false,
+    }
 }
 
 #[test]

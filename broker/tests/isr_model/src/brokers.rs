@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::{Index, IndexMut};
 
-/// The number of brokers, each with a replica of the single partition.
+/// The number of brokers, each of which can have a replica of the single partition.
 const COUNT: usize = 3;
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -35,9 +35,19 @@ impl Brokers {
         Self(1 << broker.0)
     }
 
+    /// The first `count` brokers.
+    pub const fn first(count: u8) -> Self {
+        Self((1 << count) - 1)
+    }
+
+    /// All sets.
+    pub fn all() -> impl Iterator<Item = Self> {
+        (0..=Self::ALL.0).map(Self)
+    }
+
     /// All sets that contain this broker.
     pub fn all_with(broker: BrokerId) -> impl Iterator<Item = Self> {
-        (0..=Self::ALL.0).map(Self).filter(move |set| set.has(broker))
+        Self::all().filter(move |set| set.has(broker))
     }
 
     pub const fn has(self, broker: BrokerId) -> bool {
@@ -50,6 +60,10 @@ impl Brokers {
 
     pub const fn without(self, others: Self) -> Self {
         Self(self.0 & !others.0)
+    }
+
+    pub const fn and(self, others: Self) -> Self {
+        Self(self.0 & others.0)
     }
 
     pub const fn or(self, others: Self) -> Self {

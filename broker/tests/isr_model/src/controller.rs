@@ -114,7 +114,7 @@ impl Model {
         }
     }
 
-    fn start_epoch(&self, state: &mut State, leader: BrokerId) {
+    pub fn start_epoch(&self, state: &mut State, leader: BrokerId) {
         state.image.leader = Some(leader);
         state.image.epoch += 1;
         state.image.recovering = state.image.recovering.without(Brokers::only(leader));
@@ -127,7 +127,7 @@ impl Model {
         let added = isr.without(image.isr);
         let is_known = |broker| request.incarnations[broker] == image.incarnations[broker];
         let all_known = !self.keeps(Rule::RequestsNameIncarnations) || added.iter().all(is_known);
-        if all_known && added.without(image.fenced) == added {
+        if all_known && added.and(image.replicas).without(image.fenced) == added {
             self.change_isr(&mut after, isr);
             after.image.unclean = Brokers::NONE;
             after.image.recovering = image.recovering.without(added);
@@ -153,6 +153,9 @@ impl Model {
         after.left.minimum_changes -= 1;
         let image = &mut after.image;
         image.min_insync = 3 - image.min_insync;
+        if image.min_insync > image.minimum_max() {
+            return;
+        }
         let (min_insync, is_reached) = (image.min_insync, image.isr.len() >= image.min_insync);
         if self.keeps(Rule::LowerMinimumEmptiesEligible) && image.leader.is_some() && is_reached {
             image.eligible = Brokers::NONE;
@@ -283,7 +286,7 @@ impl Model {
     }
 
     /// Outdates the leaders' knowledge of the ISR, and makes pending requests stale.
-    fn raise_partition_epoch(&self, state: &mut State) {
+    pub fn raise_partition_epoch(&self, state: &mut State) {
         if self.keeps(Rule::RequestsNamePartitionEpoch) {
             state.requests = [None; 2];
         }

@@ -1,4 +1,4 @@
-//! A model of three brokers with one partition, for the rules on ISR, epochs and elections.
+//! A model of three brokers with one partition, for the rules on ISR, epochs, elections and moves.
 //! `tests/components/isr_model.rs` describes the results.
 //!
 //! A [`State`](state::State) contains everything that the controller, the brokers and their pending requests know. A
@@ -10,6 +10,7 @@ mod controller;
 mod follower;
 mod leader;
 pub mod log;
+mod reassignment;
 pub mod rules;
 pub mod scenario;
 pub mod search;

@@ -136,4 +136,13 @@ rules! {
     /// Otherwise A proposes to continue alone, with which no write can commit. While the controller is down, the proposal
     /// stays open, and A refuses writes even after B and C have caught up.
     LagKeepsMinimum,
+    /// A move removes a replica that may be elected only while enough of the remaining replicas are in sync.
+    ///
+    /// Otherwise a move from A and B to A and C finishes before C has joined, and A is alone in the ISR.
+    MoveKeepsReplicasInSync,
+    /// The removal of a replica starts a new epoch, even if the leader stays.
+    ///
+    /// Otherwise one move removes B and another move adds it again. B joins the ISR because of records that it has reported
+    /// before it deleted its log, and is elected.
+    RemovalStartsEpoch,
 }

@@ -39,11 +39,15 @@ pub struct Budget {
     pub proposals: u8,
     /// `min.insync.replicas` changes from 2 to 1 or back.
     pub minimum_changes: u8,
+    /// The controller starts a move of replicas, gives it another target, or cancels it.
+    pub reassignments: u8,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Scenario {
     pub durability: Durability,
+    /// The number of replicas at the start.
+    pub replicas: u8,
     /// `min.insync.replicas` at the start.
     pub min_insync: u32,
     pub budget: Budget,
@@ -66,6 +70,7 @@ impl fmt::Display for Scenario {
             late_reports,
             proposals,
             minimum_changes,
+            reassignments,
         } = self.budget;
         let counts = [
             (records, "records"),
@@ -80,10 +85,12 @@ impl fmt::Display for Scenario {
             (late_reports, "late reports"),
             (proposals, "proposals"),
             (minimum_changes, "changes of the minimum"),
+            (reassignments, "reassignments"),
         ];
         let counts = counts.iter().filter(|(count, _)| *count > 0);
         let counts: Vec<_> = counts.map(|(count, what)| format!("{what}: {count}")).collect();
-        let (durability, minimum) = (self.durability, self.min_insync);
-        write!(f, "{durability:?} topic with minimum {minimum}, {}", counts.join(", "))
+        let Self { durability, replicas, min_insync, .. } = self;
+        let counts = counts.join(", ");
+        write!(f, "{durability:?} topic with factor {replicas} and minimum {min_insync}, {counts}")
     }
 }

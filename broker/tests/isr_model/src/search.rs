@@ -176,9 +176,11 @@ mod tests {
             late_reports: 1,
             proposals: 2,
             minimum_changes: 1,
+            reassignments: 2,
         };
         let durability = Durability::Replicated;
-        let scenario = Scenario { durability, min_insync: 2, budget, commits_may_wait: true };
+        let scenario =
+            Scenario { durability, replicas: 3, min_insync: 2, budget, commits_may_wait: true };
         let model = Model { left_out: None, scenario };
         let following = |state: &State| {
             let mut all = Vec::new();

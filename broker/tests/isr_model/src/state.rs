@@ -17,7 +17,7 @@ pub struct State {
     pub acknowledged: Records,
     /// Records whose loss is allowed, whether acknowledged or not.
     pub excused: Records,
-    /// Whether a leader refuses writes until the controller responds, although all in-sync replicas are alive.
+    /// Whether a leader refuses writes, although all in-sync replicas are alive.
     pub has_stopped_writes: bool,
     /// The events that may still happen.
     pub left: Budget,
@@ -27,7 +27,7 @@ pub struct State {
 pub enum Failure {
     /// An acknowledged record can never be read again.
     LostRecord,
-    /// Writes wait for the controller, although all in-sync replicas are alive.
+    /// Writes are refused, although all in-sync replicas are alive.
     StoppedWrites,
 }
 
@@ -36,6 +36,8 @@ pub enum Failure {
 pub struct Image {
     pub leader: Option<BrokerId>,
     pub epoch: Epoch,
+    pub replicas: Brokers,
+    pub moving: Option<Move>,
     pub isr: Brokers,
     /// The eligible leader replicas.
     pub eligible: Brokers,
@@ -50,12 +52,33 @@ pub struct Image {
     pub incarnations: PerBroker<Incarnation>,
 }
 
+impl Image {
+    /// The replicas on which an election may depend.
+    pub const fn listed(&self) -> Brokers {
+        self.isr.or(self.eligible).or(self.unclean)
+    }
+
+    /// The highest `min.insync.replicas` that may come into force.
+    pub fn minimum_max(&self) -> u32 {
+        self.moving.map_or(self.replicas.len(), |it| it.from.len().min(it.to.len()))
+    }
+}
+
+/// The replicas before and after a move.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Move {
+    pub from: Brokers,
+    pub to: Brokers,
+}
+
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Broker {
     pub is_running: bool,
     pub incarnation: Incarnation,
     /// Whether its next registration must report that records may be missing.
     pub has_lost: bool,
+    /// Whether a move has removed its replica, and it has not deleted the log yet.
+    pub is_removed: bool,
     /// The number of times that it has deleted its log intentionally.
     pub start_overs: u8,
     pub log: Log,
@@ -137,14 +160,16 @@ pub struct LateReport {
 }
 
 impl State {
-    /// A leads in epoch 1, B and C are in-sync followers, and there are no records.
+    /// A leads in epoch 1, the other replicas are in-sync followers, and there are no records.
     pub fn start(scenario: &Scenario) -> Self {
         let [leader, ..] = BrokerId::ALL;
-        let epoch = 1;
+        let (epoch, replicas) = (1, Brokers::first(scenario.replicas));
         let image = Image {
             leader: Some(leader),
             epoch,
-            isr: Brokers::ALL,
+            replicas,
+            moving: None,
+            isr: replicas,
             eligible: Brokers::NONE,
             unclean: Brokers::NONE,
             recovering: Brokers::NONE,
@@ -153,11 +178,10 @@ impl State {
             fenced: Brokers::NONE,
             incarnations: PerBroker::default(),
         };
-        let role = Role::Follower { leader, epoch };
-        let follower = Broker { is_running: true, role, ..Broker::default() };
-        let mut brokers = PerBroker([follower; 3]);
+        let mut brokers = PerBroker([Broker { is_running: true, ..Broker::default() }; 3]);
         let mut leadership = Leadership::new(&image, 0);
-        for follower in leader.others() {
+        for follower in leader.others().filter(|it| replicas.has(*it)) {
+            brokers[follower].role = Role::Follower { leader, epoch };
             leadership.followers[follower] = Some(Progress::default());
         }
         brokers[leader].role = Role::Leader(leadership);
@@ -246,6 +270,11 @@ impl Renumber for State {
     fn renumber(self, to: &Renumbering) -> Self {
         let image = Image {
             leader: self.image.leader.renumber(to),
+            replicas: self.image.replicas.renumber(to),
+            moving: self
+                .image
+                .moving
+                .map(|it| Move { from: it.from.renumber(to), to: it.to.renumber(to) }),
             isr: self.image.isr.renumber(to),
             eligible: self.image.eligible.renumber(to),
             unclean: self.image.unclean.renumber(to),

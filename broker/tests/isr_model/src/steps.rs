@@ -1,5 +1,5 @@
-//! The possible successors of a state: faults, syncs and images here, the others in `controller`, `leader` and
-//! `follower`.
+//! The possible successors of a state: faults, syncs and images here, the others in `controller`, `reassignment`,
+//! `leader` and `follower`.
 
 use std::fmt::Arguments;
 
@@ -32,6 +32,7 @@ impl Model {
             next(after, what);
         };
         self.controller_steps(state, settled);
+        self.reassignment_steps(state, settled);
         for broker in BrokerId::ALL {
             if state.brokers[broker].is_running {
                 self.stop(state, broker, settled);
@@ -116,7 +117,8 @@ impl Model {
 
     /// Whether an image may make this broker lead or follow.
     pub fn may_take_role(&self, state: &State, broker: BrokerId) -> bool {
-        state.is_registered(broker) || !self.keeps(Rule::RoleNeedsRegistration)
+        let has_replica = state.image.replicas.has(broker) && !state.brokers[broker].is_removed;
+        has_replica && (state.is_registered(broker) || !self.keeps(Rule::RoleNeedsRegistration))
     }
 
     /// Passes the newest image to the leader in it. An older image that arrives late has no effect that it could not
