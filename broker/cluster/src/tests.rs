@@ -12,7 +12,7 @@ use thalweg_protocol::codec::{Reader, Writer};
 use thalweg_protocol::{BrokerId, DirectoryId, PartitionIndex, TopicId, TopicPartition};
 
 use self::requests::Requests;
-use crate::controller::{CreatedReplica, NewTopic, Refusal, Rules, TopicChange, is_healthy};
+use crate::controller::{CreatedReplica, NewTopic, Plan, Refusal, Rules, TopicChange, is_healthy};
 use crate::metadata::delta::Delta;
 use crate::metadata::image::{Image, Partition};
 use crate::metadata::record::{AssignedReplica, METADATA_VERSION, PartitionChanged, Record};
@@ -65,6 +65,40 @@ fn random_requests_keep_the_invariants() {
     // If a kind of record never occurred, the run did not test it.
     let never = ["LeaderEpochsRaised", "MetadataVersionRaised", "ControllerChanged"];
     assert_eq!(accepted.len(), 16 - never.len(), "{accepted:?}");
+}
+
+#[test]
+fn random_moves_keep_the_invariants() {
+    let mut removals = 0;
+    for seed in 0..SEEDS {
+        let (mut requests, mut image) = (Requests::new(seed), Image::default());
+        for step in 0..REQUESTS {
+            let request =
+                if step % 3 == 2 { requests.about_moves(&image) } else { requests.next(&image) };
+            let read = ControllerRequest::decode(request.encode(METADATA_VERSION));
+            assert_eq!(read.as_ref(), Ok(&request));
+            let Some((records, _)) = plan(&mut requests, &image, &request) else { continue };
+            let mut checked = Plan::on(&image);
+            checked.add_request(records).unwrap_or_else(|it| panic!("{seed}: {request:?}: {it}"));
+            let next = checked.image().clone();
+            check_image(&next);
+            check_lists(&next);
+            if matches!(request, ControllerRequest::FinishMoves { .. }) {
+                check_step(&image, &next);
+                removals += Delta::between(&image, &next).replicas_removed.len();
+            }
+            image = next;
+        }
+    }
+    assert!(removals > 20, "vacuous: finished moves have removed {removals} replicas");
+}
+
+/// Checks that every partition has a replica, and none on a broker that is gone.
+fn check_lists(image: &Image) {
+    for (_, partition) in image.partitions() {
+        assert!(partition.target().next().is_some(), "{partition:?}");
+        assert!(partition.brokers().all(|it| image.broker(it).is_some()), "{partition:?}");
+    }
 }
 
 /// Checks that the encoded request can be decoded, and that truncated ones are refused.

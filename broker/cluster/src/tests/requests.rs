@@ -6,10 +6,11 @@ use fastrand::Rng;
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId, Offset, TopicPartition};
 
 use crate::controller::{
-    CreatedReplica, IsrChange, IsrMember, NewTopic, RegisteredDirectory, Registration,
-    ReplicaReport, TopicChange, TopicSelector,
+    CreatedReplica, IsrChange, IsrMember, MoveAction, MoveOrder, NewTopic, RegisteredDirectory,
+    Registration, ReplicaReport, TopicChange, TopicSelector,
 };
 use crate::metadata::image::{Endpoint, Image, Partition, Topic};
+use crate::metadata::moves::MoveReason;
 use crate::metadata::record::{AssignedReplica, METADATA_VERSION};
 use crate::request::ControllerRequest;
 
@@ -89,6 +90,41 @@ impl Requests {
                 unclean: false,
             },
         }
+    }
+
+    /// A request about moves, or one that concerns the moves under way.
+    pub(super) fn about_moves(&mut self, image: &Image) -> ControllerRequest {
+        let (broker, validate_only) = (self.broker(), false);
+        let all = image.partitions().map(|(topic, it)| TopicPartition::new(topic.id, it.index));
+        let partitions: Vec<TopicPartition> = all.filter(|_| self.rng.bool()).collect();
+        match self.rng.u8(0..20) {
+            0..=5 => {
+                let orders = partitions.into_iter().map(|at| self.order(at)).collect();
+                ControllerRequest::MoveReplicas { orders, validate_only }
+            }
+            6..=10 => self.change_isr(image),
+            11..=14 => ControllerRequest::FinishMoves { partitions },
+            15 => ControllerRequest::ChangeFactor { change: self.change(), validate_only },
+            16 => {
+                let leaders = partitions.into_iter().map(|at| (at, broker)).collect();
+                ControllerRequest::ElectLeaders { leaders, unclean: false, pin: true }
+            }
+            17 => ControllerRequest::RemoveBroker { broker, accept_loss: self.rng.bool() },
+            _ => ControllerRequest::Drain { broker, is_draining: self.rng.bool(), validate_only },
+        }
+    }
+
+    fn order(&mut self, partition: TopicPartition) -> MoveOrder {
+        let mut to = [1, 2, 3, 4].map(BrokerId::new).to_vec();
+        self.rng.shuffle(&mut to);
+        to.truncate(self.rng.usize(1..4));
+        let reason = if self.rng.bool() { MoveReason::Manual } else { MoveReason::Grow };
+        let action = match self.rng.u8(0..6) {
+            0 => MoveAction::Cancel,
+            1 => MoveAction::Unpin,
+            _ => MoveAction::Start { to, reason, keeps_factor: false },
+        };
+        MoveOrder { partition, partition_epoch: None, action }
     }
 
     pub(super) fn registration(&mut self, broker: BrokerId) -> Registration {
