@@ -1,5 +1,7 @@
 //! Checks changes of the cluster's settings.
 
+use std::collections::BTreeSet;
+
 use thalweg_base::{ByteSize, Millis};
 use thalweg_protocol::BrokerId;
 
@@ -20,12 +22,12 @@ pub(crate) fn change_settings(
     image: &Image,
     asked: &[SettingEdit],
 ) -> Result<Vec<Record>, Refusal> {
-    let mut edits: Vec<SettingEdit> = Vec::new();
-    for (position, edit) in asked.iter().enumerate() {
+    let (mut edits, mut seen) = (Vec::new(), BTreeSet::new());
+    for edit in asked {
         let SettingEdit { broker, name, .. } = edit;
         let refuse = |reason| Refusal::ClusterSetting { name: shortened(name), reason };
         check_name(*broker, name).map_err(refuse)?;
-        if asked[..position].iter().any(|other| other.broker == *broker && other.name == *name) {
+        if !seen.insert((broker, name)) {
             return Err(refuse("it is named twice".to_owned()));
         }
         let value = edit.value.as_deref().map(|text| normalized(name, text));
