@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
+.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -36,7 +36,7 @@ run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
 
 # Many tests wait for clocks and disks, so two tests run for each core.
 test: ## the quick tests, with a short form of each proof: kill, cluster, simulator, Kafka's protocol
-	RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$((2 * $$(nproc)))} $(TEST)
+	RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$((2 * $$(nproc)))} $(TEST) --no-fail-fast
 
 test-slow: ## the other tests: long proofs, and those that need root or another program; TESTS='power_cut chaos' selects some
 	@CARGO="$(CARGO)" scripts/slow-tests.sh $(TESTS)
@@ -112,6 +112,9 @@ bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Ma
 
 bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; five minutes
 	@scripts/bench-starts.sh
+
+bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; three minutes
+	@scripts/bench-moves.sh
 
 bench-hostile: ## what malformed frames, stalled readers and a consumer of old records cost a producer; needs a quiet machine
 	$(CARGO) bench --package thalweg --bench hostile -- $(ONLY)
