@@ -28,6 +28,7 @@ mod repairs;
 mod search;
 #[cfg(test)]
 mod tests;
+mod usage;
 
 pub use after_restart::AfterRestart;
 pub use assignment::{Assignment, AssignmentOptions};
@@ -43,3 +44,4 @@ pub use messages::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced, SyncedEnd,
 };
 pub(crate) use placement::MetadataPlacement;
+pub use usage::measure_usage;

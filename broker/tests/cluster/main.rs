@@ -13,6 +13,7 @@
 )]
 
 mod addresses;
+mod balancing;
 mod compacted;
 mod damage;
 mod deletion;

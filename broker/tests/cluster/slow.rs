@@ -11,7 +11,7 @@ use std::time::Duration;
 use thalweg_broker::Broker;
 use thalweg_broker::base::ByteSize;
 use thalweg_broker::cluster::Image;
-use thalweg_broker::config::{Address, BrokerConfig, Listener};
+use thalweg_broker::config::{Address, Balance, BrokerConfig, Listener};
 use thalweg_client::{Client, NewTopic};
 use thalweg_harness::{Gate, until};
 use thalweg_storage::fs::FileSystem;
@@ -46,6 +46,7 @@ impl Machines {
                 listeners: vec![Listener { advertised: Some(advertised.clone()), ..listener }],
                 join: join.clone(),
                 http_address: None,
+                initial_balance: Balance::Off,
                 ..BrokerConfig::default()
             };
             config.storage.free_bytes_min = ByteSize::mib(1);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::cluster::{Image, Voters};
-use thalweg_broker::config::{Address, BrokerConfig, Listener, Voter};
+use thalweg_broker::config::{Address, Balance, BrokerConfig, Listener, Voter};
 use thalweg_broker::{Broker, Retirement, StartError};
 use thalweg_client::{
     BrokerId, Client, DescribedPartition, DescribedVoter, NewTopic, Producer, Record, StartAt,
@@ -57,6 +57,8 @@ impl Cluster {
             data_dirs: vec![self.folder.path().join(number.to_string())],
             listeners: vec![Listener::at(Address::new("127.0.0.1", port))],
             http_address: None,
+            // Replicas and leaders stay where a test expects them. Moves and drains still work.
+            initial_balance: Balance::Off,
             ..BrokerConfig::default()
         };
         if number == 1 && self.has_sole_controller {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 use thalweg_broker::base::ByteSize;
-use thalweg_broker::config::{Address, BrokerConfig, Listener};
+use thalweg_broker::config::{Address, Balance, BrokerConfig, Listener};
 use thalweg_broker::{Broker, StartError};
 use thalweg_client::{Client, ConsumedRecord, NewTopic, Producer, Record, StartAt};
 use thalweg_harness::get;
@@ -25,6 +25,7 @@ pub fn config(folder: &Path) -> BrokerConfig {
         data_dirs: vec![folder.join("data")],
         listeners: vec![Listener::at(Address::new("127.0.0.1", 0))],
         http_address: Some(Address::new("127.0.0.1", 0)),
+        initial_balance: Balance::Off,
         ..BrokerConfig::default()
     };
     config.storage.free_bytes_min = ByteSize::mib(1);

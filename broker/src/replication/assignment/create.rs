@@ -7,6 +7,7 @@
 //! is added again, it therefore gets the folder that was set aside. In a cluster another replica may have other records
 //! under the same leader epochs, so the folder stays aside.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use thalweg_protocol::{ErrorCode, TopicPartition};
@@ -18,6 +19,7 @@ use super::{Assignment, Created};
 use crate::base::parallel_for_each;
 use crate::cluster::{AssignedReplica, ControllerRequest, CreatedReplica, Image, ReplicaReport};
 use crate::partition::{Directory, no_directory};
+use crate::replication::usage::usable_bytes;
 
 impl Assignment {
     /// Creates the folders of new replicas.
@@ -135,7 +137,8 @@ impl Assignment {
         let mut loads = self.loads();
         let mut placed = Vec::with_capacity(wanted.len());
         for wanted in wanted {
-            if let Some(load) = choose_directory(&mut loads, wanted) {
+            let is_copy = wanted.entry.is_added(self.options.broker);
+            if let Some(load) = choose_directory(&mut loads, wanted, is_copy) {
                 load.partitions += 1;
                 placed.push((wanted.clone(), Arc::clone(&load.directory)));
             } else {
@@ -172,12 +175,22 @@ struct Load {
 }
 
 /// Chooses the directory in which a previous start created the folder before a crash or set it aside, or else the one with
-/// the fewest partitions.
-fn choose_directory<'a>(loads: &'a mut [Load], wanted: &Wanted) -> Option<&'a mut Load> {
+/// the fewest partitions. A replica that a move copies may be large, so it goes to the most free space, as the balancer expects.
+fn choose_directory<'a>(
+    loads: &'a mut [Load],
+    wanted: &Wanted,
+    is_copy: bool,
+) -> Option<&'a mut Load> {
     let begun = |dir: &Directory| {
         let dir = dir.dir();
         dir.fs().exists(&dir.folder(wanted.at))
             || (wanted.is_only_copy && has_stray(dir, wanted.at))
     };
-    loads.iter_mut().min_by_key(|load| (!begun(&load.directory), load.partitions))
+    // In whole GiB, so that small copies are spread over disks that are about equally full.
+    let free =
+        |dir: &Directory| usable_bytes(dir.dir()).filter(|_| is_copy).map(|bytes| bytes >> 30);
+    let cost = |load: &&mut Load| {
+        (!begun(&load.directory), Reverse(free(&load.directory)), load.partitions)
+    };
+    loads.iter_mut().min_by_key(cost)
 }

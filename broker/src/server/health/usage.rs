@@ -1,4 +1,5 @@
-//! Reports this broker's sync times and the brokers that it cannot reach to the controller, and compares the clocks of the two.
+//! Reports this broker's disks, replicas, sync times and the brokers that it cannot reach to the controller, and compares the
+//! clocks of the two.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use crate::cluster::{
 };
 use crate::metrics::HealthMetrics;
 use crate::partition::Table;
+use crate::replication::measure_usage;
 
 /// The interval of the reports, and the timeout of each.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -54,10 +56,8 @@ impl UsageReporter {
     /// Returns the least difference between this broker's clock and the controller's.
     async fn report(&self) -> Option<Duration> {
         let unreachable = find_unreachable(&self.service).await;
-        let directories = self.table.directories().iter();
-        let sync_median = directories.filter_map(|it| it.flusher().sync_median()).max();
-        let usage =
-            Usage { sync_median, unreachable, ..Usage::new(self.table.me(), self.incarnation) };
+        let measured = measure_usage(&self.table, &self.metadata.image(), self.incarnation);
+        let usage = Usage { unreachable, ..measured };
         let sent = self.clock.wall();
         match self.controller.call(ClusterCall::ReportUsage(usage), INTERVAL).await {
             Ok(ClusterReply::Time(theirs)) => Some(difference(sent, theirs, self.clock.wall())),

@@ -15,7 +15,7 @@ use super::supervision::supervised;
 use crate::api::peers::ReplicaServer;
 use crate::cluster::{
     Claim, ControllerLink, ControllerService, Heartbeats, HeartbeatsOptions, Image, Presence,
-    choose_voters, copy_metadata, watch_brokers,
+    Rules, balance_cluster, choose_voters, copy_metadata, watch_brokers,
 };
 use crate::replication::{LeaderSessions, LogReports};
 use crate::server::health::Vitals;
@@ -59,12 +59,22 @@ impl Parts {
             self.listening.control.handle(),
             choose,
         );
+        self.run_balancer();
         let access = &self.listening.brokers;
         self.watch_other_clusters(access.other_cluster());
         if self.membership.depends_on_others {
             self.reserve_producer_ids();
         }
         self.follow_controller(&service, access.incarnation(), vitals)
+    }
+
+    /// Runs the balancer whenever this broker is the controller.
+    fn run_balancer(&self) {
+        let Listening { config, control, metrics, stop, .. } = &self.listening;
+        let (service, stop) = (Arc::clone(&self.membership.service), stop.clone());
+        let (rules, figures) = (Rules::of(config), Arc::clone(&metrics.balance));
+        let balance = async move { balance_cluster(&service, &rules, &figures, &stop).await };
+        supervised(metrics).spawn("balancer", control.handle(), balance);
     }
 
     /// Reserves producer ids while the controller answers, so that new producers do not depend on it later.

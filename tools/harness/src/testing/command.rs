@@ -20,8 +20,13 @@ pub fn built(name: &str) -> PathBuf {
 }
 
 /// The built binary, without environment variables that could change its behaviour.
+///
+/// Its clusters start with the balancer off, so that replicas and leaders stay where a test expects them. Moves and drains still
+/// work, and the setting `initial_balance=on` overrides this.
 pub fn thalweg() -> Command {
-    program(&built("thalweg"))
+    let mut command = program(&built("thalweg"));
+    command.env("THALWEG_INITIAL_BALANCE", "off");
+    command
 }
 
 /// Like [`thalweg`], for the binary of any release.
