@@ -1,5 +1,6 @@
 //! Checks the cluster for an operator: finds out what the metadata does not show yet, and has `check` decide.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,9 +11,10 @@ use tokio::sync::Semaphore;
 use super::heartbeats::Heartbeats;
 use super::service::ControllerService;
 use crate::check::{CheckResult, Contact, check, is_well};
+use crate::metadata::entry_id::MetadataIndex;
 use crate::metadata::image::{Broker, Image};
 use crate::metadata::voters::VoterId;
-use crate::peers::Probed;
+use crate::peers::{ClusterCall, ClusterReply, Probed};
 
 /// The time for another broker to answer, and for the controller to confirm the metadata.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
@@ -70,6 +72,28 @@ impl ClusterChecker {
     pub fn check_at_once(&self, stop: BrokerId) -> CheckResult {
         let contact = Contact { is_current: self.heartbeats.is_current(), ..Contact::default() };
         check(&self.service.image(), &contact, Some(stop))
+    }
+
+    /// The current metadata, and the last entry that each broker has applied since, unless it is fenced or does not answer.
+    /// `None` if no controller confirms the metadata.
+    pub async fn applied_entries(&self) -> Option<(Arc<Image>, BTreeMap<BrokerId, MetadataIndex>)> {
+        let _running = self.running.acquire().await;
+        tokio::time::timeout(ANSWER_MAX, self.heartbeats.current()).await.ok()?;
+        let image = self.service.image();
+        let asked: Vec<_> = image.live_brokers().map(|it| self.ask_applied(it.id)).collect();
+        let applied = join_all(asked).await.into_iter().flatten().collect();
+        Some((image, applied))
+    }
+
+    async fn ask_applied(&self, broker: BrokerId) -> Option<(BrokerId, MetadataIndex)> {
+        if broker == self.service.broker() {
+            return Some((broker, self.service.image().index()));
+        }
+        let call = ClusterCall::DescribeController;
+        match self.service.calls().call_broker(broker, call, ANSWER_MAX).await {
+            Ok(ClusterReply::Controller(view)) => Some((broker, view.last)),
+            _ => None,
+        }
     }
 
     /// `None` if this start of the broker does not answer.
