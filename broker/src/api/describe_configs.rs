@@ -11,7 +11,7 @@ use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, Wait,
 };
-use crate::cluster::{Endpoint, Image, Rules, TopicSettings};
+use crate::cluster::{Configs, Endpoint, Image, Rules, TopicSettings};
 use crate::config::{BrokerConfig, DescribedSetting};
 
 #[derive(Debug)]
@@ -57,6 +57,9 @@ pub(crate) struct BrokerSettings {
     pub(crate) replication_factor: usize,
     /// The addresses that clients get for its listeners.
     pub(crate) endpoints: Vec<Endpoint>,
+    /// The settings that the metadata has for this broker; empty if the request is for all brokers.
+    pub(crate) stored: Configs,
+    pub(crate) stored_for_all: Configs,
 }
 
 /// Upper estimates of sizes in a response: a resource without its name and settings, all settings of a broker, and a
@@ -126,7 +129,19 @@ fn describe(
             let config = Arc::clone(&services.config);
             let replication_factor = Rules::of(&config).replication_factor(image.brokers().len());
             let endpoints = image.broker(me).map(|it| it.endpoints.clone()).unwrap_or_default();
-            Ok(Settings::Broker(BrokerSettings { config, replication_factor, endpoints }))
+            let stored_for = |owner| -> Configs {
+                let stored = image.settings().stored(owner);
+                stored.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+            };
+            let stored = if *broker == me { stored_for(me) } else { Configs::new() };
+            let stored_for_all = stored_for(BrokerId::NONE);
+            Ok(Settings::Broker(BrokerSettings {
+                config,
+                replication_factor,
+                endpoints,
+                stored,
+                stored_for_all,
+            }))
         }
         SettingsOf::Group(_) => Ok(Settings::Group(Arc::clone(&services.config))),
         SettingsOf::Broker(broker) => {

@@ -4,6 +4,7 @@
 //! Never uses a socket, a frame or a wire version: the protocols in `frontend` convert from and to the types here.
 
 pub(crate) mod access;
+pub(crate) mod alter_configs;
 mod call;
 pub(crate) mod check_cluster;
 pub(crate) mod cluster_settings;

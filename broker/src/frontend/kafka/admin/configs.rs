@@ -1,4 +1,4 @@
-//! Shows settings of topics and of this broker, and changes those of topics.
+//! Shows settings of topics and of this broker, and changes those of topics and the throttles of brokers.
 
 use thalweg_protocol::kafka::alter_configs::{
     AlterConfigsRequest, AlterConfigsResource, AlterConfigsResponse, AlterConfigsResult,
@@ -17,9 +17,9 @@ use thalweg_protocol::{BrokerId, ErrorCode, TopicName};
 use super::entries::{Entries, check_distinct};
 use super::settings;
 use crate::api::Failure;
+use crate::api::alter_configs::{self, Change, Results};
 use crate::api::describe_configs::{Request, Response, Settings, SettingsOf};
-use crate::api::topics::{Alter, Outcomes};
-use crate::cluster::{SettingChange, TopicChange};
+use crate::cluster::{ClusterSettings, SettingChange, SettingEdit, TopicChange};
 use crate::config::TopicOverrides;
 use crate::frontend::kafka::error::error_code;
 use crate::frontend::kafka::request::{RequestContext, Translate};
@@ -98,14 +98,18 @@ fn find(resource: &DescribeConfigsResource) -> Result<SettingsOf, Failure> {
             let keys = resource.configuration_keys.clone().unwrap_or_default();
             Ok(SettingsOf::Topic { name: name.clone(), keys })
         }
-        // Asks for what all brokers have in common.
-        BROKER if name.is_empty() => Ok(SettingsOf::Broker(BrokerId::NONE)),
+        BROKER => broker(name).map(SettingsOf::Broker),
         GROUP => Ok(SettingsOf::Group(name.clone())),
-        BROKER => match name.parse() {
-            Ok(id) => Ok(SettingsOf::Broker(BrokerId::new(id))),
-            Err(_) => Err(refuse(format!("broker {name:?}: expected a number"))),
-        },
         _ => Err(refuse(format!("resource type {resource_type} of {name:?} has no settings here"))),
+    }
+}
+
+/// An empty name stands for what all brokers have in common.
+fn broker(name: &str) -> Result<BrokerId, Failure> {
+    match name.parse() {
+        Ok(id @ 0..) => Ok(BrokerId::new(id)),
+        _ if name.is_empty() => Ok(BrokerId::NONE),
+        _ => Err(refuse(format!("broker {name:?}: expected a number that is not negative"))),
     }
 }
 
@@ -160,12 +164,12 @@ impl Translate for IncrementalAlterConfigsRequest {
     }
 }
 
-/// The change of a topic's settings.
+/// The change of the settings of a topic or a broker.
 fn change(
     owner: Owner,
     replaces_configs: bool,
     configs: impl Iterator<Item = Result<(String, SettingChange), Failure>>,
-) -> (Owner, Result<TopicChange, Failure>) {
+) -> (Owner, Result<Change, Failure>) {
     let (resource_type, name) = &owner;
     let change = match *resource_type {
         TOPIC => configs.collect::<Result<Vec<_>, _>>().and_then(|mut configs| {
@@ -175,18 +179,40 @@ fn change(
             configs
                 .retain(|(key, change)| change.text().is_some() || TopicOverrides::is_known(key));
             let name = name.clone();
-            Ok(TopicChange { name, configs, replaces_configs, ..TopicChange::default() })
+            Ok(Change::Topic(TopicChange { name, configs, replaces_configs, ..Default::default() }))
         }),
-        BROKER => Err(refuse(
-            "settings of brokers are in their configuration files, and apply after a restart"
-                .to_owned(),
-        )),
+        BROKER => configs.collect::<Result<Vec<_>, _>>().and_then(|configs| {
+            throttles(broker(name)?, replaces_configs, configs).map(Change::Throttles)
+        }),
         GROUP => Err(refuse(format!(
             "group {name:?} cannot have settings of its own; change `groups` in the configuration files of the brokers"
         ))),
         _ => Err(refuse(format!("resource type {resource_type} of {name:?} has no settings here"))),
     };
     (owner, change)
+}
+
+/// The edits of a broker's throttles, which are its only settings that a request can change.
+fn throttles(
+    broker: BrokerId,
+    replaces_configs: bool,
+    mut configs: Vec<(String, SettingChange)>,
+) -> Result<Vec<SettingEdit>, Failure> {
+    check_distinct(configs.iter().map(|(name, _)| name))?;
+    for name in ClusterSettings::KAFKA_NAMES {
+        if replaces_configs && configs.iter().all(|(given, _)| given != name) {
+            configs.push((name.to_owned(), SettingChange::Reset));
+        }
+    }
+    let edit = |(name, change): (String, SettingChange)| match change {
+        _ if !ClusterSettings::KAFKA_NAMES.contains(&name.as_str()) => Err(refuse(format!(
+            "{name:?} is no throttle: other settings of brokers are in their configuration files, and apply after a restart"
+        ))),
+        SettingChange::Set { value } => Ok(SettingEdit { broker, name, value: Some(value) }),
+        SettingChange::Reset => Ok(SettingEdit { broker, name, value: None }),
+        _ => Err(Failure::new(ErrorCode::InvalidConfig, format!("{name} is no list; set it"))),
+    };
+    configs.into_iter().map(edit).collect()
 }
 
 fn setting_change(change: ConfigChange) -> Result<(String, SettingChange), Failure> {
@@ -207,13 +233,13 @@ fn setting_change(change: ConfigChange) -> Result<(String, SettingChange), Failu
 /// Has the valid changes made, and responds to all.
 fn alter<R: kafka::Request>(
     context: &RequestContext<'_, R>,
-    resources: impl Iterator<Item = (Owner, Result<TopicChange, Failure>)>,
+    resources: impl Iterator<Item = (Owner, Result<Change, Failure>)>,
     validate_only: bool,
     response: impl FnOnce(Vec<AlterConfigsResult>) -> R::Response + Send + 'static,
 ) -> IncomingRequest {
-    let (entries, topics) = Entries::split_distinct(resources);
-    let respond = move |result: Result<Outcomes, Failure>| {
-        let results = entries.join(result.map(Outcomes::into_results));
+    let (entries, changes) = Entries::split_distinct(resources);
+    let respond = move |result: Result<Results, Failure>| {
+        let results = entries.join(result);
         let error_codes = error_codes(&results);
         let result = |((resource_type, resource_name), result): (Owner, Result<(), Failure>)| {
             AlterConfigsResult {
@@ -225,6 +251,6 @@ fn alter<R: kafka::Request>(
         };
         Reply::new(error_codes, response(results.into_iter().map(result).collect()))
     };
-    let request = Alter { topics, validate_only };
+    let request = alter_configs::Request { changes, validate_only };
     context.begin(request, respond).exclusive()
 }

@@ -4,11 +4,13 @@ use thalweg_protocol::kafka::describe_configs::{ConfigSynonym, DescribedConfig};
 
 use crate::api::describe_configs::BrokerSettings;
 use crate::base::Millis;
-use crate::cluster::{Configs, TopicSettings};
+use crate::cluster::{ClusterSettings, Configs, TopicSettings};
 use crate::config::{Address, BrokerConfig, DescribedSetting, SettingSource, SettingType};
 
 /// The numbers of sources on the wire.
 const TOPIC: i8 = 1;
+const DYNAMIC_BROKER: i8 = 2;
+const DYNAMIC_DEFAULT: i8 = 3;
 const STATIC_BROKER: i8 = 4;
 const DEFAULT: i8 = 5;
 
@@ -129,9 +131,9 @@ const BROKER_SETTINGS: &[BrokerSetting] = &[
     }),
 ];
 
-/// The settings of this broker, which Kafka's tools can read but not change: its own, and its defaults for topics.
+/// The settings of this broker: its own, its defaults for topics, and the throttles, which alone Kafka's tools can change.
 pub(super) fn of_broker(broker: BrokerSettings) -> Vec<DescribedConfig> {
-    let BrokerSettings { config, replication_factor, endpoints } = broker;
+    let BrokerSettings { config, replication_factor, endpoints, stored, stored_for_all } = broker;
     let defaults = BrokerConfig::default();
     let own = BROKER_SETTINGS.iter().map(|(name, kind, value)| {
         let is_default = value(&config) == value(&defaults);
@@ -152,9 +154,30 @@ pub(super) fn of_broker(broker: BrokerSettings) -> Vec<DescribedConfig> {
             read_only(broker_name(setting.key), setting.value, setting.source, setting.kind);
         DescribedConfig { documentation: Some(setting.doc.to_owned()), ..described }
     });
-    let mut configs: Vec<_> = own.chain([factor, advertised]).chain(of_topics).collect();
+    let sources = [(DYNAMIC_BROKER, stored), (DYNAMIC_DEFAULT, stored_for_all)];
+    let throttles = ClusterSettings::KAFKA_NAMES.iter().filter_map(|name| throttle(name, &sources));
+    let mut configs: Vec<_> =
+        own.chain([factor, advertised]).chain(of_topics).chain(throttles).collect();
     configs.sort_by(|a, b| a.name.cmp(&b.name));
     configs
+}
+
+/// A throttle, if one of the sources sets it. The first source that does so applies.
+fn throttle(name: &str, sources: &[(i8, Configs)]) -> Option<DescribedConfig> {
+    let synonyms = sources.iter().filter_map(|(source, stored)| {
+        let value = Some(stored.get(name)?.clone());
+        Some(ConfigSynonym { name: name.to_owned(), value, source: *source })
+    });
+    let synonyms: Vec<_> = synonyms.collect();
+    let ConfigSynonym { name, value, source } = synonyms.first()?.clone();
+    Some(DescribedConfig {
+        name,
+        value,
+        config_source: source,
+        synonyms,
+        config_type: kind(SettingType::Long),
+        ..Default::default()
+    })
 }
 
 /// The settings of any group, which are those of this broker.
