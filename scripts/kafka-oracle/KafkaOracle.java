@@ -360,6 +360,7 @@ public final class KafkaOracle {
                 case "bool" -> NODES.booleanNode(random.nextBoolean());
                 case "int8" -> NODES.numberNode((byte) number());
                 case "int16" -> NODES.numberNode((short) number());
+                case "uint16" -> NODES.numberNode((int) number() & 0xffff);
                 case "int32" -> NODES.numberNode((int) number());
                 case "int64" -> NODES.numberNode(number());
                 case "float64" -> NODES.numberNode(number() / 8.0);

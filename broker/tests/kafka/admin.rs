@@ -23,7 +23,6 @@ use thalweg_protocol::kafka::describe_log_dirs::{DescribeLogDirsRequest, Describ
 use thalweg_protocol::kafka::incremental_alter_configs::{
     ConfigChange, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResource,
 };
-use thalweg_protocol::kafka::list_partition_reassignments::ListPartitionReassignmentsRequest;
 use thalweg_protocol::kafka::produce::ProduceRequest;
 use thalweg_protocol::kafka::sasl_authenticate::SaslAuthenticateRequest;
 use thalweg_protocol::kafka::sasl_handshake::SaslHandshakeRequest;
@@ -502,9 +501,6 @@ async fn missing_features_have_clear_errors() {
         let response = client.call(version, &DescribeAclsRequest::default()).await;
         assert_eq!(response.error_code, ErrorCode::SECURITY_DISABLED);
     }
-    // `kafka-topics --describe` asks whether partitions move.
-    let moves = client.call(0, &ListPartitionReassignmentsRequest::default()).await;
-    assert_eq!((moves.error_code, moves.topics.len()), (ErrorCode::NONE, 0));
 }
 
 #[tokio::test]

@@ -37,11 +37,13 @@ async fn newer_client_falls_back_to_known_versions() {
 
 /// With the feature `transaction.version`, the Java producer and franz-go leave out requests.
 #[tokio::test]
-async fn transactional_client_finds_no_features() {
+async fn transactional_client_finds_no_feature_of_kafka() {
     let (_fixture, mut client) = start_connected().await;
     for version in 3..=4 {
         let response = client.call(version, &software("apache-kafka-java", "4.3.1")).await;
-        assert_eq!((response.supported_features, response.finalized_features), (vec![], vec![]));
+        let supported = response.supported_features.into_iter().map(|feature| feature.name);
+        let finalized = response.finalized_features.into_iter().map(|feature| feature.name);
+        assert_eq!(supported.chain(finalized).collect::<Vec<_>>(), ["thalweg.version"; 2]);
     }
 }
 

@@ -32,6 +32,7 @@ mod many_topics;
 #[allow(dead_code, reason = "other tests use the rest")]
 mod messages;
 mod metadata;
+mod operations;
 mod positions;
 mod produce;
 mod racks;

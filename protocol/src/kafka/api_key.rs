@@ -99,18 +99,24 @@ apis! {
     SaslAuthenticate(sasl_authenticate::SaslAuthenticateRequest) = 36, 0..=2, 0..=2, 2;
     CreatePartitions(create_partitions::CreatePartitionsRequest) = 37, 0..=3, 0..=3, 2;
     DeleteGroups(delete_groups::DeleteGroupsRequest) = 42, 0..=2, 0..=2, 2;
+    ElectLeaders(elect_leaders::ElectLeadersRequest) = 43, 0..=2, 0..=2, 2;
     IncrementalAlterConfigs(incremental_alter_configs::IncrementalAlterConfigsRequest) = 44, 0..=1, 0..=1, 1;
+    AlterPartitionReassignments(alter_partition_reassignments::AlterPartitionReassignmentsRequest) = 45, 0..=1, 0..=1, 0;
     ListPartitionReassignments(list_partition_reassignments::ListPartitionReassignmentsRequest) = 46, 0..=0, 0..=0, 0;
     OffsetDelete(offset_delete::OffsetDeleteRequest) = 47, 0..=0, 0..=0, never;
     DescribeClientQuotas(describe_client_quotas::DescribeClientQuotasRequest) = 48, 0..=1, 0..=1, 1;
     AlterClientQuotas(alter_client_quotas::AlterClientQuotasRequest) = 49, 0..=1, 0..=1, 1;
     DescribeUserScramCredentials(describe_user_scram_credentials::DescribeUserScramCredentialsRequest) = 50, 0..=0, 0..=0, 0;
     AlterUserScramCredentials(alter_user_scram_credentials::AlterUserScramCredentialsRequest) = 51, 0..=0, 0..=0, 0;
+    DescribeQuorum(describe_quorum::DescribeQuorumRequest) = 55, 0..=2, 0..=2, 0;
+    UpdateFeatures(update_features::UpdateFeaturesRequest) = 57, 0..=2, 0..=2, 0;
     DescribeCluster(describe_cluster::DescribeClusterRequest) = 60, 0..=2, 0..=2, 0;
     DescribeProducers(describe_producers::DescribeProducersRequest) = 61, 0..=0, 0..=0, 0;
+    UnregisterBroker(unregister_broker::UnregisterBrokerRequest) = 64, 0..=0, 0..=0, 0;
     ConsumerGroupHeartbeat(consumer_group_heartbeat::ConsumerGroupHeartbeatRequest) = 68, 0..=1, 0..=1, 0;
     ConsumerGroupDescribe(consumer_group_describe::ConsumerGroupDescribeRequest) = 69, 0..=1, 0..=1, 0;
     ListConfigResources(list_config_resources::ListConfigResourcesRequest) = 74, 0..=1, 0..=1, 0;
+    DescribeTopicPartitions(describe_topic_partitions::DescribeTopicPartitionsRequest) = 75, 0..=0, 0..=0, 0;
 }
 
 impl ApiKey {

@@ -19,6 +19,7 @@
 
 pub mod alter_client_quotas;
 pub mod alter_configs;
+pub mod alter_partition_reassignments;
 pub mod alter_user_scram_credentials;
 mod api_key;
 pub mod api_versions;
@@ -38,7 +39,10 @@ pub mod describe_configs;
 pub mod describe_groups;
 pub mod describe_log_dirs;
 pub mod describe_producers;
+pub mod describe_quorum;
+pub mod describe_topic_partitions;
 pub mod describe_user_scram_credentials;
+pub mod elect_leaders;
 mod error_code;
 pub mod fetch;
 pub mod find_coordinator;
@@ -64,6 +68,8 @@ pub mod sasl_authenticate;
 pub mod sasl_handshake;
 mod schema;
 pub mod sync_group;
+pub mod unregister_broker;
+pub mod update_features;
 mod wire;
 
 pub use api_key::ApiKey;

@@ -95,7 +95,7 @@ macro_rules! integers {
         }
     )*};
 }
-integers! { i8: 1, "int8"; i16: 2, "int16"; i32: 4, "int32"; i64: 8, "int64"; }
+integers! { i8: 1, "int8"; i16: 2, "int16"; u16: 2, "uint16"; i32: 4, "int32"; i64: 8, "int64"; }
 
 /// Newtypes over integers, encoded as the integer.
 macro_rules! numbers {

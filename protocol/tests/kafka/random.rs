@@ -167,7 +167,7 @@ impl Body<'_> {
 fn size(number: &str) -> usize {
     match number {
         "bool" | "int8" => 1,
-        "int16" => 2,
+        "int16" | "uint16" => 2,
         "int32" => 4,
         "int64" | "float64" => 8,
         "uuid" => 16,

@@ -28,6 +28,10 @@ impl View {
         self.image.cluster()
     }
 
+    pub(crate) fn metadata_version(&self) -> u16 {
+        self.image.metadata_version()
+    }
+
     pub(crate) fn controller(&self) -> BrokerId {
         self.image.controller()
     }

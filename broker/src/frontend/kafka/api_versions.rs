@@ -1,9 +1,10 @@
-//! The first request of most clients: which APIs this broker serves, in which versions.
+//! The first request of most clients: which APIs this broker serves, in which versions, and the features of its cluster.
 
 use thalweg_protocol::ErrorCode::{InvalidRequest, UnsupportedVersion};
 use thalweg_protocol::kafka::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use thalweg_protocol::kafka::{ApiKey, ErrorCode, RequestHeader};
 
+use super::admin::with_features;
 use super::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};
 
@@ -17,7 +18,8 @@ impl Translate for ApiVersionsRequest {
             return context.respond(Reply::new(vec![InvalidRequest], response));
         }
         let response = ApiVersionsResponse { api_keys: served(), ..Default::default() };
-        let request = context.respond(Reply::new(Vec::new(), response));
+        let request =
+            context.respond(Reply::new(Vec::new(), with_features(response, &context.view)));
         if context.version < 3 { request } else { request.by_software(self.client_software_name) }
     }
 }

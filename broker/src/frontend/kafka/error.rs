@@ -53,6 +53,12 @@ fn from_code(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
         ApiKey::AlterUserScramCredentials if code == ErrorCode::AuthenticationFailed => {
             Some(kafka::ErrorCode::UNSUPPORTED_SASL_MECHANISM)
         }
+        // The level is invalid, or a broker is away or of an earlier release.
+        ApiKey::UpdateFeatures
+            if matches!(code, ErrorCode::InvalidRequest | ErrorCode::UnsupportedVersion) =>
+        {
+            Some(kafka::ErrorCode::INVALID_UPDATE_VERSION)
+        }
         ApiKey::OffsetCommit
         | ApiKey::OffsetFetch
         | ApiKey::FindCoordinator

@@ -78,19 +78,8 @@ fn describe(
     Reply::new(error_codes, response)
 }
 
-fn describe_topic(
-    Response { view, listener, doubted, .. }: &Response,
-    topic: &Topic,
-    wants_operations: bool,
-) -> TopicMetadata {
-    let partition = |partition: &Arc<Partition>| {
-        // Kafka's clients would come back to this broker. Our own client asks the next broker by itself.
-        if doubted.is_disclaimed(TopicPartition::new(topic.id, partition.index)) {
-            let leaderless = Partition { leader: BrokerId::NONE, ..Partition::clone(partition) };
-            return describe_partition(view, listener, &leaderless);
-        }
-        describe_partition(view, listener, partition)
-    };
+fn describe_topic(response: &Response, topic: &Topic, wants_operations: bool) -> TopicMetadata {
+    let partition = |partition: &Arc<Partition>| describe_for_client(response, topic, partition);
     TopicMetadata {
         error_code: kafka::ErrorCode::NONE,
         name: Some(topic.name.to_string()),
@@ -99,10 +88,24 @@ fn describe_topic(
         partitions: topic.partitions.iter().map(partition).collect(),
         topic_authorized_operations: operations(
             wants_operations,
-            view,
+            &response.view,
             Resource::Topic(topic.name.as_str()),
         ),
     }
+}
+
+/// Describes a partition, without a leadership that this broker has disclaimed.
+pub(super) fn describe_for_client(
+    Response { view, listener, doubted, .. }: &Response,
+    topic: &Topic,
+    partition: &Partition,
+) -> PartitionMetadata {
+    // Kafka's clients would come back to this broker. Our own client asks the next broker by itself.
+    if doubted.is_disclaimed(TopicPartition::new(topic.id, partition.index)) {
+        let leaderless = Partition { leader: BrokerId::NONE, ..partition.clone() };
+        return describe_partition(view, listener, &leaderless);
+    }
+    describe_partition(view, listener, partition)
 }
 
 fn describe_partition(view: &View, listener: &str, partition: &Partition) -> PartitionMetadata {
@@ -134,19 +137,21 @@ fn describe_partition(view: &View, listener: &str, partition: &Partition) -> Par
 }
 
 fn describe_missing(missing: &Missing) -> TopicMetadata {
-    let Missing { name, id, failure } = missing;
-    let is_named = *id == TopicId::NONE;
-    let error_code = if failure.code == ErrorCode::NotAuthorized {
+    let name = (missing.id == TopicId::NONE).then(|| missing.name.clone());
+    let error_code = code_of_missing(missing);
+    TopicMetadata { error_code, name, topic_id: missing.id, ..Default::default() }
+}
+
+pub(super) fn code_of_missing(Missing { name, id, failure }: &Missing) -> kafka::ErrorCode {
+    if failure.code == ErrorCode::NotAuthorized {
         kafka_error(ApiKey::Metadata, failure)
-    } else if !is_named {
+    } else if *id != TopicId::NONE {
         kafka::ErrorCode::UNKNOWN_TOPIC_ID
     } else if TopicName::new(name).is_err() {
         kafka::ErrorCode::INVALID_TOPIC_EXCEPTION
     } else {
         kafka_error(ApiKey::Metadata, failure)
-    };
-    let name = is_named.then(|| name.clone());
-    TopicMetadata { error_code, name, topic_id: *id, ..Default::default() }
+    }
 }
 
 /// The response to a request for too many topics. Only its newest version has a place for the error.

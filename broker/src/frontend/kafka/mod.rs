@@ -22,6 +22,7 @@ mod damage_log;
 mod decode;
 mod describe_cluster;
 mod describe_producers;
+mod describe_topic_partitions;
 mod error;
 mod fetch;
 mod find_coordinator;

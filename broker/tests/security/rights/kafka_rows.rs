@@ -1,5 +1,6 @@
 //! The rights that the requests of Kafka's protocol need.
 
+use thalweg_broker::cluster::METADATA_VERSION;
 use thalweg_protocol::access::Operation::{
     Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
 };
@@ -107,6 +108,14 @@ fn topics() -> Vec<Row> {
         kafka(&[(Describe, Topic)], |_| with!(metadata::MetadataRequest { topics: None }))
             .since(1)
             .refusal(Refusal::Omission),
+        kafka(&[(Describe, Topic)], |it| {
+            let topics = vec![with!(describe_topic_partitions::NamedTopic { name: it.topic })];
+            with!(describe_topic_partitions::DescribeTopicPartitionsRequest { topics: topics })
+        }),
+        kafka(&[(Describe, Topic)], |_| {
+            with!(describe_topic_partitions::DescribeTopicPartitionsRequest {})
+        })
+        .refusal(Refusal::Omission),
         kafka(&[(Create, Topic)], |it| {
             let topic = with!(create_topics::CreatableTopic {
                 name: it.topic,
@@ -166,6 +175,23 @@ fn settings() -> Vec<Row> {
             let resource = with!(incremental_alter_configs::IncrementalAlterConfigsResource {
                 resource_type: 2,
                 resource_name: it.topic,
+                configs: configs,
+            });
+            with!(incremental_alter_configs::IncrementalAlterConfigsRequest {
+                resources: vec![resource]
+            })
+        }),
+        kafka(&[(AlterConfigs, Cluster)], |_| {
+            let resource = with!(alter_configs::AlterConfigsResource { resource_type: 4 });
+            with!(alter_configs::AlterConfigsRequest { resources: vec![resource] })
+        }),
+        kafka(&[(AlterConfigs, Cluster)], |_| {
+            let name = "follower.replication.throttled.rate".to_owned();
+            let value = Some("1000000".to_owned());
+            let configs =
+                vec![with!(incremental_alter_configs::ConfigChange { name: name, value: value })];
+            let resource = with!(incremental_alter_configs::IncrementalAlterConfigsResource {
+                resource_type: 4,
                 configs: configs,
             });
             with!(incremental_alter_configs::IncrementalAlterConfigsRequest {
@@ -270,6 +296,40 @@ fn cluster() -> Vec<Row> {
         .since(3),
         kafka(&[(Describe, Cluster)], |_| {
             with!(list_partition_reassignments::ListPartitionReassignmentsRequest {})
+        }),
+        kafka(&[(Alter, Cluster)], |it| {
+            let partition = with!(alter_partition_reassignments::ReassignablePartition {
+                replicas: Some(vec![BrokerId::new(1)])
+            });
+            let topic = with!(alter_partition_reassignments::ReassignableTopic {
+                name: it.topic,
+                partitions: vec![partition]
+            });
+            with!(alter_partition_reassignments::AlterPartitionReassignmentsRequest {
+                topics: vec![topic]
+            })
+        }),
+        kafka(&[(Alter, Cluster)], |it| {
+            let topic =
+                with!(elect_leaders::ElectionTopic { topic: it.topic, partitions: vec![FIRST] });
+            with!(elect_leaders::ElectLeadersRequest { topic_partitions: Some(vec![topic]) })
+        }),
+        kafka(&[(Describe, Cluster)], |_| {
+            let topic = with!(describe_quorum::QuorumTopic {
+                topic_name: "__cluster_metadata".to_owned(),
+                partitions: vec![with!(describe_quorum::QuorumPartition {})]
+            });
+            with!(describe_quorum::DescribeQuorumRequest { topics: vec![topic] })
+        }),
+        kafka(&[(Alter, Cluster)], |_| {
+            let update = with!(update_features::FeatureUpdate {
+                feature: "thalweg.version".to_owned(),
+                max_version_level: METADATA_VERSION.cast_signed()
+            });
+            with!(update_features::UpdateFeaturesRequest { feature_updates: vec![update] })
+        }),
+        kafka(&[(Alter, Cluster)], |_| {
+            with!(unregister_broker::UnregisterBrokerRequest { broker_id: BrokerId::new(1) })
         }),
     ]
 }

@@ -10,16 +10,13 @@ use thalweg_protocol::kafka::create_topics::{
 use thalweg_protocol::kafka::delete_topics::{
     self, DeletableTopic, DeleteTopicsRequest, DeleteTopicsResponse,
 };
-use thalweg_protocol::kafka::list_partition_reassignments::{
-    ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse,
-};
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, TopicId};
 
 use super::entries::{Entries, check_distinct};
 use super::settings;
 use crate::api::topics::{Alter, Create, Created, Delete, Deleted, DeletedTopic, Outcomes};
-use crate::api::{Failure, Operation, Resource, View, list_reassignments};
+use crate::api::{Failure, Operation, Resource, View};
 use crate::cluster::{self, NewTopic, TopicChange, TopicSelector, TopicSettings};
 use crate::config::BrokerConfig;
 use crate::frontend::kafka::error::{error_code, kafka_error};
@@ -188,17 +185,5 @@ fn more_partitions(topic: CreatePartitionsTopic) -> TopicChange {
         must_grow: true,
         new_replicas: new_replicas.map(|partition| partition.broker_ids).collect(),
         ..TopicChange::default()
-    }
-}
-
-impl Translate for ListPartitionReassignmentsRequest {
-    fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        context.begin(list_reassignments::Request, |result| {
-            let mut response = ListPartitionReassignmentsResponse::default();
-            let Err(failure) = result else { return Reply::new(Vec::new(), response) };
-            response.error_code = kafka_error(ApiKey::ListPartitionReassignments, &failure);
-            response.error_message = Some(failure.message);
-            Reply::new(vec![failure.code], response)
-        })
     }
 }

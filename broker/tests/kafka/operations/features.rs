@@ -1,0 +1,69 @@
+//! `kafka-features`, and the other tools before an upgrade.
+
+use thalweg_protocol::kafka::ErrorCode;
+use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
+use thalweg_protocol::kafka::update_features::{FeatureUpdate, UpdateFeaturesRequest};
+
+use super::throttles::{FOLLOWER, alter};
+use crate::client::KafkaClient;
+use crate::support::{Fixture, create};
+
+const FEATURE: &str = "thalweg.version";
+
+async fn start_at_version_3() -> (Fixture, KafkaClient) {
+    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(3));
+    let client = KafkaClient::connect(&fixture).await;
+    (fixture, client)
+}
+
+/// The highest supported level, and the level of the cluster.
+async fn levels(client: &mut KafkaClient) -> (i16, i16) {
+    let (client_software_name, client_software_version) = ("test".to_owned(), "1".to_owned());
+    let request = ApiVersionsRequest { client_software_name, client_software_version };
+    let response = client.call(4, &request).await;
+    let (supported, finalized) = (&response.supported_features[0], &response.finalized_features[0]);
+    assert_eq!([&supported.name, &finalized.name], [FEATURE; 2]);
+    assert!(response.finalized_features_epoch >= 0, "clients ignore levels without an epoch");
+    (supported.max_version, finalized.max_version_level)
+}
+
+fn update(levels: &[(&str, i16)]) -> UpdateFeaturesRequest {
+    let updates = levels.iter().map(|(feature, level)| FeatureUpdate {
+        feature: (*feature).to_owned(),
+        max_version_level: *level,
+        ..Default::default()
+    });
+    UpdateFeaturesRequest { feature_updates: updates.collect(), ..Default::default() }
+}
+
+#[tokio::test]
+async fn feature_raises_the_metadata_version() {
+    let (_fixture, mut client) = start_at_version_3().await;
+    let invalid: [&[_]; 3] = [&[(FEATURE, 2)], &[(FEATURE, 5)], &[(FEATURE, 4), ("other", 4)]];
+    for levels in invalid {
+        let response = client.call(1, &update(levels)).await;
+        let codes = (response.error_code, response.results[0].error_code);
+        assert_eq!(codes, (ErrorCode::INVALID_UPDATE_VERSION, ErrorCode::INVALID_UPDATE_VERSION));
+    }
+    let dry_run = UpdateFeaturesRequest { validate_only: true, ..update(&[(FEATURE, 4)]) };
+    for request in [dry_run, update(&[(FEATURE, 3)]), update(&[])] {
+        assert_eq!(client.call(2, &request).await.error_code, ErrorCode::NONE);
+    }
+    assert_eq!(levels(&mut client).await, (4, 3));
+
+    for version in 0..=2 {
+        let response = client.call(version, &update(&[(FEATURE, 4)])).await;
+        assert_eq!(response.error_code, ErrorCode::NONE);
+        assert_eq!(levels(&mut client).await, (4, 4));
+    }
+}
+
+#[tokio::test]
+async fn moves_and_throttles_wait_for_the_upgrade() {
+    let (fixture, mut client) = start_at_version_3().await;
+    create(&fixture.client(), "events", 1, &[]).await;
+    assert_eq!(client.reassign("events", &[Some(&[1])]).await, [ErrorCode::UNSUPPORTED_VERSION]);
+    let code = alter(&mut client, "1", FOLLOWER, Some("1000")).await;
+    assert_eq!(code, ErrorCode::UNSUPPORTED_VERSION);
+    assert_eq!(alter(&mut client, "1", FOLLOWER, None).await, ErrorCode::NONE);
+}
