@@ -59,7 +59,7 @@ fn brokers_needed(topic: &Topic) -> usize {
 }
 
 /// Checks that the cluster no longer needs a draining broker, which can then be removed while it runs.
-pub(super) fn check_drained(image: &Image, broker: BrokerId) -> Result<(), Refusal> {
+pub(crate) fn check_drained(image: &Image, broker: BrokerId) -> Result<(), Refusal> {
     let replicas = image.partitions().filter(|(_, it)| it.replica(broker).is_some()).count();
     let reason = if replicas > 0 {
         format!("the number of its replicas is {replicas}")

@@ -65,7 +65,7 @@ pub(crate) use brokers::{
     assign_directories, change_fence, fence_together, register_directory, report_directories, stop,
 };
 pub(crate) use cluster_settings::change_settings;
-pub(crate) use drain::drain;
+pub(crate) use drain::{check_drained, drain};
 pub(crate) use isr::change_isr;
 pub(crate) use move_requests::{finish_moves, move_replicas};
 pub(crate) use placement::Placement;

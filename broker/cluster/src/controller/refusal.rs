@@ -102,9 +102,9 @@ pub enum Refusal {
     /// The broker has not registered.
     #[error("broker {broker} is not registered")]
     UnknownBroker { broker: BrokerId },
-    /// The broker must be stopped for good before it is removed.
+    /// The broker must be drained, or stopped for good, before it is removed.
     #[error(
-        "broker {broker} is live, at {addresses}: stop it first; if it has just stopped, try again in a few seconds"
+        "broker {broker} is live, at {addresses}: drain it with `thalweg cluster drain {broker}`, or stop it first; if it has just stopped, try again in a few seconds"
     )]
     LiveBroker { broker: BrokerId, addresses: String },
     #[error("broker {broker} cannot be drained: {reason}")]

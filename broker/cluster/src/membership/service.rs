@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::balancer_mailbox::BalancerMailbox;
 use crate::admission::Admission;
 use crate::cold_start::ColdStart;
-use crate::controller::{Refusal, is_older_copy};
+use crate::controller::{Refusal, check_drained, is_older_copy};
 use crate::handle::MetadataHandle;
 use crate::lease::BrokerStatus;
 use crate::liveness::{Liveness, LivenessOptions, Verdict};
@@ -384,12 +384,13 @@ impl ControllerService {
         self.metadata().submit_as(id, request, left).await
     }
 
-    /// Refuses to remove a broker that answers. It may be fenced only because it is starting. One that has just died is fenced
-    /// at once, so that it can be removed.
+    /// Refuses to remove a broker that answers, unless it is drained. It may be fenced only because it is starting. One that
+    /// has just died is fenced at once, so that it can be removed.
     async fn check_removal(&self, broker: BrokerId) -> Result<(), Refusal> {
         let image = self.image();
         let Some(known) = image.broker(broker) else { return Ok(()) };
         match self.examine(known).await {
+            Verdict::Alive if image.is_draining(broker) => check_drained(&image, broker)?,
             Verdict::Alive => {
                 return Err(Refusal::LiveBroker { broker, addresses: known.addresses() });
             }
