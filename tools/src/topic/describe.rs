@@ -191,6 +191,8 @@ fn trouble(
     if !behind.is_empty() {
         trouble.push(format!("not in sync: {}", list(behind)));
     }
+    // While a topic grows, its minimum counts as the number of replicas that it has so far.
+    let insync_replicas_min = insync_replicas_min.min(settled.len());
     if it.isr.len() < insync_replicas_min {
         let in_sync = it.isr.len();
         trouble.push(format!(
@@ -309,6 +311,7 @@ mod tests {
         let moving = Some(ReplicaMove { from, to });
         let described = DescribedPartition { moving, ..partition(1, &[1, 2], &[]) };
         assert_eq!(trouble(&described, 2, &[]), "moving to 3,2");
+        assert_eq!(trouble(&described, 3, &[]), "moving to 3,2");
     }
 
     #[test]

@@ -239,7 +239,10 @@ fn endpoints(partition: &DescribedPartition) -> (&[BrokerId], &[BrokerId]) {
 fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Failure> {
     let mut refusals = results.iter().filter_map(|it| {
         let error = it.error.as_ref()?;
-        Some(values::printable(&format!("{}:{}: {error}", it.topic, it.partition)))
+        let MovedPartition { topic, partition, .. } = it;
+        let reason = error.message.strip_prefix(&format!("topic {topic}, partition {partition}: "));
+        let reason = reason.unwrap_or(&error.message);
+        Some(values::printable(&format!("{topic}:{partition}: {reason}")))
     });
     let mut lines: Vec<String> = refusals.by_ref().take(REFUSALS_MAX).collect();
     if lines.is_empty() {

@@ -14,7 +14,6 @@ pub fn two_brokers() -> (TempDir, Broker, Broker) {
     good(&first, "topic create events -p 2 -r 1");
     first.run_with(&["produce", "events"], b"a\nb\nc\n").good();
     let join = format!("join={}", first.address);
-    good(&first, "cluster set balance=off");
     let second = Broker::start_set(&folder.path().join("second"), &[&join], &[]);
     (folder, first, second)
 }
@@ -81,7 +80,7 @@ fn wrong_moves_and_drains_change_nothing() {
         ("cluster move absent --to 1", 1, "absent"),
         ("cluster move events:2 --to 1", 1, "events has partitions 0 to 1"),
         ("cluster move events:0 --to 9", 1, "broker 9"),
-        ("cluster move events:0 --to 1,1", 1, "events:0: "),
+        ("cluster move events:0 --to 1,1", 1, "events:0: broker 1 is named twice"),
         ("cluster move --file absent.json", 1, "cannot read absent.json"),
         ("cluster drain 9", 1, "broker 9 is not registered"),
         ("cluster drain 1", 1, "no other broker would remain"),
@@ -114,8 +113,11 @@ fn plans_are_read_as_people_save_them() {
 #[test]
 fn moves_need_metadata_version_4() {
     let folder = tempfile::tempdir().unwrap();
-    let broker =
-        Broker::start_set(&folder.path().join("data"), &["initial_metadata_version=3"], &[]);
+    let broker = Broker::start_set(
+        &folder.path().join("data"),
+        &["initial_metadata_version=3", "initial_balance=on"],
+        &[],
+    );
     good(&broker, "topic create events");
     for line in [
         "cluster move events --to 1",
