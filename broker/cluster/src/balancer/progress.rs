@@ -1,6 +1,7 @@
 //! Measures the moves under way: the bytes that they have left, their rates, and why they wait.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use thalweg_base::Monotonic;
 use thalweg_protocol::TopicPartition;
@@ -10,6 +11,9 @@ use super::oversight::stalled_target;
 use super::report::{BalanceReport, MoveProgress};
 use crate::controller::{MoveWait, check_finish};
 use crate::metadata::image::{Image, Partition, Topic};
+
+/// The time after which a move whose targets get no bytes counts as waiting.
+const IDLE_MAX: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Progress {
@@ -23,6 +27,9 @@ struct Sample {
     at: Monotonic,
     bytes_left: u64,
     bytes_per_second: u64,
+    /// The bytes that the targets have, and the time at which they last changed.
+    bytes_copied: u64,
+    copied_at: Monotonic,
 }
 
 impl Progress {
@@ -53,9 +60,13 @@ impl Progress {
             let size = measurements.size(*at, partition).unwrap_or(0);
             let reports = copying().filter_map(|broker| measurements.of(broker));
             if let Some(reported_at) = reports.map(|it| it.received_at).max() {
-                *sample = Some(Sample::after(*sample, reported_at, bytes_left));
+                let copied = copying().map(|broker| measurements.stored(*at, broker));
+                let next =
+                    Sample::new(reported_at, bytes_left, copied.fold(0, u64::saturating_add));
+                *sample = Some(sample.map_or(next, |last| last.followed_by(next)));
             }
-            let waits_for = waits_for(image, topic, partition);
+            let is_idle = sample.is_some_and(|it| it.at.since(it.copied_at) >= IDLE_MAX);
+            let waits_for = waits_for(image, topic, partition, is_idle);
             let rate = sample.filter(|_| waits_for.is_none()).map(|it| it.bytes_per_second);
             *counts.entry(reason).or_default() += 1;
             moves.push(MoveProgress {
@@ -76,21 +87,26 @@ impl Progress {
 }
 
 impl Sample {
+    const fn new(at: Monotonic, bytes_left: u64, bytes_copied: u64) -> Self {
+        Self { at, bytes_left, bytes_per_second: 0, bytes_copied, copied_at: at }
+    }
+
     /// Smooths the rate, because leader and target report at different times.
-    fn after(last: Option<Self>, at: Monotonic, bytes_left: u64) -> Self {
-        let Some(last) = last else { return Self { at, bytes_left, bytes_per_second: 0 } };
-        let millis = u64::try_from(at.since(last.at).as_millis()).unwrap_or(u64::MAX);
+    fn followed_by(self, next: Self) -> Self {
+        let millis = u64::try_from(next.at.since(self.at).as_millis()).unwrap_or(u64::MAX);
         // Several targets may report shortly after each other.
         if millis < 1_000 {
-            return last;
+            return self;
         }
-        let rate = last.bytes_left.saturating_sub(bytes_left).saturating_mul(1_000) / millis;
-        let former = if last.bytes_per_second == 0 { rate } else { last.bytes_per_second };
-        Self { at, bytes_left, bytes_per_second: former.midpoint(rate) }
+        let rate = self.bytes_left.saturating_sub(next.bytes_left).saturating_mul(1_000) / millis;
+        let former = if self.bytes_per_second == 0 { rate } else { self.bytes_per_second };
+        let copied_at =
+            if next.bytes_copied == self.bytes_copied { self.copied_at } else { next.at };
+        Self { bytes_per_second: former.midpoint(rate), copied_at, ..next }
     }
 }
 
-fn waits_for(image: &Image, topic: &Topic, partition: &Partition) -> Option<String> {
+fn waits_for(image: &Image, topic: &Topic, partition: &Partition, is_idle: bool) -> Option<String> {
     if let Some(target) = stalled_target(image, partition).and_then(|broker| image.broker(broker)) {
         let state = match (target.fenced, target.stopping) {
             (true, _) => "is down",
@@ -100,6 +116,9 @@ fn waits_for(image: &Image, topic: &Topic, partition: &Partition) -> Option<Stri
         return Some(format!("broker {} {state}", target.id));
     }
     match check_finish(image, topic, partition) {
+        Err(MoveWait::Copying { broker }) if is_idle => Some(format!(
+            "broker {broker} has copied nothing for a minute: check its log and the throttle"
+        )),
         Ok(()) | Err(MoveWait::Copying { .. }) => None,
         Err(wait) => Some(wait.to_string()),
     }

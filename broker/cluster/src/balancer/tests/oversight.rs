@@ -55,6 +55,16 @@ fn progress_has_bytes_rate_and_time() {
 }
 
 #[test]
+fn copy_without_progress_counts_as_waiting() {
+    let mut world = copying_to_fourth();
+    for (seconds, copied, waiting) in [(59, 0, 0), (1, 0, 2), (2, GIB, 0)] {
+        world.stalled.insert(id(4), copied);
+        world.pass(seconds);
+        assert_eq!(world.balancer.report().waiting, waiting);
+    }
+}
+
+#[test]
 fn own_move_is_cancelled_a_minute_after_its_target_failed() {
     let mut world = copying_to_fourth();
     world.set_fenced(4, true);
