@@ -78,7 +78,7 @@ impl Timers {
 }
 
 impl Roster {
-    /// A broker counts as arriving for `settle` after it was unfenced.
+    /// A broker counts as arriving for `settle` after it has registered, and again after it was unfenced.
     pub(super) fn new(
         image: &Image,
         measurements: &Measurements,
@@ -94,6 +94,7 @@ impl Roster {
             let age = timers.age(broker.id, now);
             let standing = match () {
                 () if broker.fenced && age >= heal_after => Standing::Lost,
+                () if !broker.was_unfenced && age < settle => Standing::Arriving,
                 () if broker.fenced => Standing::Down,
                 () if broker.stopping => Standing::Stopping,
                 () if !broker.troubled.is_empty() => Standing::Troubled,

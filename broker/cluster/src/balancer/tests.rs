@@ -79,6 +79,16 @@ impl World {
 
     /// Adds a broker. The third one forms a quorum with the first two.
     fn join(&mut self, rack: Option<&str>) {
+        let number = self.register(rack);
+        self.set_fenced(number, false);
+        if number == 3 {
+            let group = (1..=3).map(|broker| VoterId { broker: id(broker), number: 1 }).collect();
+            self.image.voters = Arc::new(Voters { groups: vec![group], ..Voters::default() });
+        }
+    }
+
+    /// Registers another broker, which is fenced at first. Returns its number.
+    fn register(&mut self, rack: Option<&str>) -> i32 {
         let number = i32::try_from(self.image.brokers().len()).unwrap() + 1;
         let broker = id(number);
         let registration = Registration {
@@ -94,11 +104,7 @@ impl World {
                 .into(),
         };
         self.submit(&ControllerRequest::Register { registration });
-        self.set_fenced(number, false);
-        if number == 3 {
-            let group = (1..=3).map(|broker| VoterId { broker: id(broker), number: 1 }).collect();
-            self.image.voters = Arc::new(Voters { groups: vec![group], ..Voters::default() });
-        }
+        number
     }
 
     #[track_caller]

@@ -31,6 +31,16 @@ fn automatic_topic_grows_and_a_chosen_factor_stays() {
 }
 
 #[test]
+fn broker_that_is_starting_is_no_obstacle_at_first() {
+    let mut world = World::of(1);
+    world.create("t", 1, None);
+    world.settle();
+    world.register(None);
+    assert_eq!((world.pass(1), world.obstacles().len()), (0, 0));
+    assert_eq!((world.pass(5), world.obstacles().len()), (0, 1));
+}
+
+#[test]
 fn broker_is_replaced_only_after_the_delay() {
     let mut world = World::of(4);
     world.create("t", 8, Some(3));
