@@ -1,6 +1,7 @@
 //! Administration of topics, offsets, groups, access and the cluster.
 
 mod access;
+mod backup;
 mod cluster;
 mod group_lag;
 mod groups;
@@ -21,6 +22,7 @@ use thalweg_protocol::native::{
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
 pub use access::{AlteredAccess, BrokerSecurity};
+pub use backup::{BatchPosition, StoredBatches};
 pub use cluster::{LeaderChoice, OfflineReplica};
 pub use groups::{GroupListing, PlannedReset, ResetTo};
 pub use membership::VoterChoice;

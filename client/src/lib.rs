@@ -96,9 +96,10 @@ pub use thalweg_protocol::{
 };
 
 pub use admin::{
-    Admin, AlterCluster, AlterTopic, AlteredAccess, BrokerClock, BrokerSecurity, ClusterSurvey,
-    CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset, NewTopic,
-    OfflineReplica, PartitionMove, PlannedReset, ResetTo, TopicListing, VoterChoice,
+    Admin, AlterCluster, AlterTopic, AlteredAccess, BatchPosition, BrokerClock, BrokerSecurity,
+    ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset,
+    NewTopic, OfflineReplica, PartitionMove, PlannedReset, ResetTo, StoredBatches, TopicListing,
+    VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;

@@ -145,6 +145,18 @@ impl Rights {
         Err(self.deny(request, operation, resource))
     }
 
+    /// Checks that the caller may copy the keys of all passwords. No ACL allows that, in any mode. Audits both outcomes.
+    pub fn require_for_keys(&self, request: &str) -> Result<(), Denied> {
+        let (operation, resource) = (Operation::All, Resource::Cluster);
+        let principal = &self.identity.principal;
+        if self.is_super_user && *principal != Principal::Anonymous {
+            self.audit(AuditOutcome::Allowed, request, operation, resource);
+            return Ok(());
+        }
+        self.audit(AuditOutcome::Denied, request, operation, resource);
+        Err(Denied::new(principal, operation, resource, Remedy::SuperUserForKeys))
+    }
+
     /// Audits a change of users, ACLs or quotas that is stored. The text must not contain a secret.
     pub fn audit_change(&self, request: &str, change: &str) {
         self.record(AuditEvent {

@@ -146,6 +146,8 @@ apis! {
     ExplainAccess(ExplainAccessRequest) = 62, "explain_access", 0..=0;
     /// The security settings of a broker, and the clients that lack TLS, a login or a right.
     SecurityStatus(SecurityStatusRequest) = 63, "security_status", 0..=0;
+    /// Copies users with their keys, ACLs and quotas, for a backup.
+    ExportAccess(ExportAccessRequest) = 64, "export_access", 0..=0;
 }
 
 message! {

@@ -27,6 +27,7 @@ mod describe_topics;
 mod drain_broker;
 mod elect_leaders;
 mod explain_access;
+mod export_access;
 mod fetch;
 mod fetch_offsets;
 mod find_coordinator;
@@ -101,6 +102,7 @@ pub use describe_topics::{
 pub use drain_broker::{DrainBrokerRequest, DrainBrokerResponse};
 pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, Elected, Election};
 pub use explain_access::{ExplainAccessRequest, ExplainAccessResponse};
+pub use export_access::{ExportAccessRequest, ExportAccessResponse};
 #[expect(deprecated, reason = "the released names stay")]
 pub use fetch::{Arriving, GoesOn, Look};
 pub use fetch::{

@@ -99,3 +99,7 @@ pub(crate) fn security_status() -> (SecurityStatusRequest, SecurityStatusRespons
     };
     (SecurityStatusRequest {}, response)
 }
+
+pub(crate) fn export_access() -> (ExportAccessRequest, ExportAccessResponse) {
+    (ExportAccessRequest {}, ExportAccessResponse { records: vec![0, 28, 0, 4].into() })
+}

@@ -75,7 +75,7 @@ fn wire_type(kind: &str) -> (String, Option<String>) {
     let name = match kind {
         "u8" | "u16" | "u32" | "u64" | "i8" | "i16" | "i32" | "i64" | "bool" => kind,
         "String" => "text",
-        "Bytes" => "bytes",
+        "Bytes" | "Secret" => "bytes",
         "TopicId" | "DirectoryId" | "ClusterId" => "uuid",
         "BrokerEpoch" | "Offset" | "ProducerId" | "TimestampMs" | "OffsetQuery" => "i64",
         "BrokerId" | "GroupEpoch" | "LeaderEpoch" | "MemberEpoch" | "PartitionIndex" => "i32",

@@ -153,6 +153,7 @@ fn access_requests_match_vectors() {
     check(access_samples::describe_access());
     check(access_samples::alter_access());
     check(access_samples::explain_access());
+    check(access_samples::export_access());
     check(access_samples::security_status());
 }
 

@@ -443,6 +443,8 @@ messages! {
     AlterAccessResponse { removed_acls, metadata_index }
     ExplainAccessRequest { user, host, operation, resource, name }
     ExplainAccessResponse { allowed, super_user, acl }
+    ExportAccessRequest {}
+    ExportAccessResponse { records }
     SecurityStatusRequest {}
     SecurityStatusResponse {
         broker, caller, metadata_index, access_mode, tls_mode, has_secret, has_previous_secret,

@@ -28,6 +28,8 @@ pub(super) enum Remedy {
     LogIn,
     #[error("only `admin` and the users in `access.super_users` read internal topics")]
     SuperUser,
+    #[error("only `admin` and the users in `access.super_users` copy the keys of passwords")]
+    SuperUserForKeys,
 }
 
 impl Denied {

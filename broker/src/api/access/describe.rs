@@ -24,7 +24,7 @@ pub(crate) struct Response {
     pub(crate) quotas: Vec<Quota>,
 }
 
-/// A user that has a password. Salts and keys never leave the broker.
+/// A user that has a password. Salts and keys are left out.
 #[derive(Debug)]
 pub(crate) struct User {
     pub(crate) name: String,

@@ -6,5 +6,6 @@ pub(crate) mod alter;
 mod audit;
 pub(crate) mod describe;
 pub(crate) mod explain;
+pub(crate) mod export;
 mod password;
 pub(crate) mod status;

@@ -69,13 +69,24 @@ impl<'a> Guard<'a> {
     /// Checks an operation on users, ACLs or quotas, which is an operation on the cluster. Refuses also in `report`, and
     /// refuses every anonymous caller.
     pub(crate) fn require_for_access(&self, operation: Operation) -> Result<(), Failure> {
+        self.require_security()?;
+        let Context { rights, request, .. } = self.context;
+        Ok(rights.require_for_access(&self.services.metadata.image(), request, operation)?)
+    }
+
+    /// Checks that the caller may copy the keys of all passwords.
+    pub(crate) fn require_for_keys(&self) -> Result<(), Failure> {
+        self.require_security()?;
+        Ok(self.context.rights.require_for_keys(self.context.request)?)
+    }
+
+    fn require_security(&self) -> Result<(), Failure> {
         if self.services.config.access.mode() == AccessMode::Open {
             let message = "this broker has no users, ACLs or quotas, because access.mode is open; \
                 `thalweg security init` sets up security";
             return Err(Failure::new(ErrorCode::SecurityDisabled, message));
         }
-        let Context { rights, request, .. } = self.context;
-        Ok(rights.require_for_access(&self.services.metadata.image(), request, operation)?)
+        Ok(())
     }
 
     /// Permits the items for whose topics the caller has the right.

@@ -6,7 +6,7 @@ use thalweg_protocol::native::{self, AccessChange};
 
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::access::alter::{self, Change};
-use crate::api::access::{describe, explain, status};
+use crate::api::access::{describe, explain, export, status};
 use crate::auth::{ClientKey, DenialKey, Sightings};
 use crate::cluster::AccessEdit;
 use crate::config::{Listener, TlsMode};
@@ -64,6 +64,14 @@ impl Translate for native::ExplainAccessRequest {
             let explain::Response { is_allowed: allowed, is_super_user: super_user, acl } =
                 response;
             Reply::new(Vec::new(), native::ExplainAccessResponse { allowed, super_user, acl })
+        })
+    }
+}
+
+impl Translate for native::ExportAccessRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.read(export::Request, |records| {
+            Reply::new(Vec::new(), native::ExportAccessResponse { records })
         })
     }
 }

@@ -30,6 +30,8 @@ async fn password_in_clear_text_needs_the_setting() {
             assert!(error.to_string().contains("access.allow_cleartext"), "{error}");
         }
         assert_eq!(admin.list_users().await.unwrap().len(), usize::from(allow_cleartext));
+        let refusal = admin.export_access().await.err().and_then(|error| error.code());
+        assert_eq!(refusal, (!allow_cleartext).then_some(thalweg_client::ErrorCode::TlsRequired));
     }
 }
 

@@ -230,6 +230,7 @@ fn access() -> Vec<Row> {
             name: "orders".to_owned(),
         }),
         native(&[(Describe, Cluster)], |_| n::SecurityStatusRequest {}),
+        native(&[], |_| n::ExportAccessRequest {}).refusal(Refusal::Always),
     ]
 }
 

@@ -1,0 +1,105 @@
+//! The requests of a backup: the cluster's id, batches as they are stored, and users with their keys.
+
+use bytes::Bytes;
+use thalweg_protocol::access::Secret;
+use thalweg_protocol::native::{
+    ApiError, ExportAccessRequest, FetchPartition, FetchRequest, FetchTopic, FetchedPartition,
+    MetadataRequest,
+};
+use thalweg_protocol::{ClusterId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
+
+use super::{Admin, name};
+use crate::error::{AdminError, CallError};
+use crate::metadata::Topic;
+use crate::router::{Target, only};
+
+/// The place in a log from which [`Admin::read_batches`] reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchPosition {
+    /// The topic's id, so that a later topic of the same name is not read instead.
+    pub topic: TopicId,
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// An offset below the high watermark.
+    pub offset: Offset,
+    /// The leader epoch of the batch before the offset, or -1.
+    pub last_epoch: LeaderEpoch,
+}
+
+/// The result of [`Admin::read_batches`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StoredBatches {
+    /// One or more whole batches, whose checksums the client has not verified. The first may begin
+    /// below the offset.
+    Read(Bytes),
+    /// The log no longer has this position: its records were deleted or truncated.
+    Gone,
+    /// The records at the position are damaged, and no replica can repair them.
+    Damaged {
+        /// The offset from which the log can be read again.
+        next: Offset,
+    },
+}
+
+impl Admin {
+    /// The cluster's id. Needs no right.
+    pub async fn cluster_id(&self) -> Result<ClusterId, AdminError> {
+        let request = MetadataRequest { names: Some(Vec::new()), ids: Vec::new() };
+        let operation = "identify the cluster";
+        self.router.ask_cluster(operation, self.any(), &request, |it, _| Ok(it.cluster)).await
+    }
+
+    /// Reads committed batches from a partition's leader, unchanged and including those that
+    /// compaction has emptied. Only the first batch may exceed `bytes_max`.
+    pub async fn read_batches(
+        &self,
+        topic: &str,
+        from: BatchPosition,
+        bytes_max: u32,
+    ) -> Result<StoredBatches, AdminError> {
+        let (topic, BatchPosition { partition, offset, last_epoch, .. }) = (name(topic)?, from);
+        let operation = format!("read offset {offset} in partition {partition} of topic {topic}");
+        let make = |_: &Topic, leader_epoch| {
+            let wanted = FetchPartition { partition, leader_epoch, last_epoch, offset, bytes_max };
+            let topics = vec![FetchTopic { topic: from.topic, partitions: vec![wanted] }];
+            FetchRequest { wait_ms_max: 0, bytes_min: 0, bytes_max, topics, rack: None }
+        };
+        self.router
+            .ask_leader(&operation, &topic, partition, make, |answer| {
+                stored_batches(only(only(answer.topics)?.partitions)?, offset)
+            })
+            .await
+    }
+
+    /// All users with the keys of their passwords, and all ACLs and quotas, in the form in which
+    /// brokers store them. Only for `admin` and super users. Returns `None` if access is open, or
+    /// if the broker's release has no users.
+    pub async fn export_access(&self) -> Result<Option<Secret>, AdminError> {
+        let (operation, request) = ("copy users, ACLs and quotas", ExportAccessRequest {});
+        let asked = self
+            .router
+            .ask_cluster(operation, Target::Controller, &request, |it, _| Ok(it.records));
+        match asked.await {
+            Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => Ok(None),
+            Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
+            exported => exported.map(Some),
+        }
+    }
+}
+
+fn stored_batches(fetched: FetchedPartition, offset: Offset) -> Result<StoredBatches, ApiError> {
+    match fetched.error {
+        // A quota is used up, or the high watermark of a new leader lags. The error is retried.
+        None if fetched.records.is_empty() => {
+            Err(ApiError::new(ErrorCode::TimedOut, "the leader returns no records yet"))
+        }
+        None => Ok(StoredBatches::Read(fetched.records)),
+        Some(error) => match error.code {
+            ErrorCode::OffsetOutOfRange | ErrorCode::LogTruncated => Ok(StoredBatches::Gone),
+            ErrorCode::Corrupt if fetched.next_good > offset => {
+                Ok(StoredBatches::Damaged { next: fetched.next_good })
+            }
+            _ => Err(error),
+        },
+    }
+}

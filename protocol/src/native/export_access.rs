@@ -1,0 +1,21 @@
+//! Copies users, ACLs and quotas, for a backup.
+
+use super::wire::message;
+use super::{Api, Request};
+use crate::access::Secret;
+
+message! {
+    /// Asks for all users with the keys of their passwords, and for all ACLs and quotas.
+    pub struct ExportAccessRequest {}
+
+    /// The state of one moment, as the responding broker knows it.
+    pub struct ExportAccessResponse {
+        /// Records of the metadata, one after the other.
+        pub records: Secret,
+    }
+}
+
+impl Request for ExportAccessRequest {
+    const API: Api = Api::ExportAccess;
+    type Response = ExportAccessResponse;
+}
