@@ -20,7 +20,7 @@ pub use thalweg_cluster as cluster;
 pub use thalweg_partition as partition;
 
 pub use server::{
-    Broker, CopiedMetadata, NewCluster, RecoverError, Retirement, SecretError, StartError,
-    StoppedBroker, TlsError,
+    Broker, CopiedMetadata, NewCluster, RecoverError, Restoration, RestoreError, RestoredLog,
+    RestoringLog, Retirement, SecretError, StartError, StoppedBroker, TlsError,
 };
 pub use transport::PeerError;

@@ -20,6 +20,7 @@ mod load_failure;
 mod log_ends;
 mod queued;
 mod restarts;
+mod restored;
 mod service;
 mod serving;
 mod shard;
@@ -29,5 +30,6 @@ mod writer;
 
 pub use error::CoordinatorError;
 pub use log_ends::{AskLogEnds, LogEnds};
+pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;

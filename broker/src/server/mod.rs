@@ -30,6 +30,7 @@ mod request_timer;
 mod requests;
 mod response_memory;
 mod response_order;
+mod restore;
 mod send_queue;
 mod start;
 mod stop;
@@ -37,5 +38,6 @@ mod tls;
 
 pub use peers::SecretError;
 pub use recover::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
+pub use restore::{Restoration, RestoreError, RestoredLog, RestoringLog};
 pub use start::{Broker, Retirement, StartError};
 pub use tls::TlsError;

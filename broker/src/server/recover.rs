@@ -21,7 +21,7 @@ use crate::cluster::{
 use crate::config::BrokerConfig;
 use crate::transport::PeerError;
 
-const METADATA_FOLDER: &str = "metadata";
+pub(super) const METADATA_FOLDER: &str = "metadata";
 const FORGOTTEN_FOLDER: &str = "metadata.forgotten";
 
 /// The time for other brokers to respond.

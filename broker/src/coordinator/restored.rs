@@ -1,0 +1,37 @@
+//! The logs of the shards of a restored cluster, made from committed offsets. Loading a shard adds the records of its groups.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use thalweg_groups::{CommittedOffset, Name, Record, shard_of};
+use thalweg_protocol::batch::{BatchHeader, patched_head};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicPartition};
+
+use super::batches::batches;
+
+/// The batches of each of `shards` shards, with offsets from 0.
+pub(crate) fn restored_shards(
+    offsets: Vec<(Name, TopicPartition, CommittedOffset)>,
+    shards: usize,
+    now: TimestampMs,
+) -> Vec<(PartitionIndex, Bytes)> {
+    let all = (0..).take(shards).map(|shard| (PartitionIndex::new(shard), Vec::new()));
+    let mut records: BTreeMap<_, _> = all.collect();
+    for (group, at, committed) in offsets {
+        let of_shard = records.entry(shard_of(&group, shards)).or_default();
+        of_shard.push(Record::Offset(group, at, Some(committed)));
+    }
+    records.into_iter().map(|(shard, records)| (shard, log_of(&records, now))).collect()
+}
+
+fn log_of(records: &[Record], now: TimestampMs) -> Bytes {
+    let (mut log, mut end) = (Vec::new(), Offset::ZERO);
+    for batch in batches(records, now, usize::MAX) {
+        let head = patched_head(&batch, end, LeaderEpoch::FIRST);
+        log.extend_from_slice(&head);
+        log.extend_from_slice(&batch[head.len()..]);
+        let header = BatchHeader::decode(&batch).expect("the batch was just built");
+        end = end.plus(header.record_count.into());
+    }
+    log.into()
+}
