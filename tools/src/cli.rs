@@ -4,6 +4,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::CompleteEnv;
 
 use crate::access::{AclCommand, QuotaCommand, UserCommand};
+use crate::backup::BackupCommand;
 use crate::bench::BenchCommand;
 use crate::cluster::ClusterCommand;
 use crate::complete::{self, Shell};
@@ -71,6 +72,9 @@ enum Command {
     /// Show the cluster, move leaders, rebuild replicas
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// Back up a running cluster, verify the backup, and restore it as a new cluster
+    #[command(subcommand)]
+    Backup(BackupCommand),
     /// Set up TLS and logins for a cluster, and renew its certificates
     #[command(subcommand)]
     Security(SecurityCommand),
@@ -116,6 +120,7 @@ impl Cli {
             Command::Consume(args) => args.run(console),
             Command::Group(command) => command.run(console),
             Command::Cluster(command) => command.run(console),
+            Command::Backup(command) => command.run(console),
             Command::Security(command) => command.run(console),
             Command::User(command) => command.run(console),
             Command::Acl(command) => command.run(console),

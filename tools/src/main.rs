@@ -6,6 +6,7 @@
 
 mod access;
 mod advertised;
+mod backup;
 mod bench;
 mod broker;
 mod broker_state;

@@ -11,6 +11,7 @@
 )]
 
 mod access;
+mod backup;
 mod bench;
 mod command_line;
 mod examples;

@@ -21,6 +21,7 @@
 //! - `sick`: A broker with a blocked port, a slow or hanging disk, or repeated crashes loses its duties and names the cause.
 //!   A leader that is cut off sends Kafka's clients away.
 //! - `forming`: New brokers with the same `join` list form a cluster, but not while one of them is missing.
+//! - `backup`: A backup of a cluster under load is restored beside it, and grows back to three replicas.
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be downgraded until the metadata version
 //!   is raised. A cluster goes from open to enforced without a failed send.
@@ -38,6 +39,7 @@
     reason = "tests fail by panicking"
 )]
 
+mod backup;
 mod brokers;
 mod chaos;
 mod checking;

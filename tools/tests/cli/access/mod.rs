@@ -7,6 +7,7 @@ mod users;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -20,6 +21,7 @@ pub struct Secured {
     pub broker: Broker,
     pub authority: Authority,
     folder: TempDir,
+    settings: Vec<String>,
 }
 
 fn write(folder: &TempDir, name: &str, content: &[u8]) -> String {
@@ -28,6 +30,10 @@ fn write(folder: &TempDir, name: &str, content: &[u8]) -> String {
     options.write(true).create(true).truncate(true).mode(0o600);
     options.open(&path).unwrap().write_all(content).unwrap();
     path.to_str().unwrap().to_owned()
+}
+
+fn start_broker(data: &Path, settings: &[String]) -> Broker {
+    Broker::start_set(data, &settings.iter().map(String::as_str).collect::<Vec<_>>(), &[])
 }
 
 impl Secured {
@@ -53,15 +59,28 @@ impl Secured {
         ];
         let files = files
             .map(|(key, name, text)| format!("{key}={}", write(&folder, name, text.as_bytes())));
-        let settings: Vec<&str> = files.iter().chain(settings).map(String::as_str).collect();
-        let broker = Broker::start_set(&folder.path().join("data"), &settings, &[]);
-        let secured = Self { broker, authority, folder };
+        let settings = [&files[..], settings].concat();
+        let broker = start_broker(&folder.path().join("data"), &settings);
+        let secured = Self { broker, authority, folder, settings };
+        secured.use_context("here");
+        secured
+    }
+
+    /// Replaces the broker by one with the same settings and another data folder.
+    pub fn switch_to(&mut self, data: &Path) {
+        self.broker = start_broker(data, &self.settings);
+        self.use_context("there");
+    }
+
+    fn use_context(&self, name: &str) {
         let login = "--ca-file ca.pem --user admin --password-file admin.password";
-        secured
-            .run(&format!("context add here --broker {} {login}", secured.broker.address))
-            .good();
-        secured.run("context use here").good();
-        secured
+        self.run(&format!("context add {name} --broker {} {login}", self.broker.address)).good();
+        self.run(&format!("context use {name}")).good();
+    }
+
+    /// The path of a file in the folder in which commands run.
+    pub fn path(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
     }
 
     /// Writes a file that only its owner can read.

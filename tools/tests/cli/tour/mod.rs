@@ -3,6 +3,7 @@
 //! blocks marked with `<!-- tour: cluster -->`, which start three brokers and kill one, to those marked with
 //! `<!-- tour: secure -->`, and to the steps for a lost majority in `docs/operating/lost-majority.md`.
 
+mod backup;
 mod cluster;
 mod lost_majority;
 mod script;

@@ -1,0 +1,30 @@
+//! The commands of `thalweg backup`.
+
+use clap::Subcommand;
+
+use super::create::CreateArgs;
+use super::restore::RestoreArgs;
+use super::verify::VerifyArgs;
+use crate::console::Console;
+use crate::failure::Failure;
+
+/// The subcommands of `thalweg backup`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum BackupCommand {
+    /// Copy topics, offsets of groups, users, ACLs and quotas from a running cluster into a folder, or update that folder
+    Create(CreateArgs),
+    /// Read a whole backup, and compare its checksums; the exit code is 1 if it is damaged
+    Verify(VerifyArgs),
+    /// Write the data folder of a single broker from a backup, as a new cluster
+    Restore(RestoreArgs),
+}
+
+impl BackupCommand {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        match self {
+            Self::Create(args) => args.run(console),
+            Self::Verify(args) => args.run(console),
+            Self::Restore(args) => args.run(console),
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! `thalweg backup create`: makes a backup of a running cluster, or brings a backup up to date.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use thalweg_client::{ClusterId, TopicName};
+
+use super::copy::{Run, Source};
+use super::folder::Folder;
+use super::inventory::{Inventory, export_access};
+use super::manifest::{Manifest, Partition, Topic};
+use super::progress::Progress;
+use super::summary::Summary;
+use crate::clock::wall_clock;
+use crate::complete;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::runtime::runtime;
+use crate::values::{count, size};
+
+/// The number of topics that an error names.
+const NAMED_MAX: usize = 10;
+
+/// Options of `thalweg backup create`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "A later run with the same folder copies only new records, except those of compacted topics. Records \
+    that the cluster has deleted, such as by retention, leave the backup, too.\n\
+    A run that fails or is interrupted leaves the former backup as it was."
+)]
+pub(crate) struct CreateArgs {
+    /// The folder of the backup: empty, missing, or with an earlier backup of this cluster
+    folder: PathBuf,
+    /// Back up only this topic; repeat the option for several (default: all topics)
+    #[arg(long = "topic", value_name = "NAME", add = ArgValueCandidates::new(complete::topics))]
+    topics: Vec<TopicName>,
+    /// Leave out users, ACLs and quotas, which only `admin` and the super users may copy
+    #[arg(long)]
+    without_users: bool,
+    /// Let the backup lose topics and users that this run does not copy, and records that the cluster has lost
+    #[arg(long)]
+    prune: bool,
+    /// Go on after records that are damaged in the cluster, and mark them as lost
+    #[arg(long)]
+    skip_damaged: bool,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl CreateArgs {
+    pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let runtime = runtime()?;
+        let admin = runtime.block_on(async { self.connect.client() })?.admin();
+        let cluster = runtime.block_on(admin.cluster_id())?;
+        let (folder, former) = Folder::open_to_write(&self.folder)?;
+        let former = former.as_ref();
+        self.check_cluster(former, cluster)?;
+        let started_at = wall_clock().get();
+        let access =
+            if self.without_users { None } else { runtime.block_on(export_access(&admin))? };
+        let inventory = runtime.block_on(Inventory::take(&admin, &self.topics))?;
+        if let Some(former) = former.filter(|_| !self.prune) {
+            check_complete(former, &inventory, access.is_some())?;
+        }
+
+        folder.remove_unused(former)?;
+        let number = former.map_or(1, |former| former.run.saturating_add(1));
+        let sources = sources(&inventory, former);
+        let progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
+        let run = Run {
+            number,
+            admin,
+            runtime: runtime.handle(),
+            folder: &folder,
+            progress: &progress,
+            prunes: self.prune,
+            skips_damaged: self.skip_damaged,
+        };
+        let partitions = progress.each(&sources, |source| run.copy(source)).inspect_err(|_| {
+            // The disk may be full. If this fails, too, the next run removes the files.
+            drop(folder.remove_unused(former));
+        })?;
+        let mut partitions = partitions.into_iter();
+        let topics = inventory.topics.into_iter().map(|(topic, described)| Topic {
+            partitions: partitions.by_ref().take(described.partitions.len()).collect(),
+            ..topic
+        });
+        let manifest = Manifest {
+            cluster,
+            run: number,
+            started_at,
+            topics: topics.collect(),
+            groups: inventory.groups,
+            access: access.as_ref().map(|it| folder.write_access(number, it)).transpose()?,
+        };
+        folder.commit(&manifest)?;
+        folder.remove_unused(Some(&manifest))?;
+
+        let mut summary = Summary::of(&manifest, access.as_ref());
+        summary.copied_bytes = Some(progress.bytes());
+        let result = format!("copied {} to {}", size(progress.bytes()), self.folder.display());
+        summary.print(&result, console)
+    }
+
+    fn check_cluster(&self, former: Option<&Manifest>, cluster: ClusterId) -> Result<(), Failure> {
+        let Some(former) = former.filter(|former| former.cluster != cluster) else { return Ok(()) };
+        Err(Failure::failed(format!(
+            "{} is a backup of cluster {}, and the brokers belong to cluster {cluster}: name another folder",
+            self.folder.display(),
+            former.cluster
+        )))
+    }
+}
+
+/// Refuses a run that would remove topics or users from the backup. After a mistake in the cluster, it may be their only copy.
+fn check_complete(
+    former: &Manifest,
+    inventory: &Inventory,
+    has_access: bool,
+) -> Result<(), Failure> {
+    let copied: BTreeSet<_> = inventory.topics.iter().map(|(topic, _)| topic.id).collect();
+    let missing = former.topics.iter().filter(|topic| !copied.contains(&topic.id));
+    let missing: Vec<&str> = missing.map(|topic| topic.name.as_str()).collect();
+    let loss = if !missing.is_empty() {
+        let named = missing[..missing.len().min(NAMED_MAX)].join(", ");
+        let topics = count(missing.len(), "topic");
+        format!("{topics} that the cluster has deleted or that this run leaves out: {named}")
+    } else if former.access.is_some() && !has_access {
+        "its users, ACLs and quotas".to_owned()
+    } else {
+        return Ok(());
+    };
+    Err(Failure::failed(format!(
+        "nothing was changed, because the backup would lose {loss}\n  \
+         hint: back up into a new folder to keep them, or give them up with --prune"
+    )))
+}
+
+/// All partitions to copy, in the order of the inventory.
+fn sources<'a>(inventory: &'a Inventory, former: Option<&'a Manifest>) -> Vec<Source<'a>> {
+    let former = former.into_iter().flat_map(Manifest::partitions);
+    let former: BTreeMap<_, &Partition> =
+        former.map(|(_, at, it)| ((at.topic, at.partition), it)).collect();
+    let mut sources = Vec::new();
+    for (topic, described) in &inventory.topics {
+        sources.extend(described.partitions.iter().map(|described| Source {
+            topic,
+            described,
+            former: former.get(&(topic.id, described.partition)).copied(),
+        }));
+    }
+    sources
+}

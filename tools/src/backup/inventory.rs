@@ -1,0 +1,139 @@
+//! Asks a cluster for everything that a backup holds besides records: groups, topics, users, ACLs and quotas.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use thalweg_broker::cluster::{ExportedAccess, TopicSettings};
+use thalweg_client::{
+    Admin, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic, ErrorCode, Offset,
+    TopicId, TopicName,
+};
+
+use super::manifest::{Group, GroupOffset, Topic};
+use crate::failure::Failure;
+use crate::values::printable;
+
+/// The number of groups that are described at a time, which limits the size of responses.
+const GROUPS_AT_ONCE: usize = 100;
+
+pub(super) struct Inventory {
+    /// Each topic, still without partitions, and its description.
+    pub(super) topics: Vec<(Topic, DescribedTopic)>,
+    pub(super) groups: Vec<Group>,
+}
+
+impl Inventory {
+    /// Covers the topics with these names, or all topics if there are no names.
+    ///
+    /// The groups come before the topics and their records, so that no offset lies beyond the records of the backup.
+    pub(super) async fn take(admin: &Admin, names: &[TopicName]) -> Result<Self, Failure> {
+        let groups = describe_groups(admin).await?;
+        let topics = describe_topics(admin, names).await?;
+        let topics = topics.into_iter().map(|it| Ok((topic(&it)?, it)));
+        let topics: Vec<_> = topics.collect::<Result<_, Failure>>()?;
+        let names = topics.iter().map(|(topic, _)| (topic.id, &topic.name)).collect();
+        let groups = groups.into_iter().filter_map(|it| group(it, &names)).collect();
+        Ok(Self { topics, groups })
+    }
+}
+
+/// The users, ACLs and quotas; `None` if the cluster has no security.
+pub(super) async fn export_access(admin: &Admin) -> Result<Option<ExportedAccess>, Failure> {
+    let exported = admin.export_access().await.map_err(|error| {
+        let is_refusal =
+            matches!(error.code(), Some(ErrorCode::NotAuthorized | ErrorCode::TlsRequired));
+        let hint = "\n  hint: --without-users leaves users, ACLs and quotas out of the backup";
+        Failure::failed(Failure::from(error).into_text() + if is_refusal { hint } else { "" })
+    })?;
+    let decoded = exported.map(|it| ExportedAccess::decode(Bytes::copy_from_slice(it.expose())));
+    decoded.transpose().map_err(|error| Failure::failed(error.to_string()))
+}
+
+async fn describe_groups(admin: &Admin) -> Result<Vec<DescribedGroup>, Failure> {
+    let listing = admin.list_groups(&[]).await?;
+    if let Some(missing) = listing.missing.first() {
+        let reason = &missing.error.message;
+        return Err(Failure::failed(format!("the backup would lack groups: {reason}")));
+    }
+    let names: Vec<&str> = listing.groups.iter().map(|it| it.group.as_str()).collect();
+    let mut groups = Vec::with_capacity(names.len());
+    for names in names.chunks(GROUPS_AT_ONCE) {
+        for group in admin.describe_groups(names).await? {
+            match &group.error {
+                None => groups.push(group),
+                // It was deleted after it was listed.
+                Some(error) if error.code == ErrorCode::UnknownGroup => {}
+                Some(error) => {
+                    let text = format!("cannot read group {}: {}", group.group, error.message);
+                    return Err(Failure::failed(printable(&text)));
+                }
+            }
+        }
+    }
+    Ok(groups)
+}
+
+async fn describe_topics(
+    admin: &Admin,
+    names: &[TopicName],
+) -> Result<Vec<DescribedTopic>, Failure> {
+    if names.is_empty() {
+        return Ok(admin.describe_topics().await?.into_iter().filter(|it| !it.internal).collect());
+    }
+    let mut topics = Vec::new();
+    for name in names.iter().collect::<BTreeSet<_>>() {
+        let topic = admin.describe_topic(name.as_str()).await?;
+        if topic.internal {
+            return Err(Failure::usage(format!(
+                "topic {name} is internal: leave it out; a backup has the offsets of groups anyway"
+            )));
+        }
+        topics.push(topic);
+    }
+    Ok(topics)
+}
+
+fn topic(described: &DescribedTopic) -> Result<Topic, Failure> {
+    let name = TopicName::new(&described.name).map_err(|it| Failure::failed(it.to_string()))?;
+    if described.configs.is_empty() {
+        return Err(Failure::failed(format!(
+            "this user may not read the settings of topic {name}, which needs the right describe-configs\n  \
+             hint: an admin allows it with `thalweg user grant NAME --read {name}`; --topic names the topics to back up"
+        )));
+    }
+    let entries = |is_wanted: fn(&DescribedConfig) -> bool| {
+        let wanted = described.configs.iter().filter(|it| is_wanted(it));
+        wanted.map(|it| (it.key.clone(), it.value.clone())).collect()
+    };
+    Ok(Topic {
+        name,
+        id: described.id,
+        replication_factor: u16::try_from(described.replication_factor()).unwrap_or(u16::MAX),
+        is_automatic: described.factor.is_some_and(|it| it.is_automatic),
+        settings: entries(|it| it.source == ConfigSource::Topic),
+        defaults: entries(|it| match it.source {
+            ConfigSource::Topic => false,
+            ConfigSource::Broker => true,
+            ConfigSource::Default => TopicSettings::keeps_default(&it.key),
+        }),
+        partitions: Vec::new(),
+    })
+}
+
+/// The group's offsets in the topics of the backup; `None` if it has none.
+fn group(described: DescribedGroup, topics: &BTreeMap<TopicId, &TopicName>) -> Option<Group> {
+    let mut offsets = Vec::new();
+    for of_topic in described.offsets {
+        let Some(name) = topics.get(&of_topic.topic) else { continue };
+        let committed = of_topic.partitions.into_iter().filter(|it| it.committed >= Offset::ZERO);
+        offsets.extend(committed.map(|it| GroupOffset {
+            topic: TopicName::clone(name),
+            partition: it.partition.get(),
+            offset: it.committed.get(),
+            leader_epoch: it.leader_epoch.get(),
+            metadata: it.metadata,
+            commit_time: it.commit_time.get(),
+        }));
+    }
+    (!offsets.is_empty()).then_some(Group { name: described.group, offsets })
+}

@@ -1,0 +1,199 @@
+//! The manifest of a backup: its topics, its groups, and its files with their checksums.
+//!
+//! The checksum of the manifest covers its values, not their spelling, so other line ends or indents do no harm.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::TopicPartition;
+
+use crate::values::printable;
+
+/// The version of the format of backups.
+const FORMAT: u32 = 1;
+
+/// The content of the manifest's file.
+#[derive(Serialize, Deserialize)]
+struct Envelope<T> {
+    format: u32,
+    crc32c: u32,
+    backup: T,
+}
+
+/// The one field that all formats have.
+#[derive(Deserialize)]
+struct Version {
+    format: u32,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Manifest {
+    #[serde(with = "as_text")]
+    pub(super) cluster: ClusterId,
+    /// The number of the run that wrote the manifest, from 1.
+    pub(super) run: u32,
+    /// The backup has all records that were committed at this time, in milliseconds since 1970.
+    pub(super) started_at: i64,
+    pub(super) topics: Vec<Topic>,
+    pub(super) groups: Vec<Group>,
+    /// The file with users, ACLs and quotas, if there is one.
+    pub(super) access: Option<AccessFile>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Topic {
+    #[serde(with = "as_text")]
+    pub(super) name: TopicName,
+    #[serde(with = "as_text")]
+    pub(super) id: TopicId,
+    pub(super) replication_factor: u16,
+    /// Whether the factor grows with the cluster.
+    pub(super) is_automatic: bool,
+    /// The settings that were set for the topic.
+    pub(super) settings: BTreeMap<String, String>,
+    /// The settings that it got from its cluster, and that another cluster might choose differently.
+    pub(super) defaults: BTreeMap<String, String>,
+    /// The position equals the index.
+    pub(super) partitions: Vec<Partition>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Partition {
+    pub(super) log_start: i64,
+    pub(super) log_end: i64,
+    /// The highest leader epoch that the partition is known to have had.
+    pub(super) leader_epoch: i32,
+    /// The leader epoch of the last batch, or -1.
+    pub(super) last_epoch: i32,
+    /// Each begins where the one before ends. The first may begin below the log start.
+    pub(super) segments: Vec<Segment>,
+}
+
+/// A file of record batches.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Segment {
+    /// The run that wrote the file.
+    pub(super) run: u32,
+    pub(super) base_offset: i64,
+    /// The offset after its last batch.
+    pub(super) end_offset: i64,
+    pub(super) bytes: u64,
+    /// Covers the whole file, because the checksum of a batch leaves out its offset and leader epoch.
+    pub(super) crc32c: u32,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Group {
+    pub(super) name: String,
+    pub(super) offsets: Vec<GroupOffset>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GroupOffset {
+    #[serde(with = "as_text")]
+    pub(super) topic: TopicName,
+    pub(super) partition: i32,
+    pub(super) offset: i64,
+    pub(super) leader_epoch: i32,
+    pub(super) metadata: String,
+    pub(super) commit_time: i64,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct AccessFile {
+    pub(super) crc32c: u32,
+}
+
+impl Manifest {
+    pub(super) fn encode(&self) -> String {
+        let envelope = Envelope { format: FORMAT, crc32c: self.checksum(), backup: self };
+        serde_json::to_string_pretty(&envelope).expect("all keys are texts") + "\n"
+    }
+
+    /// The error completes a sentence that begins with the file's name.
+    pub(super) fn decode(text: &str) -> Result<Self, String> {
+        let damaged = |error: serde_json::Error| {
+            format!("is damaged, or no manifest of a backup: {}", printable(&error.to_string()))
+        };
+        let Version { format } = serde_json::from_str(text).map_err(damaged)?;
+        if format != FORMAT {
+            return Err(format!(
+                "has format {format}, and this release reads format {FORMAT}: use the release that wrote the backup"
+            ));
+        }
+        let Envelope::<Self> { crc32c, backup, .. } =
+            serde_json::from_str(text).map_err(damaged)?;
+        if backup.checksum() != crc32c {
+            return Err("is damaged, or was edited: its checksum does not match".to_owned());
+        }
+        if let Some((topic, at, _)) = backup.partitions().find(|(.., it)| !it.is_gapless()) {
+            let (name, index) = (&topic.name, at.partition);
+            return Err(format!("is damaged: the files of {name}:{index} leave out offsets"));
+        }
+        Ok(backup)
+    }
+
+    fn checksum(&self) -> u32 {
+        crc_fast::crc32_iscsi(&serde_json::to_vec(self).expect("all keys are texts"))
+    }
+
+    pub(super) fn partitions(&self) -> impl Iterator<Item = (&Topic, TopicPartition, &Partition)> {
+        self.topics.iter().flat_map(|topic| {
+            let at = |index| TopicPartition::new(topic.id, PartitionIndex::new(index));
+            (0..).zip(&topic.partitions).map(move |(index, it)| (topic, at(index), it))
+        })
+    }
+
+    pub(super) fn segments(&self) -> impl Iterator<Item = (&Topic, TopicPartition, &Segment)> {
+        let partitions = self.partitions();
+        partitions.flat_map(|(topic, at, it)| it.segments.iter().map(move |it| (topic, at, it)))
+    }
+
+    /// The size of all segments.
+    pub(super) fn bytes(&self) -> u64 {
+        self.segments().fold(0, |sum, (.., segment)| sum.saturating_add(segment.bytes))
+    }
+}
+
+impl Partition {
+    /// A partition without records, whose log begins and ends at `offset`.
+    pub(super) const fn empty(offset: i64, leader_epoch: i32) -> Self {
+        Self {
+            log_start: offset,
+            log_end: offset,
+            leader_epoch,
+            last_epoch: -1,
+            segments: Vec::new(),
+        }
+    }
+
+    /// Whether the segments cover all offsets from the log start to the log end.
+    fn is_gapless(&self) -> bool {
+        let base = self.segments.first().map_or(self.log_start, |first| first.base_offset);
+        let follow = |end, next: &Segment| (next.base_offset == end).then_some(next.end_offset);
+        let end = self.segments.iter().try_fold(base, follow);
+        end == Some(self.log_end) && base >= 0 && (base..=self.log_end).contains(&self.log_start)
+    }
+}
+
+/// Ids and names, in the form in which they are printed.
+mod as_text {
+    use std::fmt::Display;
+    use std::str::FromStr;
+
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    pub(super) fn serialize<S: Serializer>(value: &impl Display, to: S) -> Result<S::Ok, S::Error> {
+        to.collect_str(value)
+    }
+
+    pub(super) fn deserialize<'de, D, T>(from: D) -> Result<T, D::Error>
+    where
+        D: Deserializer<'de>,
+        T: FromStr<Err: Display>,
+    {
+        String::deserialize(from)?.parse().map_err(D::Error::custom)
+    }
+}

@@ -1,0 +1,21 @@
+//! `thalweg backup`: copies a running cluster into a folder, verifies the folder, and makes a new cluster of it.
+//!
+//! Owns the format of a backup, which `docs/disk-format.md` describes. Creating a backup is the work of a client, and changes
+//! nothing in the cluster. Restoring it uses no network.
+//!
+//! Invariants: a backup is exactly the files that its manifest names; these files never change, and are synced before the
+//! manifest replaces the former one; each partition is a gapless range of its committed log.
+
+mod command;
+mod copy;
+mod create;
+mod folder;
+mod inventory;
+mod manifest;
+mod progress;
+mod restore;
+mod segment;
+mod summary;
+mod verify;
+
+pub(crate) use command::BackupCommand;

@@ -1,0 +1,72 @@
+//! Works on several partitions at a time, with a progress bar on a terminal.
+
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use indicatif::{ProgressBar, ProgressStyle};
+use thalweg_broker::base::parallel_for_each;
+
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::stderr;
+
+/// The number of partitions that are worked on at a time. Some wait for a sync or a response while others copy.
+const THREADS: usize = 4;
+
+const TEMPLATE: &str =
+    "{wide_bar} {percent:>3}%  {binary_bytes}  {binary_bytes_per_sec}  {eta} left";
+
+pub(super) struct Progress {
+    bar: ProgressBar,
+    bytes: AtomicU64,
+    /// The first failure, which ends all work.
+    failure: OnceLock<String>,
+}
+
+impl Progress {
+    /// `bytes` may be an estimate.
+    pub(super) fn new(bytes: u64, console: &Console) -> Self {
+        let is_watched = console.errors_are_terminal();
+        let bar = if is_watched { ProgressBar::new(bytes) } else { ProgressBar::hidden() };
+        if let Ok(style) = ProgressStyle::with_template(TEMPLATE) {
+            bar.set_style(style);
+        }
+        Self { bar, bytes: AtomicU64::new(0), failure: OnceLock::new() }
+    }
+
+    /// Does the work for each item, and then removes the bar. Returns the results in order, or the first failure.
+    pub(super) fn each<T: Sync, R: Send>(
+        &self,
+        items: &[T],
+        work: impl Fn(&T) -> Result<R, Failure> + Sync,
+    ) -> Result<Vec<R>, Failure> {
+        let results = parallel_for_each(items, THREADS, |item| {
+            let result = self.check().and_then(|()| work(item));
+            result.map_err(|failure| drop(self.failure.set(failure.into_text()))).ok()
+        });
+        self.bar.finish_and_clear();
+        self.check()?;
+        Ok(results.into_iter().flatten().collect())
+    }
+
+    /// Counts bytes as done. Fails if the work on another item has failed.
+    pub(super) fn advance(&self, bytes: usize) -> Result<(), Failure> {
+        self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.bar.inc(bytes as u64);
+        self.check()
+    }
+
+    fn check(&self) -> Result<(), Failure> {
+        self.failure.get().map_or(Ok(()), |text| Err(Failure::failed(text)))
+    }
+
+    /// The number of bytes that are done.
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
+    /// Writes a line to standard error, above the bar.
+    pub(super) fn note(&self, text: &str) {
+        self.bar.suspend(|| stderr::note(text));
+    }
+}

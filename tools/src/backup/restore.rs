@@ -1,0 +1,118 @@
+//! `thalweg backup restore`: writes the data folder of a new cluster's only broker.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use clap::Args;
+use thalweg_broker::cluster::{Factor, RestoredTopic};
+use thalweg_broker::coordinator::{CommittedOffset, Name};
+use thalweg_broker::{Restoration, RestoreError};
+use thalweg_client::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
+use thalweg_protocol::TopicPartition;
+
+use super::folder::Folder;
+use super::manifest::{Manifest, Topic};
+use super::progress::Progress;
+use super::segment::read_segment;
+use super::summary::Summary;
+use crate::console::Console;
+use crate::failure::Failure;
+
+/// Options of `thalweg backup restore`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "Records and groups keep their offsets. The cluster gets a new id, so it cannot disturb the original.\n\
+    Each partition begins with one replica. Topics return to their replication factors when more brokers join."
+)]
+pub(crate) struct RestoreArgs {
+    /// The folder of the backup
+    folder: PathBuf,
+    /// The data folder to write; it must be empty or missing
+    #[arg(long, value_name = "FOLDER")]
+    data_dir: PathBuf,
+    /// The id of the broker
+    #[arg(long, value_name = "ID", default_value_t = 1, value_parser = clap::value_parser!(i32).range(0..))]
+    node_id: i32,
+}
+
+impl RestoreArgs {
+    pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let (folder, manifest) = Folder::open_to_read(&self.folder)?;
+        let access = folder.read_access(&manifest)?;
+        let mut summary = Summary::of(&manifest, access.as_ref());
+        let access = access.unwrap_or_default();
+        let topics: BTreeMap<_, _> =
+            manifest.topics.iter().map(|it| (it.id, restored(it))).collect();
+
+        let restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))?;
+        let progress = Progress::new(manifest.bytes(), console);
+        let partitions: Vec<_> = manifest.partitions().collect();
+        let logs = progress.each(&partitions, |(_, at, partition)| {
+            let log_start = Offset::new(partition.log_start);
+            let mut log = restoration.create_log(&topics[&at.topic], at.partition, log_start)?;
+            for segment in &partition.segments {
+                let path = folder.segment(segment.run, *at, segment.base_offset);
+                read_segment(&path, segment, |batches| {
+                    log.append(batches)?;
+                    progress.advance(batches.len())
+                })?;
+            }
+            Ok(log.close()?)
+        });
+        let logs = logs
+            .map_err(|it| Failure::failed(format!("nothing was restored: {}", it.into_text())))?;
+        let topics = topics.into_values().collect();
+        let cluster = restoration.finish(topics, logs, committed_offsets(&manifest), &access)?;
+
+        summary.new_cluster = Some(cluster.to_string());
+        let is_secured = access.user_count() + access.acl_count() > 0;
+        let result = format!(
+            "restored as the new cluster {cluster}\n\n\
+             Start its broker without `join` and `cluster_id`, at an address that the original does not use{}:\n  \
+             thalweg serve --data-dir {} --listen HOST:PORT",
+            if is_secured { ", and with settings for TLS and `access.mode`" } else { "" },
+            self.data_dir.display()
+        );
+        summary.print(&result, console)
+    }
+}
+
+impl From<RestoreError> for Failure {
+    fn from(error: RestoreError) -> Self {
+        Self::failed(error.to_string())
+    }
+}
+
+fn restored(topic: &Topic) -> RestoredTopic {
+    RestoredTopic {
+        id: topic.id,
+        name: topic.name.clone(),
+        factor: Factor { replicas: topic.replication_factor, is_automatic: topic.is_automatic },
+        settings: topic.settings.clone(),
+        defaults: topic.defaults.clone(),
+        leader_epochs: topic
+            .partitions
+            .iter()
+            .map(|it| LeaderEpoch::new(it.leader_epoch))
+            .collect(),
+    }
+}
+
+fn committed_offsets(manifest: &Manifest) -> Vec<(Name, TopicPartition, CommittedOffset)> {
+    let ids: BTreeMap<_, _> = manifest.topics.iter().map(|it| (&it.name, it.id)).collect();
+    let mut offsets = Vec::new();
+    for group in &manifest.groups {
+        let name = Name::from(group.name.as_str());
+        offsets.extend(group.offsets.iter().filter_map(|it| {
+            let at = TopicPartition::new(*ids.get(&it.topic)?, PartitionIndex::new(it.partition));
+            let committed = CommittedOffset {
+                offset: Offset::new(it.offset),
+                leader_epoch: LeaderEpoch::new(it.leader_epoch),
+                metadata: it.metadata.clone(),
+                commit_time: TimestampMs::new(it.commit_time),
+            };
+            Some((Name::clone(&name), at, committed))
+        }));
+    }
+    offsets
+}

@@ -1,0 +1,62 @@
+//! Users, ACLs and quotas: only super users copy them, only the owner reads them, and they hold in the restored cluster.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use thalweg_harness::{run, thalweg};
+
+use super::files;
+use crate::access::Secured;
+
+fn mode(path: &Path) -> u32 {
+    path.metadata().unwrap().permissions().mode() & 0o777
+}
+
+#[test]
+fn restored_cluster_has_the_same_users_and_rights() {
+    let mut secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.run("produce orders").good();
+    secured.add("billing", "--read orders");
+    secured.run("quota set billing --consume 10MiB").good();
+    let rules = |secured: &Secured| {
+        ["user", "acl", "quota"]
+            .map(|it| secured.run(&format!("{it} list --output json")).good().json())
+    };
+    let before = rules(&secured);
+    assert!(secured.run("backup create backup").good().stdout.contains("1 user, "));
+    secured.run("backup create backup --without-users").failed(1, &["would lose its users"]);
+    secured.run("backup restore backup --data-dir copy").good();
+    let (backup, copy) = (secured.path("backup"), secured.path("copy"));
+    assert_eq!((mode(&backup), mode(&copy)), (0o700, 0o700));
+    assert!(files(&backup).iter().all(|file| mode(file) == 0o600));
+
+    let mut serve = thalweg();
+    serve.args(["serve", "--listen", "127.0.0.1:0", "--http", "off", "--data-dir"]).arg(&copy);
+    run(&mut serve, b"").failed(1, &["access.mode"]);
+    secured.switch_to(&copy);
+    assert_eq!(rules(&secured), before);
+    assert_eq!(secured.run_as("billing", "consume orders").good().stdout, "hello\n");
+    secured.run_as("billing", "topic delete orders --yes").failed(1, &["lacks the right"]);
+
+    std::fs::write(backup.join("run-000001/access"), "").unwrap();
+    secured.run("backup verify backup").failed(1, &["access is damaged"]);
+}
+
+#[test]
+fn other_users_back_up_only_what_they_may_read() {
+    let secured = Secured::start();
+    for topic in ["orders", "ledger"] {
+        secured.run(&format!("topic create {topic}")).good();
+        secured.run(&format!("produce {topic}")).good();
+    }
+    secured.add("manager", "--admin");
+    secured.add("billing", "--read orders");
+    secured.run_as("manager", "backup create a").failed(1, &["super_users", "--without-users"]);
+    secured
+        .run_as("billing", "backup create b --without-users --topic ledger")
+        .failed(1, &["lacks the right"]);
+    let created =
+        secured.run_as("billing", "backup create c --without-users --output json").good().json();
+    assert_eq!((&created["topics"], created["users"].is_null()), (&1.into(), true));
+}

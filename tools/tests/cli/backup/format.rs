@@ -1,0 +1,27 @@
+//! The backup in `tools/tests/golden/backup/` pins the format: every release must restore it.
+
+use std::path::Path;
+
+use thalweg_harness::{Broker, run, thalweg};
+
+use super::{files, restore};
+
+const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/backup");
+
+#[test]
+fn golden_backup_is_restored() {
+    let (golden, folder) = (Path::new(GOLDEN), tempfile::tempdir().unwrap());
+    let before = files(golden);
+    let verified = run(thalweg().args(["backup", "verify", GOLDEN]), b"").good().stdout;
+    assert!(verified.contains("1 group, 1 user, 1 ACL, 1 quota"), "{verified}");
+    let data = folder.path().join("data");
+    restore(golden, &data).good();
+    assert_eq!(files(golden), before);
+
+    let broker = Broker::start_set(&data, &["access.mode=open"], &[]);
+    let read = |arguments: &[&str]| {
+        broker.run(&[&["consume", "events", "--format", "%o %v"], arguments].concat()).good().stdout
+    };
+    assert_eq!(read(&[]), "1 two\n2 three\n");
+    assert_eq!(read(&["--group", "readers"]), "2 three\n");
+}
