@@ -106,7 +106,7 @@ fn replace_replicas(plan: &mut Plan, removed: BrokerId) -> Result<(u32, u32), Re
         draft.set_replicas(partition.replicas.iter().filter_map(replace).collect());
         draft.set_move(move_without(partition, removed, successor.as_ref()));
         if is_last_copy(partition, removed)
-            && let Some(leader) = heir(&image, partition, successor.as_ref())
+            && let Some(leader) = heir(&image, partition, removed, successor.as_ref())
         {
             draft.lead_uncleanly(leader);
         }
@@ -137,8 +137,16 @@ fn move_without(
 
 /// The broker with which a partition continues whose last complete copy is lost: one that has some of the records, or the new
 /// one if the partition had no other replica. `None` while all that have some are offline: an operator decides then.
-fn heir(image: &Image, partition: &Partition, successor: Option<&Replica>) -> Option<BrokerId> {
+fn heir(
+    image: &Image,
+    partition: &Partition,
+    removed: BrokerId,
+    successor: Option<&Replica>,
+) -> Option<BrokerId> {
     let heir =
         if partition.replicas.len() > 1 { replicas::furthest(image, partition) } else { successor };
-    heir.map(|replica| replica.broker)
+    let heir = heir?.broker;
+    // A replica that a move is still copying may be empty, and an offline replica would then discard its records.
+    let is_unfinished = partition.is_added(heir) && !partition.is_listed(heir);
+    (!is_unfinished || partition.is_only_copy(removed)).then_some(heir)
 }

@@ -285,6 +285,19 @@ fn leaving_replica_stays_if_no_successor_is_left() {
 }
 
 #[test]
+fn unfinished_copy_is_the_heir_only_of_an_only_copy() {
+    for (from, to, leader) in [(&[2][..], &[4][..], id(4)), (&[3, 2], &[4, 2], BrokerId::NONE)] {
+        let mut cluster = Cluster::with_lists(&[from], &[]);
+        cluster.move_to(0, to);
+        cluster.fence(3);
+        cluster.fence(2);
+        let request = ControllerRequest::RemoveBroker { broker: id(2), accept_loss: true };
+        cluster.submit(&request).unwrap();
+        assert_eq!(cluster.partition(0).leader, leader, "{from:?}");
+    }
+}
+
+#[test]
 fn only_copy_that_lost_records_leads_during_a_move() {
     let mut cluster = Cluster::with_lists(&[&[2]], &[]);
     cluster.move_to(0, &[3]);
