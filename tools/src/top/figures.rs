@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use thalweg_client::{
     DescribedBroker, DescribedGroup, DescribedMember, DescribedOffset, DescribedPartition,
-    DescribedTopic, TopicId,
+    DescribedTopic, Moves, TopicId,
 };
 
 use super::history::History;
@@ -20,6 +20,13 @@ pub(super) struct Figures {
     pub(super) cluster: String,
     pub(super) partitions_leaderless: u32,
     pub(super) partitions_under_replicated: u32,
+    partitions_moving: Option<usize>,
+    /// The difference between the brokers with the most and the fewest replicas.
+    replica_skew: Option<u32>,
+    leader_skew: Option<u32>,
+    /// Programs get them from `cluster moves`.
+    #[serde(skip)]
+    pub(super) moves: Option<Moves>,
     pub(super) brokers: Vec<Broker>,
     pub(super) topics: Vec<Topic>,
     pub(super) groups: Vec<Group>,
@@ -141,13 +148,35 @@ impl Figures {
         history: &History,
     ) -> Self {
         let topics: Vec<Topic> = sample.topics.iter().map(|it| topic(it, history)).collect();
+        let balancer = sample.moves.as_ref().and_then(|moves| moves.balancer.as_ref());
         Self {
             cluster: sample.cluster.cluster.to_string(),
             partitions_leaderless: sample.cluster.partitions_leaderless,
             partitions_under_replicated: sample.cluster.partitions_under_replicated,
+            partitions_moving: sample.moves.as_ref().map(|it| it.moves.len()),
+            replica_skew: balancer.map(|it| it.replica_skew),
+            leader_skew: balancer.map(|it| it.leader_skew),
+            moves: sample.moves.clone(),
             brokers: seen.values().map(|it| broker(it, sample, &topics)).collect(),
             topics,
             groups: groups.iter().map(|it| group(it, history)).collect(),
+        }
+    }
+
+    /// Whether partitions move, or the brokers differ by more than one replica or leader.
+    pub(super) fn is_unbalanced(&self) -> bool {
+        self.partitions_moving > Some(0) || self.replica_skew.max(self.leader_skew) > Some(1)
+    }
+
+    /// The skew and the balancer's activity in one line.
+    pub(super) fn balance(&self) -> String {
+        match &self.moves {
+            Some(Moves { balance: Some(balance), balancer: Some(it), .. }) => format!(
+                "skew: replicas {}, leaders {}   balance={balance}: {}",
+                it.replica_skew, it.leader_skew, it.activity
+            ),
+            Some(Moves { balance: None, .. }) => "moves need a higher metadata version".to_owned(),
+            _ => "the state of the balancer is not known".to_owned(),
         }
     }
 

@@ -1,4 +1,4 @@
-//! `thalweg top`: a live view of brokers, topics by rate, groups by lag, and the partitions with the largest lag.
+//! `thalweg top`: a live view of brokers, topics by rate, groups by lag, the partitions with the largest lag, and moves.
 //!
 //! Owns the figures ([`figures`]), the state of the view ([`model`]) and the screen. Figures and model are pure: they get
 //! samples, keys and the time as arguments. `poll` sends the requests; `terminal` draws and reads keys.

@@ -20,6 +20,7 @@ pub(super) enum Route {
     Groups,
     Slowest,
     Brokers,
+    Moves,
     Topic(String),
     Group(String),
 }
@@ -112,6 +113,7 @@ impl Model {
             Route::Groups => pages::groups(&self.figures),
             Route::Slowest => pages::followed(self.figures.groups.iter()),
             Route::Brokers => pages::brokers(&self.figures),
+            Route::Moves => pages::moves(&self.figures),
             Route::Group(name) => {
                 pages::followed(self.figures.groups.iter().filter(|it| it.group == *name))
             }
@@ -147,6 +149,7 @@ impl Model {
             Key::Char('2') => self.go(Route::Groups, 3),
             Key::Char('3') => self.go(Route::Slowest, 4),
             Key::Char('4') => self.go(Route::Brokers, 3),
+            Key::Char('5') => self.go(Route::Moves, 2),
             Key::Tab => self.press(Key::Char(self.next_page())),
             Key::Char('s') => {
                 self.sort.0 = (self.sort.0 + 1) % self.page().columns.len().max(1);
@@ -195,7 +198,8 @@ impl Model {
             Route::Topics | Route::Topic(_) => '2',
             Route::Groups | Route::Group(_) => '3',
             Route::Slowest => '4',
-            Route::Brokers => '1',
+            Route::Brokers => '5',
+            Route::Moves => '1',
         }
     }
 
@@ -210,7 +214,7 @@ impl Model {
                 let group = cells.into_iter().next().map(|cell| cell.text).unwrap_or_default();
                 self.go(Route::Group(group), 4);
             }
-            Route::Brokers | Route::Topic(_) | Route::Group(_) => {}
+            Route::Brokers | Route::Moves | Route::Topic(_) | Route::Group(_) => {}
         }
     }
 

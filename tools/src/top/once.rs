@@ -29,6 +29,14 @@ pub(super) fn print(samples: [Sample; 2], console: &mut Console) -> Result<(), F
             console.line("")?;
         }
     }
+    if model.figures.is_unbalanced() {
+        console.line(&format!("\n{}", model.figures.balance()))?;
+        model.press(Key::Char('5'));
+        let moves = model.page();
+        if !moves.rows.is_empty() {
+            console.table(&table(moves))?;
+        }
+    }
     Ok(())
 }
 

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use thalweg_client::DescribedMove;
+
 use super::figures::{Figures, Followed, Group, Topic};
 use super::rate::{Rate, short};
 use crate::values;
@@ -113,6 +115,32 @@ pub(super) fn brokers(figures: &Figures) -> Page {
         ];
         (it.id.to_string(), cells)
     }));
+    page
+}
+
+/// The moves under way.
+pub(super) fn moves(figures: &Figures) -> Page {
+    let mut page = page(&[
+        ("partition", 0),
+        ("move", 0),
+        ("left", 8),
+        ("bytes/s", 8),
+        ("needs", 7),
+        ("reason", 0),
+    ]);
+    let row = |it: &DescribedMove| {
+        let name = format!("{}:{}", it.topic, it.partition);
+        let cells = vec![
+            text(&name),
+            text(&format!("{} → {}", values::brokers(&it.from), values::brokers(&it.to))),
+            maybe((it.total_bytes > 0).then_some(it.remaining_bytes), size),
+            maybe(Some(it.bytes_per_second).filter(|rate| *rate > 0), size),
+            maybe(it.remaining_ms.and_then(|ms| i64::try_from(ms).ok()), behind),
+            text(it.waits_for.as_ref().unwrap_or(&it.reason)),
+        ];
+        (name, cells)
+    };
+    page.rows.extend(figures.moves.iter().flat_map(|it| &it.moves).map(row));
     page
 }
 

@@ -15,6 +15,9 @@ use crate::failure::Failure;
 /// The time for the groups while a broker is silent or sick. It may be their coordinator, and must not delay the other figures.
 const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 
+/// The time for the moves. Their progress comes from the controller, which must not delay the other figures either.
+const MOVES_MAX: Duration = Duration::from_secs(1);
+
 /// Runs until the receiver is dropped, or the brokers refuse this client. The channel is bounded, so a slow screen slows the
 /// rounds down.
 pub(super) async fn rounds(
@@ -56,12 +59,26 @@ pub(super) async fn sample(admin: &Admin, started: Started) -> Result<Sample, Ad
         let late = format!("a coordinator does not answer within {GROUPS_IN_TROUBLE_MAX:?}");
         timeout(GROUPS_IN_TROUBLE_MAX, groups).await.unwrap_or(Err(late))
     };
-    let (topics, groups) = tokio::join!(admin.describe_topics(), groups);
+    let moves = async {
+        if !cluster.is_current {
+            return None;
+        }
+        timeout(MOVES_MAX, admin.describe_moves()).await.ok()?.ok()
+    };
+    let (topics, groups, moves) = tokio::join!(admin.describe_topics(), groups, moves);
     let (groups, groups_unknown) = match groups {
         Ok((groups, unknown)) => (Ok(groups), unknown),
         Err(reason) => (Err(reason), Vec::new()),
     };
-    Ok(Sample { cluster, silent, topics: topics?, groups, groups_unknown, at: started.elapsed() })
+    Ok(Sample {
+        cluster,
+        silent,
+        topics: topics?,
+        groups,
+        groups_unknown,
+        moves,
+        at: started.elapsed(),
+    })
 }
 
 /// The groups that can be listed and described, and the errors for the others.

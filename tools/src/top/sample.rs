@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_client::{BrokerId, ClusterDescription, DescribedGroup, DescribedTopic};
+use thalweg_client::{BrokerId, ClusterDescription, DescribedGroup, DescribedTopic, Moves};
 
 use super::unknown::Unknown;
 
@@ -19,6 +19,8 @@ pub(super) struct Sample {
     pub(super) groups: Result<Vec<DescribedGroup>, String>,
     /// The groups and shards that are missing, and why.
     pub(super) groups_unknown: Vec<Unknown>,
+    /// `None` if the brokers cannot describe moves, or do not do so in time.
+    pub(super) moves: Option<Moves>,
 }
 
 /// The result of one round.

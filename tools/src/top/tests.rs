@@ -8,7 +8,7 @@ use thalweg_client::{
     BrokerId, DescribedBroker, DescribedGroup, DescribedPartition, DescribedTopic, ErrorCode,
     GroupEpoch, GroupKind, GroupState, LeaderEpoch, MissingShard, Offset, PartitionIndex, TopicId,
 };
-use thalweg_protocol::native::ApiError;
+use thalweg_protocol::native::{ApiError, BalancerState, DescribeMovesResponse, DescribedMove};
 
 use super::model::{Key, Model, Route};
 use super::sample::{RoundResult, Sample};
@@ -51,6 +51,7 @@ fn sample(at: u64, topics: Vec<DescribedTopic>) -> Sample {
         topics,
         groups: Ok(Vec::new()),
         groups_unknown: Vec::new(),
+        moves: None,
     }
 }
 
@@ -86,6 +87,47 @@ fn connections_are_shown_by_protocol() {
     for part in ["10.0.0.21:59092", "online", "NATIVE/KAFKA", "12/3"] {
         assert!(shown.contains(part), "{part} is missing:\n{shown}");
     }
+}
+
+#[test]
+fn moves_and_skew_are_shown() {
+    let moving = |partition, waits_for: Option<&str>| DescribedMove {
+        topic: "events".to_owned(),
+        partition: PartitionIndex::new(partition),
+        from: [1, 2, 3].map(BrokerId::new).into(),
+        to: [4, 2, 3].map(BrokerId::new).into(),
+        reason: "balance".to_owned(),
+        total_bytes: 4 << 30,
+        remaining_bytes: 3 << 30,
+        bytes_per_second: 10 << 20,
+        remaining_ms: Some(300_000),
+        waits_for: waits_for.map(str::to_owned),
+    };
+    let balancer = BalancerState {
+        activity: "moving 2 partitions".to_owned(),
+        is_settled: false,
+        queued: 0,
+        pause: None,
+        replica_skew: 9,
+        leader_skew: 3,
+        obstacles: Vec::new(),
+    };
+    let moves = Some(DescribeMovesResponse {
+        balance: Some("on".to_owned()),
+        moves: vec![moving(0, None), moving(1, Some("broker 4 is down"))],
+        drains: Vec::new(),
+        balancer: Some(balancer),
+    });
+    let mut model = Model::new();
+    model.apply(RoundResult::Sample(Box::new(Sample { moves, ..sample(1, Vec::new()) })));
+    let skew = "skew: replicas 9, leaders 3   balance=on: moving 2 partitions";
+    assert_eq!(screen(&model, 1, 80, 12)[2], skew);
+    model.press(Key::Char('5'));
+    let lines = screen(&model, 1, 100, 12);
+    for part in ["events:0", "1,2,3 → 4,2,3", "3.00 GiB", "10.0 MiB", "5 min", "balance"] {
+        assert!(lines[5].contains(part), "{part} is missing: {lines:#?}");
+    }
+    assert!(lines[6].ends_with("broker 4 is down"), "{lines:#?}");
 }
 
 /// A model with two samples, taken two seconds apart, of these topics: name, first log end and second log end.
@@ -143,7 +185,7 @@ fn a_screen_of_80_by_24_shows_rates_and_says_what_it_cut() {
     let model = model(&[(long, 0, 2), ("busy", 0, 3_000_000)]);
     let lines = screen(&model, 3, 80, 24);
     assert_eq!(lines[0], "thalweg top   0 brokers  2 topics  0 groups   1.50M rec/s  143 MiB/s");
-    assert_eq!(lines[2], "[1 topics]  2 groups   3 slowest   4 brokers");
+    assert_eq!(lines[2], "[1 topics]  2 groups   3 slowest   4 brokers   5 moves");
     let head = "TOPIC                         PARTITIONS    REC/S    BYTES/S   RECORDS      SIZE";
     assert_eq!(lines[3], head);
     let busy = "busy                                   1    1.50M    143 MiB     3.00M   286 MiB";

@@ -26,14 +26,17 @@ const WHOLE_WIDTH_MAX: u16 = 24;
 const BROKER_WARNINGS_MAX: usize = 3;
 
 const HELP: &str =
-    "q quit  1-4 page  ↑↓ Enter open  Esc back  s sort  r turn  / filter  i internal";
+    "q quit  1-5 page  ↑↓ Enter open  Esc back  s sort  r turn  / filter  i internal";
 
 pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
     let members = model.members();
     let above = members.as_ref().map_or(0, |page| {
         u16::try_from(page.rows.len()).unwrap_or(u16::MAX).saturating_add(2).min(8)
     });
-    let condition = condition(model, now, frame.area().width);
+    let mut condition = condition(model, now, frame.area().width);
+    if model.route == Route::Moves || model.figures.is_unbalanced() {
+        condition.push(Line::from(cut(&model.figures.balance(), frame.area().width.into())));
+    }
     let lines = u16::try_from(condition.len()).unwrap_or(u16::MAX);
     let [head, state, tabs, top, body, help] = Layout::vertical([
         Constraint::Length(1),
@@ -111,10 +114,11 @@ fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
 
 fn route_line(model: &Model) -> Line<'static> {
     let name = match &model.route {
-        Route::Topics => "[1 topics]  2 groups   3 slowest   4 brokers ".to_owned(),
-        Route::Groups => " 1 topics  [2 groups]  3 slowest   4 brokers ".to_owned(),
-        Route::Slowest => " 1 topics   2 groups  [3 slowest]  4 brokers ".to_owned(),
-        Route::Brokers => " 1 topics   2 groups   3 slowest  [4 brokers]".to_owned(),
+        Route::Topics => "[1 topics]  2 groups   3 slowest   4 brokers   5 moves ".to_owned(),
+        Route::Groups => " 1 topics  [2 groups]  3 slowest   4 brokers   5 moves ".to_owned(),
+        Route::Slowest => " 1 topics   2 groups  [3 slowest]  4 brokers   5 moves ".to_owned(),
+        Route::Brokers => " 1 topics   2 groups   3 slowest  [4 brokers]  5 moves ".to_owned(),
+        Route::Moves => " 1 topics   2 groups   3 slowest   4 brokers  [5 moves]".to_owned(),
         Route::Topic(name) => format!("topic {name}"),
         Route::Group(name) => format!("group {name}"),
     };
