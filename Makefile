@@ -26,7 +26,7 @@ demo: ## build, then see real events flow through a broker that is killed and re
 	@target/debug/thalweg demo
 
 # With DEFECT=ack-before-followers the brokers lose acknowledged events on purpose, and the demo has to end with 1.
-demo-cluster: ## three brokers replicate real events while their leaders are killed, paused and cut off
+demo-cluster: ## three brokers replicate real events while their leaders are killed, paused and cut off; a fourth takes its share
 	@$(BUILD)
 	@$(if $(DEFECT),THALWEG_DEFECT=$(DEFECT)) target/debug/thalweg demo --brokers 3
 

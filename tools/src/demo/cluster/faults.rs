@@ -8,7 +8,7 @@ use thalweg_harness::proxy::Peer;
 use tokio::time::{interval, sleep, timeout};
 
 use super::flow::Flow;
-use super::nodes::{BROKERS, Nodes};
+use super::nodes::{BROKERS, Nodes, id};
 use super::view::View;
 use crate::demo::publish::TOPIC;
 use crate::failure::Failure;
@@ -167,10 +167,6 @@ pub(super) async fn in_sync(admin: &Admin, view: &View, flow: &Flow) -> bool {
         }
     };
     timeout(WAIT_MAX, catching_up).await.is_ok()
-}
-
-fn id(place: usize) -> BrokerId {
-    BrokerId::new(i32::try_from(place + 1).unwrap_or(i32::MAX))
 }
 
 /// The partitions that a broker leads.

@@ -1,8 +1,9 @@
-//! The three broker processes behind their proxies, in the order of their ids.
+//! The broker processes behind their proxies, in the order of their ids.
 
 use std::path::{Path, PathBuf};
 
 use rustix::process::Signal;
+use thalweg_client::BrokerId;
 use thalweg_harness::process::ANY_PORT;
 use thalweg_harness::proxy::{Backend, Network};
 
@@ -15,6 +16,11 @@ pub(super) const BROKERS: usize = 3;
 /// The demo writes little, so it may run on a disk that is nearly full.
 const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1MiB";
 
+/// The id of the broker with this index.
+pub(super) fn id(place: usize) -> BrokerId {
+    BrokerId::new(i32::try_from(place + 1).unwrap_or(i32::MAX))
+}
+
 /// The cluster.
 pub(super) struct Nodes {
     folder: PathBuf,
@@ -26,8 +32,9 @@ impl Nodes {
     /// Starts a broker, and two more that join it.
     pub(super) async fn start(folder: &Path) -> Result<Self, Failure> {
         let failed = |error| Failure::failed(format!("cannot listen on 127.0.0.1: {error}"));
-        let network = Network::new(BROKERS).map_err(failed)?;
-        let brokers = (0..BROKERS).map(|_| None).collect();
+        // One more broker joins at the end.
+        let network = Network::new(BROKERS + 1).map_err(failed)?;
+        let brokers = (0..=BROKERS).map(|_| None).collect();
         let mut nodes = Self { folder: folder.to_owned(), brokers, network };
         for place in 0..BROKERS {
             nodes.start_one(place).await?;
@@ -44,7 +51,7 @@ impl Nodes {
         let listen = format!("{ANY_PORT}?advertised={}", self.address(place));
         let join = format!("join={}", self.address(0));
         // The demo strikes a broker several times, and would otherwise wait for the end of its quarantine.
-        let mut settings = vec![FREE_BYTES_MIN, "quarantine_ms=0"];
+        let mut settings = vec![FREE_BYTES_MIN, "quarantine_ms=0", "initial_balance=on"];
         if place > 0 {
             settings.push(&join);
         }
@@ -60,9 +67,9 @@ impl Nodes {
         self.network.address(place)
     }
 
-    /// All addresses, separated by commas.
+    /// The addresses of the first brokers, separated by commas.
     pub(super) fn addresses(&self) -> String {
-        self.network.addresses()
+        (0..BROKERS).map(|place| self.address(place)).collect::<Vec<_>>().join(",")
     }
 
     /// The process id of the broker.

@@ -9,6 +9,7 @@ use thalweg_client::{Client, NewTopic};
 
 use super::faults::{Fault, Faults, Outcome, all_vote, in_sync};
 use super::flow::Flow;
+use super::growth::{Share, grow};
 use super::nodes::{BROKERS, Nodes};
 use super::view::View;
 use crate::clock::Started;
@@ -33,6 +34,8 @@ struct Summary {
     duplicated: usize,
     complaints: Vec<String>,
     faults: Vec<Outcome>,
+    /// After the fourth broker has joined.
+    shares: Vec<Share>,
     longest_gap_ms: u64,
     seconds: f64,
 }
@@ -87,13 +90,23 @@ async fn with_cluster(
     step(console, 2, "Events flow", text)?;
 
     let strikes = Faults { nodes, admin: &admin, flow: &flow, view: &view };
-    let (faults, unhealed) = strike_each(strikes, console).await?;
+    let (faults, mut unhealed) = strike_each(strikes, console).await?;
+    let mut shares = Vec::new();
+    if unhealed.is_none() {
+        step(console, 6, "A fourth broker joins", "the balancer moves replicas and leaders to it")?;
+        match grow(nodes, &admin, &view, &flow).await? {
+            Some(even) => shares = even,
+            None => unhealed = Some("the fourth broker does not get its share".to_owned()),
+        }
+        view.pause();
+        show_shares(console, &shares)?;
+    }
     let (acknowledged, unsent) = flow.finish().await;
     drop(view);
 
     let seen = read::everything(&client, events, started).await?;
     let text = format!("{} events, from the beginning", grouped(seen.len() as u64));
-    step(console, 6, "Everything is read back", &text)?;
+    step(console, 7, "Everything is read back", &text)?;
     let (lost, duplicated) = lost_and_doubled(&acknowledged, &seen);
     let mut complaints = complaints(&acknowledged, &seen);
     complaints.extend(unhealed.into_iter().chain(unsent));
@@ -110,6 +123,7 @@ async fn with_cluster(
         complaints,
         longest_gap_ms: faults.iter().map(|fault| fault.gap_ms).max().unwrap_or(0),
         faults,
+        shares,
         seconds: started.elapsed().as_secs_f64(),
     })
 }
@@ -159,6 +173,13 @@ fn show_fault(console: &mut Console, number: u32, outcome: &Outcome) -> Result<(
     detail(console, "in flight", &format!("{in_flight} events"))?;
     let gap = values::time(Duration::from_millis(*gap_ms));
     detail(console, "gap", &format!("{gap} until others had taken over"))
+}
+
+fn show_shares(console: &mut Console, shares: &[Share]) -> Result<(), Failure> {
+    shares.iter().try_for_each(|Share { broker, replicas, leaders }| {
+        let text = format!("{replicas} replicas, leads {leaders} of {PARTITIONS} partitions");
+        detail(console, &format!("broker {broker}"), &text)
+    })
 }
 
 /// Prints the result. Returns an error if an acknowledged event is missing or wrong.

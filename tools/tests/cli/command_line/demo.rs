@@ -64,6 +64,9 @@ fn demo_of_a_cluster_loses_nothing_when_leaders_fail() {
     assert_eq!(names, ["killed", "paused", "cut_off"]);
     let in_flight = faults.iter().map(|it| it["in_flight"].as_u64().unwrap());
     assert!(in_flight.sum::<u64>() > 0, "no fault hit an event in flight: {summary}");
+    let fourth = &summary["shares"][3];
+    assert!(fourth["replicas"].as_u64() >= Some(4), "{summary}");
+    assert!(fourth["leaders"].as_u64() >= Some(1), "{summary}");
     assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "a folder was left behind");
 }
 
