@@ -1,13 +1,15 @@
 //! Runs the commands of the README's tours. One shell executes every `$ ` line of each `console` block marked with `<!-- tour
 //! -->`, in order, in an empty folder, on free ports. Each command must succeed and print something. The same applies to
 //! blocks marked with `<!-- tour: cluster -->`, which start three brokers and kill one, to those marked with
-//! `<!-- tour: secure -->`, and to the steps for a lost majority in `docs/operating/lost-majority.md`.
+//! `<!-- tour: secure -->`, and to the marked blocks of the pages in `docs/operating/`.
 
 mod backup;
 mod cluster;
 mod lost_majority;
+mod page;
 mod script;
 mod secure;
+mod tasks;
 
 use script::{Shell, commands, tour};
 use thalweg_harness::closed_ports;

@@ -1,0 +1,92 @@
+//! The commands in the manual's pages on growing, shrinking, replacing, upgrading and the balancer.
+
+use serde_json::{Value, json};
+
+use super::page::{Printed, Script};
+
+const STATUS: &str = "thalweg cluster status --output json";
+const TOPICS: &str = "thalweg topic list --output json";
+const EVENTS: &str = "thalweg topic describe events --output json";
+
+/// The text of a page in `docs/operating/`.
+macro_rules! page {
+    ($name:literal) => {
+        include_str!(concat!("../../../../docs/operating/", $name))
+    };
+}
+
+/// One field of each element.
+fn column(rows: &Value, field: &str) -> Vec<i64> {
+    rows.as_array().unwrap().iter().map(|row| row[field].as_i64().unwrap()).collect()
+}
+
+/// Checks that exactly these brokers exist, and that each partition of `events` has three of them in sync.
+#[track_caller]
+fn check_members(printed: &Printed, brokers: &[i64]) {
+    assert_eq!(column(&printed.json(STATUS)["brokers"], "broker"), brokers, "{printed:#?}");
+    for partition in printed.json(EVENTS)["partitions"].as_array().unwrap() {
+        let isr: Vec<i64> = serde_json::from_value(partition["isr"].clone()).unwrap();
+        assert!(isr.len() == 3 && isr.iter().all(|it| brokers.contains(it)), "{printed:#?}");
+    }
+}
+
+/// Runs the script, and describes the cluster once it is at rest.
+fn finish(mut script: Script) -> Printed {
+    for command in ["thalweg cluster moves --wait; eventually in_sync", STATUS, TOPICS, EVENTS] {
+        script.add(command);
+    }
+    script.run()
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn every_line_for_growing_works() {
+    let mut script = Script::with_brokers(1, "");
+    script.add("thalweg topic create orders --replication-factor 1");
+    script.add_page(page!("growing.md"), "growing", &["--join", "auto"]);
+    let printed = finish(script);
+    check_members(&printed, &[1, 2, 3, 4]);
+    let factors = column(&printed.json(TOPICS), "replication_factor");
+    assert!(factors.iter().all(|factor| *factor == 3), "{printed:#?}");
+    let replicas = column(&printed.json(STATUS)["brokers"], "replicas");
+    assert!(replicas.iter().max().unwrap() - replicas.iter().min().unwrap() <= 1, "{printed:#?}");
+}
+
+/// Both pages assume four brokers.
+#[test]
+#[ignore = "slow: runs real processes"]
+fn every_line_for_moving_and_shrinking_works() {
+    let mut script = Script::with_brokers(4, "");
+    script.add_page(page!("balancer.md"), "balancer", &["cluster set", "--to 4,2,3", "--unpin"]);
+    script.add_page(page!("shrinking.md"), "shrinking", &["drain 4", "remove 4"]);
+    // Fails unless the exit code is 0.
+    script.add_stop("wait $last_broker", 1);
+    let printed = finish(script);
+    let moved = printed.by("thalweg topic describe events");
+    assert!(moved.contains("4,2,3") && moved.contains("pinned: events:0"), "{moved}");
+    check_members(&printed, &[1, 2, 3]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn every_line_for_replacing_works() {
+    let page = page!("replacing.md");
+    let mut script = Script::with_brokers(3, "");
+    script.add_stop("kill -9 %2; eventually online 2", 1);
+    script.add_page(page, "new disk", &["--data-dir new-2"]);
+    script.add("eventually voting");
+    script.add_stop("kill -9 %3; eventually online 2", 1);
+    script.add_page(page, "dead broker", &["remove 3"]);
+    check_members(&finish(script), &[1, 2, 4]);
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn every_line_for_upgrading_works() {
+    let mut script = Script::with_brokers(3, "--set initial_metadata_version=3");
+    script.add_page(page!("upgrading.md"), "upgrading", &["cluster upgrade", "balance=on"]);
+    let printed = finish(script);
+    assert!(printed.by("thalweg cluster set").contains("heal"), "{printed:#?}");
+    assert_eq!(printed.json(STATUS)["metadata_version"], json!(4), "{printed:#?}");
+    check_members(&printed, &[1, 2, 3]);
+}
