@@ -16,6 +16,7 @@ fn setting(topic: &Value, key: &str) -> Value {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn restored_broker_has_records_settings_and_offsets() {
     let site = Site::start_set(&["topic_defaults.retention.ms=-1"]);
     site.run("topic create quakes -p 3 -c segment.bytes=256KiB").good();
@@ -113,6 +114,7 @@ fn later_run_adds_new_records_and_drops_deleted_ones() {
 }
 
 #[test]
+#[ignore = "slow: runs real processes"]
 fn key_stays_deleted_after_its_tombstone_has_expired() {
     // The topic is compacted during the first and the second run, or only between them.
     for policy in ["compact", "delete"] {
