@@ -199,6 +199,9 @@ fn page_names_every_printed_field() {
     check(&broker, "cluster upgrade", &["cluster", "upgrade"]);
     check(&broker, "cluster voters", &["cluster", "voters"]);
 
+    let backup = folder.path().join("backup");
+    check(&broker, "backup", &["backup", "create", backup.to_str().unwrap()]);
+
     let add = ["context", "add", "here", "--broker", &broker.address, "--output", "json"];
     let listed = run(thalweg().env("XDG_CONFIG_HOME", folder.path()).args(add), b"").good();
     compare("context list", &listed.json_lines(), &documented("context list"));
