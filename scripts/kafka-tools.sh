@@ -121,8 +121,9 @@ expect 0 '' topics --delete --topic placed
 expect 1 "does not exist" topics --describe --topic placed
 expect 0 '' kafka org.apache.kafka.tools.ClientMetricsCommand --bootstrap-server "$address" --list
 
-# Tools that ask followers, or about a broker that is down.
+# Tools that ask followers, and tools for operators. The cluster begins with the metadata version of the earlier release.
 stop_thalweg
+thalweg_options=(--set initial_metadata_version=3)
 start_thalweg 3
 address=${thalweg_address%%,*}
 expect 0 'Created topic copies' topics --create --topic copies --replica-assignment 1:2:3
@@ -132,8 +133,77 @@ expect 0 '^[0-9]+\s+0\s+-?[0-9]+\s+2\s' kafka org.apache.kafka.tools.Transaction
 start_tool org.apache.kafka.tools.ReplicaVerificationTool --broker-list "$address" --topics-include copies --report-interval-ms 500
 await 'max lag is 0 for partition copies-0 at offset 3' cat "$work/tool.txt"
 stop_tool
+
+features() { kafka org.apache.kafka.tools.FeatureCommand --bootstrap-server "$address" "$@"; }
+quorum() { kafka org.apache.kafka.tools.MetadataQuorumCommand --bootstrap-server "$address" describe "$@"; }
+elect() { kafka org.apache.kafka.tools.LeaderElectionCommand --bootstrap-server "$address" --election-type "$@"; }
+cluster() { kafka org.apache.kafka.tools.ClusterTool "$@" --bootstrap-server "$address"; }
+reassign() { kafka org.apache.kafka.tools.reassign.ReassignPartitionsCommand --bootstrap-server "$address" "$@"; }
+last_line() { "$@" | tail -n 1; }
+# move <brokers> <options>: the plan gives these brokers to the partition of the topic "moved".
+move() {
+    echo '{"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": ['"$1"']}]}' >"$work/plan.json"
+    reassign --reassignment-json-file "$work/plan.json" "${@:2}"
+}
+
+expect 0 'Created topic moved' topics --create --topic moved --replica-assignment 1
+expect 0 '' produce moved first second third
+expect 0 'thalweg.version.*SupportedMaxVersion: 4.*FinalizedVersionLevel: 3' features describe
+expect 1 'needs metadata version 4' move 2 --execute
+expect 0 'thalweg.version can be upgraded to 4' features upgrade --feature thalweg.version=4 --dry-run
+expect 0 'thalweg.version was upgraded to 4' features upgrade --feature thalweg.version=4
+await 'FinalizedVersionLevel: 4' features describe
+expect 1 'never falls' features downgrade --feature thalweg.version=3
+expect 1 'the only feature' features upgrade --release-version 4.0
+expect 0 '' "$thalweg" cluster set balance=off --broker "$address"
+
+await 'CurrentVoters: .*"id": 1.*"id": 2.*"id": 3.*LISTENER-0://127.0.0.1' quorum --status
+await '^3\s+\S+\s+[0-9]+\s+0\s+[0-9]+ ms ago\s+[0-9]+ ms ago\s+(Follower|Leader)' quorum --replication --human-readable
+
+echo '{"version": 1, "topics": [{"topic": "moved"}]}' >"$work/topics.json"
+of_second=(--entity-type brokers --entity-name 2)
+expect 0 '"replicas":\[3\]' reassign --generate --topics-to-move-json-file "$work/topics.json" --broker-list 3
+expect 1 'twice|more than once|duplicate' move 2,2 --execute
+expect 0 'Successfully started' move 2,3 --execute --throttle 1000000
+expect 0 'follower.replication.throttled.rate=1000000' configs --describe "${of_second[@]}"
+await 'moved-0 is completed' move 2,3 --verify --preserve-throttles
+expect 0 'Clearing broker-level throttles' move 2,3 --verify
+expect 0 'broker 2 are:$' last_line configs --describe "${of_second[@]}"
+expect 0 'total of 3 messages' consume moved 3 --partition 0 --offset earliest
+
+# Another order of the replicas changes the preferred leader.
+expect 0 'Valid replica already elected' elect preferred --topic moved --partition 0
+expect 0 'Successfully started' move 3,2 --execute
+expect 0 'Successfully completed leader election \(PREFERRED\) for partitions moved-0' elect preferred --all-topic-partitions
+await 'Leader: 3.*Replicas: 3,2.*Elr:\s+LastKnownElr:' topics --describe --topic moved
+expect 0 'Valid replica already elected' elect unclean --topic moved --partition 0
+
+# A broker that is down.
+expect 0 '^Cluster ID: [A-Za-z0-9_-]{22}$' cluster cluster-id
+expect 1 'is live' cluster unregister --id 3
 kill "${thalweg_pids[2]}"
-await '^3 .* fenced' kafka org.apache.kafka.tools.ClusterTool list-endpoints --bootstrap-server "$address" --include-fenced-brokers
+await '^3 .* fenced' cluster list-endpoints --include-fenced-brokers
+expect 0 '^3\s+\S+\s+-1\s' quorum --replication
+expect 1 'PreferredLeaderNotAvailableException' elect preferred --topic moved --partition 0
+expect 0 'no longer registered' cluster unregister --id 3
+expect 1 'BrokerIdNotRegisteredException|not registered' cluster unregister --id 9
+
+# A move that cannot end, because its target is stopped.
+stop_thalweg
+thalweg_options=(--set initial_balance=off)
+start_thalweg 2
+address=${thalweg_address%%,*}
+expect 0 'Created topic moved' topics --create --topic moved --replica-assignment 1
+kill "${thalweg_pids[1]}"
+await '^2 .* fenced' cluster list-endpoints --include-fenced-brokers
+# Kafka's tool starts no move to a broker that is down.
+expect 0 '' "$thalweg" cluster move moved:0 --to 2 --broker "$address"
+expect 0 'moved-0: replicas: 1,2. adding: 2. removing: 1' reassign --list
+expect 0 'Adding Replicas: 2.*Removing Replicas: 1' topics --describe --topic moved
+expect 0 'moved-0 is still in progress' move 2 --verify
+expect 1 'Use --additional' move 1 --execute
+expect 0 'Successfully cancelled' move 2 --cancel --preserve-throttles
+await 'No partition reassignments found' reassign --list
 
 # Users, ACLs and quotas on a secured broker. The tools get the settings that `serve --secure` has written.
 stop_thalweg
