@@ -35,8 +35,8 @@ async fn terraform_changes_the_replication_factor_in_place() {
     let produced = cluster.client.produce(9, "events", batch(&["kept"])).await;
     assert_eq!(produced.error_code, ErrorCode::NONE);
 
-    let steps: [([&[i32]; 2], usize); 2] = [([&[1, 3, 2], &[2, 1, 3]], 2), ([&[3], &[2]], 1)];
-    for (to, insync_replicas_min) in steps {
+    let steps: [[&[i32]; 2]; 2] = [[&[1, 3, 2], &[2, 1, 3]], [&[3], &[2]]];
+    for to in steps {
         assert_eq!(cluster.client.reassign("events", &to.map(Some)).await, [ErrorCode::NONE; 2]);
         let client = &mut cluster.client;
         until_async("the moves have ended", async || list(client, None).await.is_empty()).await;
@@ -45,7 +45,8 @@ async fn terraform_changes_the_replication_factor_in_place() {
         assert_eq!(replicas, to.map(ids));
         let image = cluster.image();
         let topic = image.topic_named("events").unwrap();
-        let expected = (to[0].len(), insync_replicas_min);
+        // As with `topic alter`, the topic keeps the minimum that it was created with.
+        let expected = (to[0].len(), 1);
         assert_eq!((topic.replication_factor(), topic.insync_replicas_min()), expected);
     }
     let mut client = KafkaClient::connect(cluster.broker(3)).await;
