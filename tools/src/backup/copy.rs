@@ -234,12 +234,13 @@ impl Run<'_> {
         fetch: Fetch,
     ) -> Result<Option<Bytes>, Failure> {
         let fetched = self.runtime.block_on(fetch).map_err(|it| Failure::failed(it.to_string()))?;
+        let from = Offset::new(copy.log_end);
         let next = match fetched? {
-            StoredBatches::Read(batches) => return Ok(Some(batches)),
+            StoredBatches::Read(batches) => return Ok(Some(cut_below(from, batches))),
             StoredBatches::Gone => return Ok(None),
             StoredBatches::Damaged { next } => next,
         };
-        let (from, last) = (Offset::new(copy.log_end), next.plus(-1));
+        let last = next.plus(-1);
         let damage = format!("{source}: offsets {from} to {last} are damaged in the cluster");
         if !self.skips_damaged {
             return Err(Failure::failed(format!(
@@ -252,6 +253,20 @@ impl Run<'_> {
         let (_, batch) = offsets_only(from, delta, LeaderEpoch::UNCHECKED, lost);
         Ok(Some(Bytes::copy_from_slice(&batch)))
     }
+}
+
+/// Cuts an empty first batch so that it begins at `offset`. Compaction merges empty batches, so the first batch may cover
+/// offsets that are already copied.
+fn cut_below(offset: Offset, batches: Bytes) -> Bytes {
+    let Some(Ok(first)) = BatchReader::new(batches.clone()).next() else { return batches };
+    let header = &first.header;
+    let is_inside = header.base_offset < offset && offset < header.next_offset();
+    if !is_inside || header.record_count > 0 || first.verify_checksum().is_err() {
+        return batches;
+    }
+    let delta = i32::try_from(header.last_offset().since(offset)).unwrap_or(i32::MAX);
+    let (_, cut) = offsets_only(offset, delta, header.leader_epoch, header.attributes);
+    [&cut[..], &batches[header.total_bytes()..]].concat().into()
 }
 
 /// The batches of one fetch.
@@ -285,4 +300,22 @@ fn advance(copy: &mut Partition, batches: &Bytes) -> Result<Added, String> {
         return Err(format!("the batch at offset {} is incomplete", copy.log_end));
     }
     Ok(added)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn empty(base: i64, delta: i32) -> [u8; thalweg_protocol::batch::HEADER_BYTES] {
+        offsets_only(Offset::new(base), delta, LeaderEpoch::FIRST, Attributes::default()).1
+    }
+
+    #[test]
+    fn empty_batch_that_overlaps_the_copy_is_cut() {
+        let mut copy = Partition { log_end: 2, ..Partition::empty(0, 0) };
+        let batches = cut_below(Offset::new(2), [empty(0, 4), empty(5, 0)].concat().into());
+        assert_eq!(batches, [empty(2, 2), empty(5, 0)].concat());
+        let added = advance(&mut copy, &batches).unwrap();
+        assert_eq!((added.base_offset, copy.log_end, added.is_compacted), (2, 6, true));
+    }
 }
