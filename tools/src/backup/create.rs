@@ -1,6 +1,6 @@
 //! `thalweg backup create`: makes a backup of a running cluster, or brings a backup up to date.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -115,19 +115,23 @@ impl CreateArgs {
     }
 }
 
-/// Refuses a run that would remove topics or users from the backup. After a mistake in the cluster, it may be their only copy.
+/// Refuses a run that would remove topics, partitions or users from the backup. After a mistake in the cluster, it may be their only copy.
 fn check_complete(
     former: &Manifest,
     inventory: &Inventory,
     has_access: bool,
 ) -> Result<(), Failure> {
-    let copied: BTreeSet<_> = inventory.topics.iter().map(|(topic, _)| topic.id).collect();
-    let missing = former.topics.iter().filter(|topic| !copied.contains(&topic.id));
+    let copied: BTreeMap<_, _> =
+        inventory.topics.iter().map(|(topic, it)| (topic.id, it.partitions.len())).collect();
+    let has_shrunk = |it: &&Topic| copied.get(&it.id).is_some_and(|now| *now < it.partitions.len());
+    let missing = former.topics.iter().filter(|topic| !copied.contains_key(&topic.id));
     let missing: Vec<&str> = missing.map(|topic| topic.name.as_str()).collect();
     let loss = if !missing.is_empty() {
         let named = missing[..missing.len().min(NAMED_MAX)].join(", ");
         let topics = count(missing.len(), "topic");
         format!("{topics} that the cluster has deleted or that this run leaves out: {named}")
+    } else if let Some(topic) = former.topics.iter().find(has_shrunk) {
+        format!("partitions of topic {} that the cluster has lost", topic.name)
     } else if former.access.is_some() && !has_access {
         "its users, ACLs and quotas".to_owned()
     } else {
