@@ -162,9 +162,10 @@ impl Assignment {
         self.discard(&plan.rebuild);
         for wanted in [&plan.rebuild, &plan.create] {
             self.create(wanted);
-            self.examine_replaced(wanted, image);
+            self.examine_strays(wanted.iter().map(|it| it.at), image);
         }
         self.remove(&plan.remove);
+        self.examine_strays(plan.remove.iter().copied(), image);
         self.changes.log();
         self.done = Arc::clone(image);
         self.options.table.notify_image_applied(image.index().get());

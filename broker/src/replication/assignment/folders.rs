@@ -83,11 +83,16 @@ impl Assignment {
         self.remove(&rebuilt);
     }
 
-    /// Examines the old folders that were set aside for these new replicas: a replica may have moved away and back.
-    pub(super) fn examine_replaced(&mut self, created: &[Wanted], image: &Image) {
-        for directory in self.options.table.directories() {
-            for wanted in created {
-                self.moved.examine(directory.dir(), wanted.at, image, self.options.broker);
+    /// Examines the old folders that were set aside for replicas that have just been created or removed: a replica may have moved
+    /// away and back, or may have been rebuilt before it moved away.
+    pub(super) fn examine_strays(
+        &mut self,
+        partitions: impl Iterator<Item = TopicPartition>,
+        image: &Image,
+    ) {
+        for at in partitions {
+            for directory in self.options.table.directories() {
+                self.moved.examine(directory.dir(), at, image, self.options.broker);
             }
         }
     }

@@ -38,11 +38,11 @@ impl MovedFolders {
         image: &Image,
         me: BrokerId,
     ) {
-        let key = (at, dir.directory_id());
-        self.waiting.remove(&key);
         let Some((topic, partition)) = image.topic(at.topic).zip(image.partition(at)) else {
             return;
         };
+        let key = (at, dir.directory_id());
+        self.waiting.remove(&key);
         let has_left = partition.replica(me).is_none() || partition.is_added(me);
         if has_left
             && !is_added_after_recovery(topic, partition)
