@@ -83,8 +83,14 @@ impl World {
         is_altered
     }
 
-    /// Changes the replication factor to any other value that the brokers and `min.insync.replicas` allow.
+    /// Changes the replication factor to any other value that the brokers and `min.insync.replicas` allow: at once,
+    /// or by moves if the history has them.
     pub fn alter_replication_factor(&mut self) -> bool {
+        if self.moves.is_some() {
+            let request = self.change_of_factor();
+            // A refusal counts, too: manual moves forbid the change until they end.
+            return self.controller_mut().map(|it| it.change(&request)).is_some();
+        }
         let Some(image) = self.controller().map(|it| it.core.image()) else { return false };
         let topic = image.topic_named(TOPIC).unwrap();
         let current = topic.partitions[0].replicas.len();

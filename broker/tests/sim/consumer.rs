@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use fastrand::Rng;
 use thalweg_protocol::batch::BatchReader;
-use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
 use crate::client::{AddressedRequest, Leaders};
 use crate::messages::{ClientRequest, ClientResponse};
@@ -18,6 +18,10 @@ pub struct Consumer {
     pub at: TopicPartition,
     pub offset: Offset,
     last_epoch: LeaderEpoch,
+    /// The broker in its rack, if it names a rack.
+    near: Option<BrokerId>,
+    /// The follower to which the leader has sent it.
+    follower: Option<BrokerId>,
     sent: Option<(u64, Duration)>,
     next: Duration,
     /// Whether the last response had records, so that there may be more.
@@ -29,11 +33,13 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    pub fn new(at: TopicPartition) -> Self {
+    pub fn new(at: TopicPartition, near: Option<BrokerId>) -> Self {
         Self {
             at,
             offset: Offset::ZERO,
             last_epoch: LeaderEpoch::UNCHECKED,
+            near,
+            follower: None,
             sent: None,
             next: Duration::ZERO,
             is_behind: false,
@@ -53,7 +59,7 @@ impl Consumer {
         rng: &mut Rng,
     ) -> Vec<AddressedRequest> {
         if self.sent.is_some_and(|(_, until)| until <= now) {
-            self.sent = None;
+            (self.sent, self.follower) = (None, None);
             leaders.forget(self.at);
         }
         if self.sent.is_some() || now < self.next {
@@ -65,8 +71,9 @@ impl Consumer {
         self.next = now + Duration::from_millis(pause_ms);
         let number = leaders.next_number();
         self.sent = Some((number, now + ANSWER_TIMEOUT));
-        let (at, last_epoch, offset) = (self.at, self.last_epoch, self.offset);
-        vec![(leader, number, ClientRequest::Consume { at, epoch, last_epoch, offset })]
+        let Self { at, last_epoch, offset, near, .. } = *self;
+        let request = ClientRequest::Consume { at, epoch, last_epoch, offset, near };
+        vec![(self.follower.unwrap_or(leader), number, request)]
     }
 
     pub fn served(&mut self, number: u64, served: &ClientResponse, leaders: &mut Leaders) -> bool {
@@ -76,12 +83,16 @@ impl Consumer {
         self.sent = None;
         match served {
             ClientResponse::Consumed(records) => self.take(records),
+            ClientResponse::ReadFrom(follower) => self.follower = Some(*follower),
             ClientResponse::Failed(
                 code @ (ErrorCode::OffsetOutOfRange | ErrorCode::LogTruncated),
             ) => {
                 self.refused = Some(*code);
             }
-            _ => leaders.forget(self.at),
+            _ => {
+                self.follower = None;
+                leaders.forget(self.at);
+            }
         }
         true
     }

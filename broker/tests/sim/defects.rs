@@ -108,6 +108,14 @@ const DEFECTS: [Shown<Defect>; 33] = [
     (Defect::TrustUnsyncedReplica, Some(Theme::Alterations), Some(8)),
 ];
 
+/// Defects that only histories with moves reveal.
+const DEFECTS_OF_MOVES: [Shown<Defect>; 4] = [
+    (Defect::DeleteMovedFolderEarly, None, Some(2)),
+    (Defect::FinishBeforeInSync, None, Some(1)),
+    (Defect::FinishBelowMinimum, None, Some(11)),
+    (Defect::FinishInSameEpoch, None, Some(0)),
+];
+
 /// The first of these seeds whose history fails, with the first line of the error.
 fn caught(setup: Setup, seeds: impl Iterator<Item = u64>) -> Option<(u64, String)> {
     let mut seeds = seeds;
@@ -132,10 +140,9 @@ fn planted_defects_are_caught() {
     let asked = std::env::var("DEFECT").ok();
     let histories_max = crate::number("N").unwrap_or(HISTORIES_MAX);
     let (mut missed, mut planted) = (Vec::new(), 0);
-    let mut check = |name: &str,
-                     driver_defect: Option<DriverDefect>,
-                     theme: Option<Theme>,
-                     seed: Option<u64>| {
+    // The known seeds of most defects have no quorum; its own theme always has one.
+    let plain = Setup { has_quorum: Some(false), ..Setup::default() };
+    let mut check = |name: &str, setup: Setup, seed: Option<u64>| {
         let is_wanted = match asked.as_deref() {
             None => seed.is_some(),
             Some(asked) => asked == "all" || asked == name,
@@ -145,19 +152,23 @@ fn planted_defects_are_caught() {
         }
         planted += 1;
         let known = seed.filter(|_| asked.is_none());
-        // The known seeds of most defects have no quorum; its own theme always has one.
-        let setup = Setup { theme, has_quorum: Some(false), driver_defect };
         match caught(setup, known.into_iter().chain(0..histories_max)) {
             Some((seed, wrong)) => eprintln!("{name}: seed {seed}: {wrong}"),
             None => missed.push(name.to_owned()),
         }
     };
     for (driver_defect, theme, seed) in DRIVER_DEFECTS {
-        check(&format!("{driver_defect:?}"), Some(driver_defect), theme, seed);
+        check(
+            &format!("{driver_defect:?}"),
+            Setup { theme, driver_defect: Some(driver_defect), ..plain },
+            seed,
+        );
     }
-    for (defect, theme, seed) in DEFECTS {
-        let _planted = plant(defect);
-        check(defect.name(), None, theme, seed);
+    for (defects, has_moves) in [(&DEFECTS[..], false), (&DEFECTS_OF_MOVES[..], true)] {
+        for &(defect, theme, seed) in defects {
+            let _planted = plant(defect);
+            check(defect.name(), Setup { theme, has_moves, ..plain }, seed);
+        }
     }
     assert!(planted > 0, "there is no defect {asked:?}");
     assert!(missed.is_empty(), "not caught in {histories_max} histories: {missed:?}");

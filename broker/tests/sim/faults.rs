@@ -154,6 +154,11 @@ impl Plan {
         self.faults.last().map(|(at, _)| *at)
     }
 
+    /// When the last fault is due.
+    pub fn end(&self) -> Duration {
+        self.faults.first().map_or(Duration::ZERO, |(at, _)| *at)
+    }
+
     pub fn take(&mut self) -> Option<Fault> {
         self.faults.pop().map(|(_, fault)| fault)
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use thalweg_broker::cluster::Partition;
 use thalweg_storage::fs::sim::Crash;
 
 use crate::broker::Process;
@@ -83,7 +84,7 @@ impl World {
         let spares_controller = fault.takes_disk();
         let is_eligible = |machine: &&Machine| {
             let replicas = machine.process.as_ref().and_then(|it| it.replicas.as_ref());
-            let is_used = replicas.is_some_and(|it| !it.table.online().is_empty());
+            let is_used = replicas.is_some_and(|it| it.has_any(&self.partitions));
             is_used && machine.armed.is_none() && machine.paused_until.is_none()
         };
         let indexes = self.machines.iter().filter(is_eligible).map(|machine| machine.index);
@@ -216,16 +217,12 @@ impl World {
         self.add(self.now + after, Event::Repair(repair));
     }
 
-    /// Whether all replicas are in sync and no machine has lost data.
+    /// Whether all replicas are in sync, except those that a move adds, and no machine has lost data.
     pub fn is_fully_replicated(&self) -> bool {
         let Some(controller) = self.controller() else { return false };
         let image = controller.core.image();
-        let is_full = |at: &_| {
-            let entry = image.partition(*at);
-            entry.is_some_and(|entry| {
-                entry.replicas.len() > 1 && entry.isr.len() == entry.replicas.len()
-            })
-        };
-        self.partitions.iter().all(is_full) && !self.machines.iter().any(|it| it.may_lack_replicas)
+        let is_full = |entry: &Partition| entry.settled_count() > 1 && !entry.is_under_replicated();
+        image.partitions().all(|(_, entry)| is_full(entry))
+            && !self.machines.iter().any(|it| it.may_lack_replicas)
     }
 }

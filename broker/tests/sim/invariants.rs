@@ -10,7 +10,8 @@
 //! - No election loses records that were committed while the topic was `synced`, even if it is `replicated` by then.
 //! - Nothing is committed while fewer than `min.insync.replicas` are in sync.
 //! - Compaction keeps the last record of each key, and a deleted key stays deleted.
-//! - The record read at an offset never changes, and a consumer gets no error for an offset that exists.
+//! - The record read at an offset never changes, and a consumer gets no error for an offset that exists. A follower returns
+//!   only committed records, and never reports an offset as out of range.
 //! - Each broker's metadata is a prefix of the controller's, and lacks nothing older than a second while the broker may serve
 //!   reads that must be current.
 //! - A leader refuses writes with `acks=1` once another broker has led for a second.
@@ -32,6 +33,7 @@ use crate::consumer::Consumer;
 use crate::expected_log::ExpectedLog;
 use crate::machine::{Machine, broker_of, index_of};
 use crate::messages::Address;
+use crate::moves::FoundFolders;
 use crate::observed_log::{LeaderState, ObservedLog};
 use crate::records::Record;
 use crate::topic::is_synced;
@@ -54,6 +56,8 @@ pub struct Invariants {
     applied: Vec<(Duration, MetadataIndex)>,
     /// For each partition and epoch, the machine that led and since when.
     led: BTreeMap<(TopicPartition, LeaderEpoch), (usize, Duration)>,
+    /// By machine.
+    found: BTreeMap<usize, FoundFolders>,
 }
 
 impl Invariants {
@@ -292,6 +296,24 @@ impl Invariants {
             })?;
         }
         Ok(())
+    }
+
+    /// Notes the folders that a broker finds at its start.
+    pub fn started(&mut self, machine: &Machine) {
+        let last_epoch = |at, log: &ObservedLog| {
+            let led =
+                self.led.iter().filter(|((it, _), (by, _))| (*it, *by) == (at, machine.index));
+            let last = log.records.iter().flatten().next_back()?.epoch;
+            Some((at, led.map(|((_, epoch), _)| *epoch).fold(last, LeaderEpoch::max)))
+        };
+        let logs = self.observed.iter().filter(|((index, _), _)| *index == machine.index);
+        let logs = logs.filter_map(|((_, at), log)| last_epoch(*at, log)).collect();
+        self.found.entry(machine.index).or_default().started(machine, logs);
+    }
+
+    /// Checks the deletions of folders that the broker has found at its start, and returns their number.
+    pub fn check_folders(&mut self, machine: &Machine) -> Result<u64, String> {
+        self.found.entry(machine.index).or_default().check(machine)
     }
 
     /// These logs were compacted.

@@ -9,7 +9,7 @@ use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::Probed;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
-use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs};
+use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{SimDisk, SimStats};
 use thalweg_storage::{DirState, Identity};
@@ -53,9 +53,24 @@ pub struct Armed {
     pub before: SimStats,
 }
 
+/// Whether a machine takes part in the cluster. Only histories with moves have other machines than members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// It joins later.
+    Awaited,
+    /// Its broker runs, or will start again.
+    Member,
+    /// It never starts again.
+    Gone,
+}
+
 #[expect(clippy::struct_excessive_bools, reason = "these faults are independent of each other")]
 pub struct Machine {
     pub index: usize,
+    pub presence: Presence,
+    pub rack: Option<String>,
+    /// Whether the broker reports its usage, runs the balancer as the controller, and throttles copies.
+    pub has_balancer: bool,
     pub disk: SimDisk,
     pub speed: DiskSpeed,
     pub config: Arc<BrokerConfig>,
@@ -115,6 +130,9 @@ impl Machine {
     ) -> Self {
         Self {
             index,
+            presence: Presence::Member,
+            rack: None,
+            has_balancer: false,
             disk: blank_disk(rng),
             speed,
             config: Arc::clone(config),
@@ -189,6 +207,7 @@ impl Machine {
     /// Starts a broker on the contents of the disk.
     pub fn start(&mut self, now: Duration, rng: &mut Rng) -> Result<(), String> {
         assert!(self.process.is_none(), "one broker runs at a time");
+        self.presence = Presence::Member;
         self.starts += 1;
         self.started = now;
         (self.is_powered_off, self.sync_event_at) = (false, Duration::ZERO);
@@ -226,10 +245,11 @@ impl Machine {
         })
     }
 
-    /// Whether a fault waits for a disk that nothing writes to, because the broker's last replica was removed.
-    pub fn is_armed_in_vain(&self) -> bool {
+    /// Whether a fault waits for a disk that nothing writes to, because the broker's last replica of these partitions was
+    /// removed.
+    pub fn is_armed_in_vain(&self, written: &[TopicPartition]) -> bool {
         let replicas = self.process.as_ref().and_then(|process| process.replicas.as_ref());
-        self.armed.is_some() && replicas.is_some_and(|it| it.table.online().is_empty())
+        self.armed.is_some() && replicas.is_some_and(|it| !it.has_any(written))
     }
 
     /// Advances the process's clocks to `now`.

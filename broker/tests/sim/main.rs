@@ -4,7 +4,7 @@
 //! disks, clocks and a simulated network. In a fifth of the histories a model of the quorum keeps the metadata. A seed
 //! determines the whole history, byte for byte: `SEED=7` repeats one, `N=50` runs that one and the 49 after it. `invariants`
 //! lists what is checked after every step. At the end all faults are repaired; within a minute every record must be present on
-//! all replicas, once and in order.
+//! all replicas, once and in order. Some histories also move replicas: see `moves`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -29,6 +29,7 @@ mod injection;
 mod invariants;
 mod machine;
 mod messages;
+mod moves;
 mod network;
 mod observed_log;
 mod operator;
@@ -52,12 +53,15 @@ use world::Setup;
 /// Number of histories that `make test` runs.
 const HISTORIES: u64 = 20;
 
+/// Number of histories with moves that `make test` runs.
+const HISTORIES_WITH_MOVES: u64 = 6;
+
 /// Number of histories in which every fault is expected to happen.
 const COMPLETE_HISTORIES: u64 = 500;
 
 /// Runs one seed. A failed history is run again with recording on, to show the events that led to the failure.
-fn run(seed: u64) -> Totals {
-    let setup = Setup { theme: Theme::from_environment(), ..Setup::default() };
+fn run(seed: u64, has_moves: bool) -> Totals {
+    let setup = Setup { theme: Theme::from_environment(), has_moves, ..Setup::default() };
     let (result, world) = scenario::run(seed, History::default(), setup);
     if let Err(wrong) = result {
         let (again, world) = scenario::run(seed, History::recording(), setup);
@@ -66,32 +70,45 @@ fn run(seed: u64) -> Totals {
         if let Some(file) = std::env::var_os("HISTORY") {
             std::fs::write(file, world.history.text()).unwrap();
         }
+        let moves = if has_moves { " MOVES=1" } else { "" };
         panic!(
-            "{events}\nseed {seed}: {wrong}\nrepeat with: make sim-cluster SEED={seed} (HISTORY=FILE writes all events to FILE)"
+            "{events}\nseed {seed}: {wrong}\nrepeat with: make sim-cluster SEED={seed}{moves} (HISTORY=FILE writes all events to FILE)"
         );
     }
     world.totals
 }
 
-#[test]
-fn random_histories_lose_nothing() {
+/// Runs the seeds that `SEED` and `N` name, or else the first `histories` seeds.
+fn run_many(histories: u64, has_moves: bool) {
     let first = number("SEED");
-    let count = number("N").unwrap_or(if first.is_some() { 1 } else { HISTORIES });
+    let count = number("N").unwrap_or(if first.is_some() { 1 } else { histories });
     let first = first.unwrap_or(0);
     let mut totals = Totals::default();
-    (first..first + count).for_each(|seed| totals.add(&run(seed)));
+    (first..first + count).for_each(|seed| totals.add(&run(seed, has_moves)));
     eprintln!("{totals}");
     if count >= COMPLETE_HISTORIES && Theme::from_environment().is_none() {
-        totals.assert_not_vacuous();
+        if has_moves { totals.assert_all_moves() } else { totals.assert_not_vacuous() }
     }
 }
 
-/// Histories that are rare, and that the code or the invariants once got wrong. Each fault of the code also has a unit test.
+#[test]
+fn random_histories_lose_nothing() {
+    run_many(HISTORIES, false);
+}
+
+#[test]
+fn random_histories_with_moves_lose_nothing() {
+    run_many(HISTORIES_WITH_MOVES, true);
+}
+
+/// Histories that are rare, and that the code or the invariants once got wrong. Most faults of the code also have a unit test.
 #[test]
 fn rare_histories_lose_nothing() {
     for seed in [12_823, 19_715, 42_239, 43_452, 49_516, 55_508, 66_823, 95_792, 123_792] {
-        run(seed);
+        run(seed, false);
     }
+    // A replica is rebuilt and then moved away; its old files once stayed until a restart.
+    run(205, true);
 }
 
 #[test]
@@ -127,11 +144,14 @@ fn one_damaged_disk_loses_nothing() {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn same_seed_gives_the_same_history() {
-    let history =
-        |seed| scenario::run(seed, History::recording(), Setup::default()).1.history.text();
-    // The last one has a quorum.
-    for seed in [0, 1, 2, 4] {
-        let (one, other) = (history(seed), history(seed));
+    let history = |seed, has_moves| {
+        let setup = Setup { has_moves, ..Setup::default() };
+        scenario::run(seed, History::recording(), setup).1.history.text()
+    };
+    // Seed 4 has a quorum, and with moves seed 2.
+    for (seed, has_moves) in [(0, false), (1, false), (2, false), (4, false), (1, true), (2, true)]
+    {
+        let (one, other) = (history(seed, has_moves), history(seed, has_moves));
         assert!(one.lines().count() > 100, "too few events to compare: {one}");
         assert!(one == other, "seed {seed} has two histories");
     }

@@ -52,17 +52,35 @@ pub enum Message {
 
 #[derive(Clone, Debug)]
 pub enum ClientRequest {
-    FindLeader { at: TopicPartition },
-    Produce { at: TopicPartition, epoch: LeaderEpoch, batch: Bytes },
-    Consume { at: TopicPartition, epoch: LeaderEpoch, last_epoch: LeaderEpoch, offset: Offset },
+    FindLeader {
+        at: TopicPartition,
+    },
+    Produce {
+        at: TopicPartition,
+        epoch: LeaderEpoch,
+        batch: Bytes,
+    },
+    /// `near` is the broker in the consumer's rack.
+    Consume {
+        at: TopicPartition,
+        epoch: LeaderEpoch,
+        last_epoch: LeaderEpoch,
+        offset: Offset,
+        near: Option<BrokerId>,
+    },
 }
 
 /// The answer to a client.
 #[derive(Clone, Debug)]
 pub enum ClientResponse {
-    Leader { leader: BrokerId, epoch: LeaderEpoch },
+    Leader {
+        leader: BrokerId,
+        epoch: LeaderEpoch,
+    },
     Produced,
     Consumed(Bytes),
+    /// The leader sends the consumer to this follower.
+    ReadFrom(BrokerId),
     Failed(ErrorCode),
 }
 
@@ -84,7 +102,8 @@ impl Message {
     pub fn is_routine(&self) -> bool {
         matches!(
             self,
-            Self::Call(_, ClusterCall::Heartbeat(_)) | Self::Reply(_, ClusterReply::Heartbeat(_))
+            Self::Call(_, ClusterCall::Heartbeat(_) | ClusterCall::ReportUsage(_))
+                | Self::Reply(_, ClusterReply::Heartbeat(_))
         )
     }
 }

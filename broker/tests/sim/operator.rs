@@ -38,7 +38,9 @@ impl World {
         self.add(self.now + Duration::from_secs(1), Event::Operate);
         for index in 0..self.machines.len() {
             // A restart also moves an armed fault to another machine.
-            if self.machines[index].has_failed() || self.machines[index].is_armed_in_vain() {
+            if self.machines[index].has_failed()
+                || self.machines[index].is_armed_in_vain(&self.partitions)
+            {
                 let downtime = self.choose_downtime();
                 self.kill(index, downtime);
             }
@@ -47,9 +49,17 @@ impl World {
                 let disk = &self.machines[index].disk;
                 disk.set_capacity(Some(disk.used_bytes()));
             }
-            self.rebuild(index)?;
+            // Often leave it to the balancer.
+            if self.moves.is_none() || self.rng.u8(..5) == 0 {
+                self.rebuild(index)?;
+            }
         }
         self.replace_controller();
+        if self.moves.is_some() {
+            self.restore_settings()?;
+            self.remove_leavers()?;
+            self.check_stalls()?;
+        }
         Ok(())
     }
 
@@ -68,12 +78,9 @@ impl World {
             // Its logs are not open yet.
             return Ok(());
         }
-        let is_ours = |at: &TopicPartition| {
-            image.partition(*at).is_some_and(|entry| entry.replica(broker).is_some())
-        };
-        let lost =
-            self.partitions.iter().copied().filter(|at| is_ours(at) && table.get(*at).is_err());
-        let partitions: Vec<TopicPartition> = lost.collect();
+        let ours = image.partitions().filter(|(_, entry)| entry.replica(broker).is_some());
+        let ours = ours.map(|(topic, entry)| TopicPartition::new(topic.id, entry.index));
+        let partitions: Vec<TopicPartition> = ours.filter(|at| table.get(*at).is_err()).collect();
         if partitions.is_empty() {
             self.machines[index].may_lack_replicas = false;
             return Ok(());

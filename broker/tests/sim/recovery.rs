@@ -43,7 +43,7 @@ impl World {
     pub fn replace_controller(&mut self) {
         let is_due = self.controller_lost_at.is_some_and(|at| self.now >= at + IN_FLIGHT_MAX);
         let lost = self.controller;
-        let others = || self.machines.iter().filter(move |it| it.index != lost);
+        let others = || self.members().filter(move |it| it.index != lost);
         let is_there = |it: &Machine| it.process.is_some() && it.paused_until.is_none();
         if !is_due || !others().all(is_there) {
             return;

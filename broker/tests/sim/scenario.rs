@@ -11,7 +11,7 @@ use crate::consumer::Consumer;
 use crate::faults::{Fault, Plan};
 use crate::history::History;
 use crate::invariants::CheckResult;
-use crate::machine::DiskSpeed;
+use crate::machine::{DiskSpeed, Presence, broker_of};
 use crate::messages::{Address, Node};
 use crate::network::Conditions;
 use crate::producer::Producer;
@@ -46,7 +46,7 @@ impl World {
     fn run(&mut self) -> CheckResult {
         self.run_until(RECOVERY_MAX, "all brokers are unfenced", |world| {
             let live = world.controller().map(|it| it.core.image().live_brokers().count());
-            live == Some(world.machines.len())
+            live == Some(world.members().count())
         })?;
         self.form_quorum()?;
         self.create_topic()?;
@@ -59,6 +59,7 @@ impl World {
         if let Some(delay_us_max) = self.theme.delay_us_max(&mut self.rng) {
             self.network.conditions = Conditions { delay_us_max, ..Conditions::GOOD };
         }
+        self.schedule_moves()?;
         self.inject_faults()?;
         self.recover()
     }
@@ -105,6 +106,7 @@ impl World {
                 producer.until = end;
             }
         }
+        self.end_operations();
         let began = self.now;
         self.run_until(
             RECOVERY_MAX,
@@ -112,10 +114,11 @@ impl World {
             Self::is_settled,
         )?;
         self.totals.recovery_max = self.now.saturating_sub(began);
+        self.check_balance()?;
         self.check_records()
     }
 
-    fn is_settled(&mut self) -> bool {
+    pub fn is_settled(&mut self) -> bool {
         let Some(controller) = self.controller() else { return false };
         let image = controller.core.image();
         let read_to = |at, offset| self.invariants.committed(at).len() as u64 == offset;
@@ -125,18 +128,22 @@ impl World {
                 read_to(consumer.at, u64::try_from(consumer.offset.get()).unwrap())
             }
         };
-        image.live_brokers().count() == self.machines.len()
+        image.live_brokers().count() == self.members().count()
+            && self.machines.iter().all(|it| it.presence != Presence::Awaited)
             && self.clients.iter().all(is_done)
             && self.partitions.iter().all(|at| self.invariants.is_settled(&image, *at))
     }
 
     /// Describes the position of each replica and client, for the error message.
-    fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         let mut text = String::new();
         for machine in &self.machines {
             let Some(process) = &machine.process else { continue };
             let image = process.core.image();
             writeln!(text, "broker {}, metadata {}", machine.index + 1, image.index()).unwrap();
+            if let Some(report) = process.balance_report() {
+                writeln!(text, "  {report:?}, draining {:?}", image.draining()).unwrap();
+            }
             for partition in process.replicas.iter().flat_map(|it| it.table.online()) {
                 let (entry, high_watermark) =
                     (image.partition(partition.at()), partition.high_watermark());
@@ -201,7 +208,11 @@ impl World {
             for id in number..number + self.rng.i64(least..=workload.producers_max) {
                 roles.push(Role::Producer(Producer::new(*at, id, workload)));
             }
-            roles.push(Role::Consumer(Consumer::new(*at)));
+            roles.push(Role::Consumer(Consumer::new(*at, None)));
+            if self.moves.is_some() {
+                let near = broker_of(self.rng.usize(..self.machines.len()));
+                roles.push(Role::Consumer(Consumer::new(*at, Some(near))));
+            }
         }
         for (index, role) in roles.into_iter().enumerate() {
             let address = Address { node: Node::Client(index), start: 1 };

@@ -59,9 +59,10 @@ pub enum Theme {
     Alterations,
     /// The controller's disk is lost, and another broker takes over.
     Recoveries,
-    /// Disks block writes while leaders change. Chosen only on demand.
+    /// Disks block writes while leaders change. Chosen only on demand, and with moves.
     BlockedDisks,
-    /// All brokers crash while one disk loses synced records, also when the ISR has shrunk. Chosen only on demand.
+    /// All brokers crash while one disk loses synced records, also when the ISR has shrunk. Chosen only on demand, and with
+    /// moves.
     DamagedDisks,
     /// Controllers change all the time, in the middle of elections and ISR changes. Chosen only for histories with a quorum.
     Controllers,
@@ -81,6 +82,15 @@ impl Theme {
 
     pub fn choose(rng: &mut Rng) -> Self {
         if rng.bool() { Self::Anything } else { rng.choice(Self::RARE).unwrap() }
+    }
+
+    /// Any theme, also those that other histories have only on demand, so that moves meet every fault.
+    pub fn choose_for_moves(rng: &mut Rng) -> Self {
+        match rng.u8(..8) {
+            0 => Self::BlockedDisks,
+            1 => Self::DamagedDisks,
+            _ => Self::choose(rng),
+        }
     }
 
     /// The theme that the environment variable `THEME` names, for all histories.

@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use thalweg_broker::cluster::MoveReason;
+
 use crate::crashes::Damage;
 use crate::faults::Fault;
+use crate::moves::Operation;
 use crate::quorum::Figures;
 
 /// A change of the topic by an operator.
@@ -33,6 +36,16 @@ pub struct Totals {
     faults: BTreeMap<Fault, (u64, u64)>,
     alterations: BTreeMap<Alteration, u64>,
     damages: BTreeMap<Damage, u64>,
+    /// The operations that took effect.
+    operations: BTreeMap<Operation, u64>,
+    /// The moves that were completed.
+    moves: BTreeMap<MoveReason, u64>,
+    /// Number of brokers that were removed.
+    pub removals: u64,
+    /// Number of folders of moved replicas that brokers deleted after they were down.
+    pub late_deletions: u64,
+    /// Number of times that a follower served a consumer.
+    pub follower_reads: u64,
     /// Number of compacted logs.
     pub compactions: u64,
     pub messages_lost: u64,
@@ -56,6 +69,32 @@ impl Totals {
 
     pub fn count_damage(&mut self, damage: Damage) {
         *self.damages.entry(damage).or_default() += 1;
+    }
+
+    pub fn count_operation(&mut self, operation: Operation) {
+        *self.operations.entry(operation).or_default() += 1;
+    }
+
+    pub fn count_move(&mut self, reason: MoveReason) {
+        *self.moves.entry(reason).or_default() += 1;
+    }
+
+    /// Fails if a fault, an operation or a reason for moves never occurred in histories with moves.
+    pub fn assert_all_moves(&self) {
+        use MoveReason::{Balance, Drain, Factor, Grow, Heal, Manual, Rack};
+        let faults = Fault::ALL.into_iter().chain([Fault::BlockedDisk, Fault::DamagedDisk]);
+        let faults: Vec<_> = faults.filter(|it| !self.faults.contains_key(it)).collect();
+        let operations = Operation::ALL.into_iter().map(|(operation, _)| operation);
+        let operations: Vec<_> =
+            operations.filter(|it| !self.operations.contains_key(it)).collect();
+        let reasons = [Manual, Factor, Grow, Heal, Drain, Rack, Balance].into_iter();
+        let reasons: Vec<_> = reasons.filter(|it| !self.moves.contains_key(it)).collect();
+        assert!(
+            faults.is_empty() && operations.is_empty() && reasons.is_empty(),
+            "vacuous: never happened: {faults:?} {operations:?} {reasons:?}"
+        );
+        let counts = [self.removals, self.late_deletions, self.follower_reads];
+        assert!(!counts.contains(&0), "vacuous: {self}");
     }
 
     /// Fails if a kind of damage never happened.
@@ -97,12 +136,19 @@ impl Totals {
             *all_times += times;
             *all_hits += hits;
         }
-        for (damage, times) in &other.damages {
-            *self.damages.entry(*damage).or_default() += times;
-        }
-        for (alteration, times) in &other.alterations {
-            *self.alterations.entry(*alteration).or_default() += times;
-        }
+        add_counts(&mut self.damages, &other.damages);
+        add_counts(&mut self.alterations, &other.alterations);
+        add_counts(&mut self.operations, &other.operations);
+        add_counts(&mut self.moves, &other.moves);
+        self.removals += other.removals;
+        self.late_deletions += other.late_deletions;
+        self.follower_reads += other.follower_reads;
+    }
+}
+
+fn add_counts<K: Copy + Ord>(sums: &mut BTreeMap<K, u64>, counts: &BTreeMap<K, u64>) {
+    for (key, count) in counts {
+        *sums.entry(*key).or_default() += count;
     }
 }
 
@@ -128,6 +174,14 @@ impl fmt::Display for Totals {
         }
         for (alteration, times) in &self.alterations {
             writeln!(f, "{alteration:?}: {times}")?;
+        }
+        if !self.operations.is_empty() {
+            writeln!(f, "operations: {:?}\ncompleted moves: {:?}", self.operations, self.moves)?;
+            writeln!(
+                f,
+                "{} brokers removed, {} moved folders deleted after a restart, {} reads from followers",
+                self.removals, self.late_deletions, self.follower_reads
+            )?;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::faults::Fault;
 use crate::invariants::CheckResult;
-use crate::machine::Machine;
+use crate::machine::{Machine, Presence};
 use crate::messages::Node;
 use crate::operator::Repair;
 use crate::quorum::Links;
@@ -12,10 +12,16 @@ use crate::scenario::RECOVERY_MAX;
 use crate::themes::Theme;
 use crate::world::{Event, Setup, World};
 
-/// Chooses the theme, and whether a quorum keeps the metadata: in every fifth history, in every second one with damaged disks,
-/// and always in its own theme.
+/// Chooses the theme, and whether a quorum keeps the metadata: in every fifth history, in every third one with moves, in
+/// every second one with damaged disks, and always in its own theme.
 pub fn choose_quorum(seed: u64, chosen: Theme, setup: Setup) -> (Theme, bool) {
-    let every = if setup.theme == Some(Theme::DamagedDisks) { 2 } else { 5 };
+    let every = if setup.theme == Some(Theme::DamagedDisks) {
+        2
+    } else if setup.has_moves {
+        3
+    } else {
+        5
+    };
     let has_quorum = setup.has_quorum.unwrap_or(seed % every == every - 1);
     let own = Theme::Controllers;
     let theme =
@@ -31,9 +37,11 @@ impl World {
         }
         self.run_until(RECOVERY_MAX, "all brokers have the same metadata", |world| {
             let last = |machine: &Machine| machine.process.as_ref().map(|it| it.core.last());
-            world.machines.iter().all(|it| last(it) == last(&world.machines[0]))
+            world.members().all(|it| last(it) == last(&world.machines[0]))
         })?;
-        let voters = if self.machines.len() == 5 && self.rng.bool() { 5 } else { 3 };
+        // With moves, brokers without a vote take the places of voters that leave.
+        let voters =
+            if self.machines.len() == 5 && self.moves.is_none() && self.rng.bool() { 5 } else { 3 };
         let core = &self.controller().unwrap().core;
         let (image, last) = (core.image(), core.last());
         self.quorum.lock().unwrap().form(voters, &image, last);
@@ -69,11 +77,20 @@ impl World {
     pub fn vote(&mut self) {
         let mut quorum = self.quorum.lock().unwrap();
         quorum.tick();
+        // A broker that has registered has a copy of the metadata.
+        let is_registered =
+            |it: &&Machine| it.process.as_ref().is_some_and(|it| it.replicas.is_some());
         for machine in &self.machines {
-            let replicas = machine.process.as_ref().and_then(|process| process.replicas.as_ref());
-            // It has registered, so it has a copy of the metadata.
-            if replicas.is_some() && quorum.lacks_vote(machine.index) {
-                quorum.replace_voter(machine.index);
+            if !quorum.lacks_vote(machine.index) {
+                continue;
+            }
+            let successor = if machine.presence == Presence::Gone {
+                self.members().filter(is_registered).find(|it| !quorum.is_voter(it.index))
+            } else {
+                Some(machine).filter(is_registered)
+            };
+            if let Some(successor) = successor {
+                quorum.replace_voter(machine.index, successor.index);
             }
         }
         let next = self.now + Duration::from_millis(self.rng.u64(50..150));

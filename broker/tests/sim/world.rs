@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_broker::cluster::{Image, Partition, Probed};
+use thalweg_broker::cluster::{Image, Partition, Probed, Topic};
 use thalweg_protocol::{BrokerId, TopicPartition};
 use thalweg_storage::fs::sim::Crash;
 
@@ -15,12 +15,12 @@ use crate::defects::DriverDefect;
 use crate::faults::{Fault, Plan};
 use crate::history::History;
 use crate::invariants::{CheckResult, Invariants, ensure};
-use crate::machine::{Armed, Machine};
+use crate::machine::{Armed, Machine, Presence};
 use crate::messages::{Address, Message, Node, Outgoing};
+use crate::moves::{MovePlan, Stalls};
 use crate::network::{CONNECTION_TIMEOUT, Network};
 use crate::operator::Repair;
 use crate::quorum::{Quorum, QuorumHandle};
-use crate::scenario::TOPIC;
 use crate::themes::Theme;
 use crate::topic::TopicPlan;
 use crate::totals::Totals;
@@ -50,6 +50,8 @@ pub enum Event {
     Operate,
     /// The regular messages between the voters.
     Vote,
+    /// A random operation in a history with moves.
+    Reorganise,
 }
 
 /// The options of a history, apart from its seed.
@@ -59,6 +61,8 @@ pub struct Setup {
     pub theme: Option<Theme>,
     /// Whether a quorum keeps the metadata; `None`: the seed chooses.
     pub has_quorum: Option<bool>,
+    /// Whether the balancer runs and replicas are moved.
+    pub has_moves: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -88,6 +92,9 @@ pub struct World {
     /// The last damage of a disk left no trace, although the page cache survived. No fault follows until it has healed.
     pub hides_loss: bool,
     pub plan: Plan,
+    /// `None` in a history without moves.
+    pub moves: Option<MovePlan>,
+    pub stalls: Stalls,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     /// Ordered by time; events of the same time in the order in which they were added.
@@ -96,10 +103,14 @@ pub struct World {
 }
 
 /// The lists of a partition's entry, by broker number.
-fn describe_entry(entry: &Partition) -> String {
+fn describe_entry(topic: &Topic, entry: &Partition) -> String {
     let ids = |list: &[BrokerId]| list.iter().map(|it| it.get()).collect::<Vec<_>>();
+    let moving = entry.moving.as_ref();
+    let moving =
+        moving.map(|it| format!(", {} {:?} to {:?}", it.reason, ids(&it.from), ids(&it.to)));
     format!(
-        "{TOPIC}-{}: leader {} in epoch {}, replicas {:?}, ISR {:?}, eligible {:?}, unclean {:?}, recovering {:?}",
+        "{}-{}: leader {} in epoch {}, replicas {:?}, ISR {:?}, eligible {:?}, unclean {:?}, recovering {:?}{}",
+        topic.name,
         entry.index,
         entry.leader,
         entry.leader_epoch,
@@ -107,7 +118,8 @@ fn describe_entry(entry: &Partition) -> String {
         ids(&entry.isr),
         ids(&entry.eligible),
         ids(&entry.unclean),
-        ids(&entry.recovering)
+        ids(&entry.recovering),
+        moving.unwrap_or_default()
     )
 }
 
@@ -115,10 +127,15 @@ impl World {
     pub fn new(seed: u64, history: History, setup: Setup) -> Self {
         let driver_defect = setup.driver_defect;
         let mut rng = Rng::with_seed(seed);
-        let chosen = Theme::choose(&mut rng);
+        let chosen = if setup.has_moves {
+            Theme::choose_for_moves(&mut rng)
+        } else {
+            Theme::choose(&mut rng)
+        };
         let (theme, has_quorum) = choose_quorum(seed, chosen, setup);
         let quorum = Arc::new(Mutex::new(Quorum::new(seed, driver_defect)));
-        let count = rng.choice([3, 3, 3, 4, 5]).unwrap();
+        let counts = if setup.has_moves { [4, 4, 5, 5, 5] } else { [3, 3, 3, 4, 5] };
+        let count = rng.choice(counts).unwrap();
         let (config, speed) = (theme.config(&mut rng), theme.disk_speed());
         let machine = |index| {
             let quorum = QuorumHandle { broker: index, quorum: Arc::clone(&quorum) };
@@ -126,7 +143,8 @@ impl World {
             machine.has_address = has_quorum;
             machine
         };
-        let machines = (0..count).map(machine).collect();
+        let mut machines: Vec<Machine> = (0..count).map(machine).collect();
+        let moves = setup.has_moves.then(|| MovePlan::new(&mut machines, &mut rng));
         let is_asked = std::env::var("DURABILITY").is_ok_and(|it| it == "replicated");
         let may_lose = (is_asked || rng.u8(..8) == 0) && theme != Theme::DamagedDisks;
         let mut world = Self {
@@ -147,12 +165,14 @@ impl World {
             is_disturbed: false,
             hides_loss: false,
             plan: Plan::default(),
+            moves,
+            stalls: Stalls::new(),
             clients: Vec::new(),
             invariants: Invariants::default(),
             events: BTreeMap::new(),
             added: 0,
         };
-        for index in 0..world.machines.len() {
+        for index in 0..world.members().count() {
             world.add(Duration::ZERO, Event::Start(index));
         }
         world
@@ -175,6 +195,7 @@ impl World {
         match event {
             Event::Start(index) => self.start(index),
             Event::Operate => self.operate(),
+            Event::Reorganise => self.reorganise(),
             Event::Vote => {
                 self.vote();
                 Ok(())
@@ -205,6 +226,11 @@ impl World {
         }
     }
 
+    /// The machines that have joined and have not left.
+    pub fn members(&self) -> impl Iterator<Item = &Machine> {
+        self.machines.iter().filter(|machine| machine.presence == Presence::Member)
+    }
+
     /// The process that runs the controller; `None` while it is down.
     pub fn controller(&self) -> Option<&Process> {
         self.machines[self.controller].process.as_ref()
@@ -215,6 +241,9 @@ impl World {
     }
 
     fn start(&mut self, index: usize) -> CheckResult {
+        if self.machines[index].presence == Presence::Gone {
+            return Ok(());
+        }
         if self.controller_lost_at.is_some() && index == self.controller {
             // With an empty disk it would form a new cluster.
             self.add(self.now + Duration::from_secs(1), Event::Start(index));
@@ -230,6 +259,7 @@ impl World {
             return Ok(());
         }
         let address = machine.process.as_ref().unwrap().address;
+        self.invariants.started(machine);
         self.quorum.lock().unwrap().started(index);
         self.add(self.now, Event::Poll(address));
         self.add(self.now + Duration::from_secs(1), Event::Compact(address));
@@ -397,7 +427,26 @@ impl World {
         let checked = self.invariants.check(&mut self.machines, index, self.now);
         self.log_partitions(node, &before);
         checked?;
-        self.follow_controller(index)
+        self.follow_controller(index)?;
+        if self.moves.is_some() {
+            self.check_moves(index)?;
+            self.retire_removed();
+        }
+        Ok(())
+    }
+
+    /// Checks the entries that the broker has written, and the folders that it has deleted.
+    fn check_moves(&mut self, index: usize) -> CheckResult {
+        let machine = &mut self.machines[index];
+        for change in machine.process.iter_mut().flat_map(Process::take_changes) {
+            change.check()?;
+            change.completed().for_each(|reason| self.totals.count_move(reason));
+        }
+        if let Some(replicas) = machine.process.as_mut().and_then(|it| it.replicas.as_mut()) {
+            self.totals.follower_reads += std::mem::take(&mut replicas.serving.follower_reads);
+        }
+        self.totals.late_deletions += self.invariants.check_folders(machine)?;
+        Ok(())
     }
 
     /// Logs the partitions whose entries have changed since the image `before`.
@@ -406,11 +455,9 @@ impl World {
         if image.index() == before.index() {
             return;
         }
-        for at in &self.partitions {
-            if let Some(entry) = image.partition(*at)
-                && before.partition(*at) != Some(entry)
-            {
-                self.history.log(node, || describe_entry(entry));
+        for (topic, entry) in image.partitions() {
+            if before.partition(TopicPartition::new(topic.id, entry.index)) != Some(entry) {
+                self.history.log(node, || describe_entry(topic, entry));
             }
         }
     }

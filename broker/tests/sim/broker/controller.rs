@@ -13,6 +13,7 @@ use super::process::ProcessContext;
 use super::submissions::Submissions;
 use crate::machine::broker_of;
 use crate::messages::{Address, Message, Outgoing};
+use crate::moves::Change;
 use crate::quorum::QuorumHandle;
 
 /// The parts of the process on which the controller works.
@@ -52,6 +53,8 @@ pub struct Controller {
     has_probed_all: bool,
     /// The last entry after each request, since the last `take_committed`.
     committed: Vec<EntryId>,
+    /// The effects of the requests since the world last took them.
+    pub changes: Vec<Change>,
 }
 
 impl Controller {
@@ -65,6 +68,7 @@ impl Controller {
             reads: Vec::new(),
             has_probed_all: false,
             committed: vec![last],
+            changes: Vec::new(),
         }
     }
 
@@ -85,7 +89,9 @@ impl Controller {
         request: &ControllerRequest,
     ) -> RequestResult {
         let id = id.unwrap_or_else(|| host.submissions.next_id());
+        let before = host.core.image();
         let result = host.core.execute(id, request, host.clock.wall());
+        self.changes.extend(Change::of(request, before, host.core.image()));
         self.committed.push(host.core.last());
         result
     }

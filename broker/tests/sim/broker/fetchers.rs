@@ -7,7 +7,8 @@ use std::time::Duration;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::partition::{Follower, Table};
 use thalweg_broker::replication::{
-    FetchId, FetchOptions, FetchState, FollowerStep, ReplicaFetched, ReplicaSynced, SyncedEnd,
+    CatchUpRate, FetchId, FetchOptions, FetchState, FollowerStep, ReplicaFetched, ReplicaSynced,
+    SyncedEnd,
 };
 use thalweg_protocol::{BrokerId, TopicPartition};
 
@@ -34,11 +35,19 @@ pub struct Fetchers {
     leaders: BTreeMap<BrokerId, Fetcher>,
     /// The leader of each replica.
     followed: BTreeMap<TopicPartition, BrokerId>,
+    pub rate: CatchUpRate,
 }
 
 impl Fetchers {
     pub fn new(me: Follower, table: Arc<Table>, ends: Arc<SyncedEnds>) -> Self {
-        Self { me, table, ends, leaders: BTreeMap::new(), followed: BTreeMap::new() }
+        Self {
+            me,
+            table,
+            ends,
+            leaders: BTreeMap::new(),
+            followed: BTreeMap::new(),
+            rate: CatchUpRate::new(0),
+        }
     }
 
     /// Sets the leader of each of these partitions; [`BrokerId::NONE`] stops fetching.
@@ -82,6 +91,7 @@ impl Fetchers {
                 let (id, _) = fetcher.fetches.remove(position);
                 fetcher.state.fetch_failed(id, now);
             }
+            fetcher.state.limit_catch_up(self.rate.allowance());
             if let Some(fetch) = fetcher.state.due(fetcher.fetches.len(), now) {
                 fetcher.fetches.push((fetch.id(), now.plus(fetch.wait_max + ANSWER_TIMEOUT)));
                 context.send(Outgoing::Request(node_of(*leader), Message::Fetch(fetch)));
@@ -120,5 +130,6 @@ impl Fetchers {
             context.log(|| format!("{partition}: {done:?} from {leader}"));
             fetcher.state.executed(&partition, halts, done, now);
         }
+        self.rate.copied(fetcher.state.take_backlog_bytes(), now);
     }
 }

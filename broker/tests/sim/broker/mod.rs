@@ -8,20 +8,23 @@
 //! | `membership` | for joining, copying metadata, and heartbeats | `Registering`, `Observer`, `Lease` |
 //! | `submissions` | that forwards requests | `Submission` |
 //! | `controller` | `ControllerService` | `Admission`, `ColdStart`, `Replies`, `Liveness`, `ControllerCore` |
+//! | `balancing` | of the balancer, and `UsageReporter`; only in histories with moves | `Balancer`, `measure_usage` |
 //! | `replicas` | `AssignmentDriver`, `Maintenance` | `Assignment`, `IsrReporter`, `LogReports` |
-//! | `fetchers` | `Fetcher` | `FetchState` |
+//! | `fetchers` | `Fetcher` | `FetchState`, `CatchUpRate` |
 //! | `serving` | the handlers in `api/` | `Partition`, `LeaderSessions` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
 //! - The role of a starting broker, and the search for the controller (`control`), follow the model of the quorum. A start
 //!   does not check its metadata with other brokers. A probe ends at once, so no registration overtakes another.
-//! - Each broker has one heartbeat in flight, sends no usage reports, and never doubts its leaderships. A controller never
-//!   resigns, and gives its predecessor a whole session.
+//! - Each broker has one heartbeat in flight, and never doubts its leaderships. Its usage reports reach only the balancer. A
+//!   controller never resigns, and gives its predecessor a whole session.
+//! - `VoterSelection` does not run. A voter that leaves for good stops, and then the model gives its vote to another broker.
 //! - A damaged log is copied anew instead of repaired. The operator sends the request of a clean stop.
 //! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
 //! - No coordinator runs.
 
+mod balancing;
 mod calls;
 mod control;
 mod controller;
@@ -33,5 +36,6 @@ mod serving;
 mod stale_reply;
 mod submissions;
 
+pub use balancing::BALANCER;
 pub use process::{Process, ProcessContext};
 pub use replicas::Replicas;

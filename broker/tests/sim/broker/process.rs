@@ -7,19 +7,20 @@ use std::time::Duration;
 use fastrand::Rng;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::{
-    ClusterCall, ClusterReply, ControllerCore, ControllerRequest, ControllerResponse, Endpoint,
-    EntryId, FileMetadataLog, FileMetadataLogOptions, Heartbeat, Image, METADATA_VERSION,
-    MetadataError, MetadataIndex, Observer, Probed, RegisteredDirectory, Registering, Registration,
-    Replies, Rules, Unfencing,
+    BalanceReport, ClusterCall, ClusterReply, ControllerCore, ControllerRequest,
+    ControllerResponse, Endpoint, EntryId, FileMetadataLog, FileMetadataLogOptions, Heartbeat,
+    Image, METADATA_VERSION, MetadataError, MetadataIndex, Observer, Probed, RegisteredDirectory,
+    Registering, Registration, Replies, Rules, Unfencing,
 };
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::Follower;
-use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes};
+use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes, measure_usage};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{LogDir, LogDirOptions, OpenFiles, Owner};
 
+use super::balancing::Balancing;
 use super::calls::{Calls, Ending};
 use super::controller::{Controller, Host};
 use super::membership::Membership;
@@ -30,6 +31,7 @@ use crate::defects::DriverDefect;
 use crate::history::History;
 use crate::machine::{DiskSpeed, Machine, broker_of, node_of};
 use crate::messages::{Address, ClientResponse, Message, Node, Outgoing};
+use crate::moves::Change;
 use crate::quorum::{QuorumHandle, QuorumLog};
 
 /// The cluster id of all brokers.
@@ -96,6 +98,8 @@ pub struct Process {
     pub(super) controller: Option<Controller>,
     /// The controller of the last time, if a planted defect uses its sessions again.
     pub(super) former: Option<Controller>,
+    /// `None` in histories without moves.
+    balancing: Option<Balancing>,
     pub membership: Membership,
     pub(super) submissions: Submissions,
     pub(super) next_reservation: Monotonic,
@@ -142,6 +146,7 @@ impl Process {
             registration: Some(registration(machine, &dir)),
             controller,
             former: None,
+            balancing: machine.has_balancer.then(Balancing::default),
             stored: core.image(),
             after_restart: None,
             registered_before_recovery: false,
@@ -194,6 +199,16 @@ impl Process {
         committed
     }
 
+    /// The effects of the requests that this controller has executed since the last call.
+    pub fn take_changes(&mut self) -> Vec<Change> {
+        self.controller.as_mut().map(|it| std::mem::take(&mut it.changes)).unwrap_or_default()
+    }
+
+    /// The state of the balancer, if it runs here.
+    pub fn balance_report(&self) -> Option<&BalanceReport> {
+        self.balancing.as_ref()?.report()
+    }
+
     pub fn is_controller(&self) -> bool {
         self.controller.is_some()
     }
@@ -240,6 +255,9 @@ impl Process {
     pub fn receive(&mut self, from: Address, message: Message, context: &mut ProcessContext<'_>) {
         let now = self.clock.now();
         match (message, &mut self.replicas) {
+            (Message::Call(_, ClusterCall::ReportUsage(usage)), _) => {
+                self.balancing.as_mut().unwrap().reported(usage, now);
+            }
             (Message::Call(number, call), _) => self.call(from, number, call, context),
             (Message::Reply(number, reply), _) => self.replied(from, number, &reply, context),
             (Message::Disconnected(from), _) => self.disconnected(from, context),
@@ -342,7 +360,22 @@ impl Process {
             None => self.register(&image),
         }
         self.end_submissions(context);
+        self.balance(&image, context);
         self.send_calls(context);
+    }
+
+    fn balance(&mut self, image: &Image, context: &mut ProcessContext<'_>) {
+        let (Some(balancing), Some(replicas)) = (&mut self.balancing, &self.replicas) else {
+            return;
+        };
+        let now = self.clock.now();
+        let measure = || measure_usage(&replicas.table, image, self.incarnation);
+        balancing.send_usage(measure, &mut self.calls, now);
+        if self.controller.is_some() {
+            balancing.run(image, &mut self.submissions, now, context);
+        } else {
+            balancing.resign();
+        }
     }
 
     fn register(&mut self, image: &Image) {
@@ -491,7 +524,7 @@ fn registration(machine: &Machine, dir: &LogDir) -> Registration {
         broker: broker_of(machine.index),
         incarnation: machine.incarnation(),
         endpoints: Vec::from_iter(machine.has_address.then_some(endpoint)),
-        rack: None,
+        rack: machine.rack.clone(),
         release: "0.1.0".to_owned(),
         metadata_version_max: METADATA_VERSION,
         directories: vec![directory],

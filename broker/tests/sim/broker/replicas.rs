@@ -154,6 +154,7 @@ impl Replicas {
         }
         self.applied = Some(image.index());
         self.retry_at = now.plus(RETRY);
+        self.fetchers.rate.adopt(image, self.me.broker);
         let requests = self.assignment.apply(image);
         // Repairs in place are not simulated: a damaged log is copied anew.
         for damaged in self.table.online().iter().filter(|it| it.is_damaged()) {
@@ -177,6 +178,11 @@ impl Replicas {
     /// image.
     pub fn reports(&self, image: &Image) -> Option<&LogReports> {
         self.reports.as_ref().filter(|_| self.applied == Some(image.index()))
+    }
+
+    /// Whether the log of one of these partitions is open.
+    pub fn has_any(&self, partitions: &[TopicPartition]) -> bool {
+        self.table.online().iter().any(|it| partitions.contains(&it.at()))
     }
 
     /// The state of this broker's log directory.

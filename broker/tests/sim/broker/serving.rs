@@ -49,6 +49,8 @@ pub struct Serving {
     fetches: Vec<(Address, FetchId, OpenFetch, Monotonic)>,
     uncommitted: Vec<Uncommitted>,
     acknowledged: Vec<Appended>,
+    /// The number of times that a follower has served a consumer, since the world last took it.
+    pub follower_reads: u64,
     scratch: Scratch,
 }
 
@@ -60,6 +62,7 @@ impl Serving {
             fetches: Vec::new(),
             uncommitted: Vec::new(),
             acknowledged: Vec::new(),
+            follower_reads: 0,
             scratch: Scratch::new(),
         }
     }
@@ -110,25 +113,48 @@ impl Serving {
                     Some(ClientResponse::Failed(error.code()))
                 })
             }
-            ClientRequest::Consume { at, epoch, last_epoch, offset } => {
+            ClientRequest::Consume { at, epoch, last_epoch, offset, near } => {
                 let request = ReadRequest {
-                    from: ReadFrom::Leader,
+                    from: near.map_or(ReadFrom::Leader, |_| ReadFrom::InSyncReplica),
                     leader_epoch: epoch,
                     last_epoch,
                     offset,
                     bytes_max: CONSUMED_BYTES_MAX,
                     at_least_one: true,
                 };
-                let fetched = self.table.ask(at, |partition| partition.fetch(&request));
-                Some(fetched.map_or_else(
-                    |error| ClientResponse::Failed(error.code()),
-                    |fetched| ClientResponse::Consumed(fetched.into_records()),
-                ))
+                let consumed = self.consume(at, &request, near, image);
+                Some(consumed.unwrap_or_else(|error| ClientResponse::Failed(error.code())))
             }
         };
         if let Some(served) = served {
             context.send(Outgoing::Response(to.0, Message::ClientResponse(to.1, served)));
         }
+    }
+
+    /// Reads records, or sends the consumer to the follower that is `near` it.
+    fn consume(
+        &mut self,
+        at: TopicPartition,
+        request: &ReadRequest,
+        near: Option<BrokerId>,
+        image: &Image,
+    ) -> Result<ClientResponse, PartitionError> {
+        let partition = self.table.get(at)?;
+        let fetched = self.table.ask(at, |partition| partition.fetch(request));
+        if !partition.leads_in(LeaderEpoch::FIRST) {
+            let code = fetched.as_ref().err().map(PartitionError::code);
+            assert!(
+                !matches!(code, Some(ErrorCode::OffsetOutOfRange | ErrorCode::LogTruncated)),
+                "a follower of {partition} resets a consumer with {code:?}"
+            );
+            self.follower_reads += u64::from(code.is_none());
+        }
+        // The leader checks the position even if it sends the consumer away, because no follower reports a truncation.
+        let records = fetched?.into_records();
+        let isr = image.partition(at).into_iter().flat_map(|entry| entry.isr.iter().copied());
+        let candidates = isr.filter(|it| Some(*it) == near && *it != self.table.me());
+        let follower = near.and_then(|_| partition.choose_read_replica(candidates, request.offset));
+        Ok(follower.map_or(ClientResponse::Consumed(records), ClientResponse::ReadFrom))
     }
 
     /// Appends a batch. Returns `None` if the response has to wait until the batch is committed.

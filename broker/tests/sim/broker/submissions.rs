@@ -11,13 +11,15 @@ use thalweg_protocol::BrokerId;
 
 use super::calls::{Caller, Calls, Ending};
 
-/// The purpose of a request. Except for reservations and those after a restart, at most one request of each kind is open at a time.
+/// The purpose of a request. Except for reservations, the balancer's requests and those after a restart, at most one request of
+/// each kind is open at a time.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Purpose {
     Unfence,
     AfterRestart,
     AssignDirectories,
     ReserveProducerIds,
+    Balance,
     ChangeIsr(IsrBatch),
 }
 
@@ -27,7 +29,7 @@ impl Purpose {
             Self::Unfence => Unfencing::TIMEOUT,
             Self::AfterRestart | Self::ReserveProducerIds => Duration::from_secs(10),
             Self::AssignDirectories => Duration::from_secs(30),
-            Self::ChangeIsr(_) => Duration::from_secs(2),
+            Self::ChangeIsr(_) | Self::Balance => Duration::from_secs(2),
         }
     }
 }

@@ -124,8 +124,8 @@ impl Quorum {
         self.voters.get(&broker).is_some_and(|voter| !voter.has_vote)
     }
 
-    /// Makes a broker with a new disk a voter, in place of the former one with the same number of votes.
-    pub fn replace_voter(&mut self, broker: usize) {
+    /// Makes `broker` a voter in place of `former`, which has lost its disk. It may be the same broker, with a new disk.
+    pub fn replace_voter(&mut self, former: usize, broker: usize) {
         let Some(leader) = self.leader() else { return };
         let is_connected = self.links[leader][broker] && self.links[broker][leader];
         // A majority of the former voters must agree. The new one then stores all entries.
@@ -135,6 +135,7 @@ impl Quorum {
         let Voter { term, committed, .. } = self.voters[&leader];
         let (entries, heard) = (self.voters[&leader].entries.clone(), self.now);
         let voter = Voter { has_vote: true, term, entries, committed, heard, ..Voter::default() };
+        self.voters.remove(&former);
         self.voters.insert(broker, voter);
         self.name_voters(leader);
     }
