@@ -23,6 +23,8 @@ struct Owner<'a> {
     internal: bool,
     /// The number of replicas of each partition, after the request.
     replicas: usize,
+    /// The length of the longest list of replicas, which exceeds `replicas` during a move.
+    longest: usize,
     /// The highest `min.insync.replicas` that may come into force.
     minimum_max: usize,
     metadata_version: u16,
@@ -45,7 +47,14 @@ pub(super) fn of_new_topic(
     let (internal, metadata_version) = (asked.internal, image.metadata_version());
     let values = asked.configs.iter().map(|(key, value)| (key.as_str(), Some(value.clone())));
     let settings = TopicSettings::new(&rules.topic_defaults, internal);
-    let owner = Owner { name, internal, replicas, minimum_max: replicas, metadata_version };
+    let owner = Owner {
+        name,
+        internal,
+        replicas,
+        longest: replicas,
+        minimum_max: replicas,
+        metadata_version,
+    };
     owner.change(settings, values.collect(), rules)
 }
 
@@ -67,7 +76,9 @@ pub(super) fn altered(
         let in_sync = topic.partitions.iter().map(|partition| partition.isr.len()).min();
         minimum_max = minimum_max.min(in_sync.unwrap_or(1).max(topic.insync_replicas_min()));
     }
-    let owner = Owner { name: &topic.name, internal, replicas, minimum_max, metadata_version };
+    let longest = after.partitions.iter().map(|it| it.replicas.len()).max().unwrap_or(1);
+    let owner =
+        Owner { name: &topic.name, internal, replicas, longest, minimum_max, metadata_version };
     let settings = if asked.replaces_configs {
         TopicSettings::new(&rules.topic_defaults, internal)
     } else {
@@ -128,6 +139,8 @@ impl Owner<'_> {
         // A setting that is reset gets today's default.
         sources.kept.retain(|kept, _| values.iter().all(|(name, _)| name != kept));
         settings.keep_defaults(self.replicas);
+        // The default minimum follows the factor, but the replicas of a move must also agree on the durability.
+        settings.keep_defaults(self.longest);
         settings.sources.resolve().check().map_err(|reason| self.refuse(reason))?;
         if !is_upgraded && let Some(setting) = self.needs_upgrade(&settings, rules) {
             let (found, needed) = (self.metadata_version, OPERATIONS_SINCE);

@@ -159,18 +159,32 @@ fn check_target(
 }
 
 /// An operator's list that is shorter than before lowers the factor at once, so that the balancer adds nothing to it. Longer
-/// lists raise the factor once all partitions have them.
+/// lists raise the factor once all partitions have them. A cancellation lowers only a factor that such lists may have raised.
 fn after_manual_moves(before: &Topic, after: &Topic) -> Option<Factor> {
     let length = |partition: &Arc<Partition>| partition.target().count();
     let lengths = before.partitions.iter().map(length).zip(after.partitions.iter().map(length));
     let (factor, shortest) = (before.replication_factor(), lengths.clone().map(|it| it.1).min()?);
-    let shortened = lengths.clone().filter(|(old, new)| new < old).map(|(_, new)| new).min();
+    let may_be_raised = !before.is_automatic() && lengths.clone().all(|(old, _)| old >= factor);
+    let shortened = before
+        .partitions
+        .iter()
+        .zip(after.partitions.iter())
+        .filter(|&(old, new)| length(new) < length(old))
+        .filter(|&(old, new)| may_be_raised || !cancels_manual_move(old, new))
+        .map(|(_, new)| length(new))
+        .min();
     let replicas = match shortened {
         Some(shortened) => factor.min(shortened),
         None if lengths.clone().any(|(old, new)| new > old) => factor.max(shortest),
         None => factor,
     };
     if replicas == factor { before.factor } else { Some(Factor::new(replicas, false)) }
+}
+
+fn cancels_manual_move(old: &Partition, new: &Partition) -> bool {
+    old.moving.as_ref().is_some_and(|moving| {
+        moving.reason == MoveReason::Manual && new.target().eq(moving.from.iter().copied())
+    })
 }
 
 /// The factor of an automatic topic rises with the first partition that gets more replicas.

@@ -102,6 +102,27 @@ fn cancelled_moves_restore_the_factor() {
 }
 
 #[test]
+fn cancelled_move_of_a_short_list_keeps_the_factor() {
+    let mut cluster = Cluster::of(1);
+    cluster.create(with_defaults("t"));
+    cluster.add_brokers(&[2, 3]);
+    cluster.order(0, start(&[1, 2], MoveReason::Grow)).unwrap();
+    cluster.move_to(1, &[1, 3]);
+    assert_eq!(cluster.order(1, MoveAction::Cancel), Ok(true));
+    cluster.check_factor(2, 1);
+    assert_eq!(cluster.wanted_factor("t"), 3);
+}
+
+#[test]
+fn cancelled_manual_move_restores_the_factor_that_it_raised() {
+    let mut cluster = Cluster::with_lists(&[&[2]], &[]);
+    cluster.move_to(0, &[2, 3]);
+    cluster.check_factor(2, 1);
+    cluster.order(0, MoveAction::Cancel).unwrap();
+    cluster.check_factor(1, 1);
+}
+
+#[test]
 fn lower_factor_waits_for_a_leader_and_keeps_it() {
     let mut cluster = Cluster::with_lists(&[&[2, 3, 4]], &[]);
     for broker in [2, 3, 4] {
@@ -162,6 +183,11 @@ fn move_fixes_the_durability_of_a_single_replica() {
     };
     assert!(!is_stored(&cluster));
     cluster.move_to(0, &[3]);
+    assert!(is_stored(&cluster));
+    let configs = vec![("durability".to_owned(), SettingChange::Reset)];
+    cluster.alter_at_once(TopicChange { configs, ..unchanged() });
+    assert!(is_stored(&cluster));
+    cluster.alter_at_once(TopicChange { replaces_configs: true, ..unchanged() });
     assert!(is_stored(&cluster));
 }
 
