@@ -126,8 +126,11 @@ impl<'a> Layout<'a> {
                 self.capacity.release(replica, self.measurements.stored(at, broker));
                 continue;
             }
-            let missing = self.measurements.missing(at, partition, broker);
-            self.capacity.reserve(replica, missing);
+            // A replica that no report lists seems to lack everything, even if it is in sync.
+            if partition.is_added(broker) || !partition.isr.contains(&broker) {
+                let missing = self.measurements.missing(at, partition, broker);
+                self.capacity.reserve(replica, missing);
+            }
             let is_copying = partition.is_added(broker)
                 && !partition.isr.contains(&broker)
                 && partition.leader != BrokerId::NONE

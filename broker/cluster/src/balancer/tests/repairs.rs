@@ -176,6 +176,25 @@ fn repair_fills_a_disk_further_than_evening_out() {
 }
 
 #[test]
+fn unlisted_replicas_in_sync_leave_room_for_healing() {
+    let mut world = World::of(4);
+    world.place("t", &[&[1, 2, 4], &[3, 2, 4]]);
+    world.fill("t", 40 * GIB);
+    world.capacities = [(id(1), 100 * GIB), (id(3), 100 * GIB)].into();
+    world.set("balance", "heal");
+    world.set_fenced(4, true);
+    world.pass(0);
+    world.now = world.now.plus(Duration::from_secs(HEAL_AFTER));
+    for broker in 1..=3 {
+        let listed = world.usage(world.broker(broker));
+        let usage = Usage { replicas: Vec::new(), other_replica_bytes_max: 40 * GIB, ..listed };
+        world.balancer.reported(usage, world.now);
+    }
+    world.round();
+    assert_eq!(world.copies.len(), 2, "{:?}", world.obstacles());
+}
+
+#[test]
 fn lost_replica_is_replaced_in_its_rack() {
     let mut world = World::in_racks(&["a", "b", "c", "a", "c"].map(Some));
     world.place("t", &[&[1, 2, 3]]);
