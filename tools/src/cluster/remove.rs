@@ -83,7 +83,8 @@ async fn elect_other(admin: &Admin, copy: &LastCopy) -> Result<Option<BrokerId>,
 fn refusal(broker: BrokerId, copies: &[LastCopy]) -> String {
     format!(
         "nothing was changed: no other broker is known to have all records of {}\n  hint: start broker {broker} again, and let other \
-         brokers copy them (`thalweg cluster drain {broker}`). Only if its disks are lost: --force \
+         brokers copy them (`thalweg cluster drain {broker}`, or below metadata version 4 \
+         `thalweg topic alter TOPIC --replication-factor 3`). Only if its disks are lost: --force \
          gives up what the others lack",
         names(copies)
     )
