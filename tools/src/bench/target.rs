@@ -189,7 +189,7 @@ fn adopt(plan: &mut Plan, topic: &DescribedTopic) -> Result<(), Failure> {
         )));
     }
     plan.durability = Some(found);
-    plan.replicas = topic.partitions.iter().map(|it| it.replicas.len()).max().unwrap_or(1);
+    plan.replicas = topic.replication_factor();
     plan.partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     Ok(())
 }
