@@ -2,11 +2,11 @@
 
 use thalweg_broker::cluster::Partition;
 use thalweg_broker::config::{Address, Balance, BrokerConfig};
-use thalweg_client::NewTopic;
-use thalweg_harness::until;
+use thalweg_client::{AlterCluster, NewTopic};
+use thalweg_harness::{until, until_async};
 use thalweg_protocol::BrokerId;
 
-use crate::support::{Cluster, publish_value, read_values, within};
+use crate::support::{Cluster, publish_value, read_values, topic_on, within};
 
 fn start(cluster: &mut Cluster, number: u16) {
     let http_address = Some(Address::new("127.0.0.1", 0));
@@ -38,4 +38,20 @@ async fn brokers_that_join_take_their_shares() {
     })
     .await;
     assert_eq!(read_values(&client, "events", 1).await, ["kept"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn obstacle_shows_in_the_metrics_of_the_controller() {
+    let mut cluster = Cluster::start(0);
+    start(&mut cluster, 1);
+    start(&mut cluster, 2);
+    let client = cluster.client();
+    topic_on(&client, &[1, 2], &[]).await;
+    let admin = client.admin();
+    within(admin.alter_cluster(AlterCluster::new().set("heal_after_ms", "1s"))).await.unwrap();
+    assert!(cluster.stop_broker(2));
+    until_async("the lost replica cannot be replaced", async || {
+        cluster.get(1, "/metrics").await.1.contains("\nthalweg_balancer_obstacles 1\n")
+    })
+    .await;
 }
