@@ -136,6 +136,9 @@ pub struct FetchState {
     allowance: Allowance,
     /// The bytes of backlogs that were received and not yet charged to the throttle.
     backlog_bytes: u64,
+    /// Until this time a log that has just caught up may fall behind again before it joins the ISR. The follower would not learn
+    /// of that from a fetch that allows no old records.
+    joining_until: Monotonic,
     /// The pause after the broker itself did not respond.
     broker: Backoff,
 }
@@ -197,6 +200,7 @@ impl FetchState {
             catch_up: CatchUp::default(),
             allowance: Allowance::UNLIMITED,
             backlog_bytes: 0,
+            joining_until: Monotonic::ZERO,
             broker: Backoff::NONE,
         }
     }
@@ -284,7 +288,7 @@ impl FetchState {
 
     /// The limit of the next fetch for logs that are catching up; 0 while it is the turn of live records.
     fn catch_up_bytes_max(&mut self, now: Monotonic) -> usize {
-        let allowance = self.allowance_in_force();
+        let allowance = self.allowance_in_force(now);
         self.catch_up.rate_allows_from(allowance.from);
         if !self.catch_up.may_fetch(now) {
             return 0;
@@ -297,19 +301,20 @@ impl FetchState {
 
     /// Exempts logs that have copied their backlogs, and have to overtake the producers now. They share one limit of the fetch
     /// with the other logs, so they get large parts at once, but still pause while another log has a backlog.
-    fn allowance_in_force(&self) -> Allowance {
+    fn allowance_in_force(&self, now: Monotonic) -> Allowance {
         if self.allowance == Allowance::UNLIMITED {
             return self.allowance;
         }
         let behind = || self.behind.keys().filter_map(|at| self.partitions.get(at));
         // The backlog of a log is unknown until the first response of an epoch.
         let is_limited = |it: &Followed| it.has_backlog() || !it.catches_up();
-        if behind().all(is_limited) {
-            self.allowance
-        } else if behind().any(is_limited) {
-            Allowance { from: self.allowance.from, ..Allowance::UNLIMITED }
-        } else {
-            Allowance::UNLIMITED
+        let has_backlogs = self.is_urgent || behind().any(is_limited);
+        let overtakes = !behind().all(is_limited);
+        match (has_backlogs, overtakes) {
+            (true, true) => Allowance { from: self.allowance.from, ..Allowance::UNLIMITED },
+            (false, true) => Allowance::UNLIMITED,
+            (false, false) if now < self.joining_until => Allowance::UNLIMITED,
+            (_, false) => self.allowance,
         }
     }
 

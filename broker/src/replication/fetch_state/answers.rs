@@ -2,7 +2,7 @@
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, JOINING_MAX};
 use super::{FetchState, FollowerStep};
 use crate::base::Monotonic;
 use crate::partition::ReplicaPosition;
@@ -56,6 +56,9 @@ impl FetchState {
         match answer {
             ReplicaAnswer::Records(records) => {
                 followed.leader_committed(records.high_watermark, now);
+                if followed.catches_up() {
+                    self.joining_until = now.plus(JOINING_MAX);
+                }
                 if followed.has_backlog() {
                     self.backlog_bytes += records.records.len() as u64;
                 }

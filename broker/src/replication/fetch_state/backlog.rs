@@ -16,7 +16,7 @@ use thalweg_protocol::Offset;
 use crate::base::Monotonic;
 
 /// A follower that is about to join the ISR falls behind again and again. Only after this time is that a new backlog.
-const RENEWED_AFTER: Duration = Duration::from_secs(10);
+pub(super) const JOINING_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Backlog {
@@ -36,7 +36,7 @@ impl Backlog {
         was_behind: bool,
         now: Monotonic,
     ) {
-        let has_kept_up = |since: Monotonic| !was_behind && now.since(since) >= RENEWED_AFTER;
+        let has_kept_up = |since: Monotonic| !was_behind && now.since(since) >= JOINING_MAX;
         if self.last_behind.replace(now).is_none_or(has_kept_up) {
             self.end = high_watermark;
         }

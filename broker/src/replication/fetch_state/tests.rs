@@ -184,6 +184,18 @@ fn throttle_counts_only_the_first_backlog() {
     assert_eq!(state.next(at(400_000)).unwrap().catch_up_bytes_max, unlimited);
 }
 
+/// The leader commits further records, and sends them only if the fetch allows old records.
+#[test]
+fn log_that_has_just_caught_up_is_not_throttled() {
+    let mut state = following(1);
+    exchange(&mut state, records(&[(0, 10)]), 0);
+    state.limit_catch_up(Allowance { from: at(900_000), bytes_max: 100 });
+    assert!(exchange(&mut state, ReplicaFetched::default(), 10).catch_up_bytes_max > 100);
+    state.follow(partition(1), position(0));
+    assert_eq!(exchange(&mut state, ReplicaFetched::default(), 20).catch_up_bytes_max, 0);
+    assert_eq!(state.next(at(60_000)).unwrap().catch_up_bytes_max, 0);
+}
+
 #[test]
 fn backlog_of_another_log_keeps_the_pauses() {
     let mut state = following(2);
