@@ -11,19 +11,19 @@ use thalweg_harness::PATIENCE;
 
 use crate::support::{Cluster, number, partition_until, within};
 
-const TOPIC: &str = "accounts";
+pub const TOPIC: &str = "accounts";
 
 /// The time after which an offline follower no longer delays the removal of tombstones.
 const LAG_MAX: Millis = Millis::new(500);
 
-async fn publish(producer: &Producer, key: &str, value: Option<&str>) {
+pub async fn publish(producer: &Producer, key: &str, value: Option<&str>) {
     let record = Record::to(TOPIC).partition(0).key(key);
     let record = value.into_iter().fold(record, Record::value);
     within(producer.send(record).await.unwrap()).await.unwrap();
 }
 
 /// The keys in the log, in order, including those of tombstones.
-async fn keys(client: &Client) -> Vec<String> {
+pub async fn keys(client: &Client) -> Vec<String> {
     let latest = client.admin().list_offset(TOPIC, 0, OffsetQuery::Latest).await.unwrap();
     let consumer = client.consumer().topic(TOPIC, StartAt::Earliest).build();
     let (mut consumer, mut keys) = (within(consumer).await.unwrap(), Vec::new());
@@ -37,7 +37,7 @@ async fn keys(client: &Client) -> Vec<String> {
 }
 
 /// Compacts until the tombstones are removed.
-async fn compact(client: &Client) {
+pub async fn compact(client: &Client) {
     let compacted = async {
         while keys(client).await != ["b"] {
             client.admin().compact(TOPIC, 0).await.unwrap();

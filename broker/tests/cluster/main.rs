@@ -23,6 +23,7 @@ mod groups;
 mod growth;
 mod joining;
 mod membership;
+mod moves;
 mod quorum;
 mod recovery;
 mod removal;

@@ -23,7 +23,7 @@ async fn filled() -> Cluster {
 }
 
 /// Makes a stopped broker the controller, once the others have noticed that the old one is offline.
-async fn recover(cluster: &Cluster, broker: u16) -> CopiedMetadata {
+pub async fn recover(cluster: &Cluster, broker: u16) -> CopiedMetadata {
     let folder = cluster.config(broker).data_dirs[0].clone();
     let recovering = async {
         loop {
