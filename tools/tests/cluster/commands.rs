@@ -20,9 +20,9 @@ const KILLS: u64 = 3;
 const SECONDS: u64 = 12;
 
 /// A command that runs concurrently with the test.
-struct Running {
-    child: Child,
-    errors: PathBuf,
+pub struct Running {
+    pub child: Child,
+    pub errors: PathBuf,
 }
 
 impl Running {
@@ -34,7 +34,7 @@ impl Running {
     }
 
     /// Waits for the end of the command, which must be successful.
-    fn end(&mut self) {
+    pub fn end(&mut self) {
         let status = wait(&mut self.child);
         assert!(status.success(), "{status}: {}", std::fs::read_to_string(&self.errors).unwrap());
     }

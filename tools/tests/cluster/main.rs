@@ -22,6 +22,8 @@
 //!   A leader that is cut off sends Kafka's clients away.
 //! - `forming`: New brokers with the same `join` list form a cluster, but not while one of them is missing.
 //! - `backup`: A backup of a cluster under load is restored beside it, and grows back to three replicas.
+//! - `growing`: One broker grows into a balanced cluster of five, retires a broker and replaces the replicas of a dead one, under
+//!   load from both protocols.
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be downgraded until the metadata version
 //!   is raised. A cluster goes from open to enforced without a failed send.
@@ -53,6 +55,7 @@ mod failover;
 mod faults;
 mod feed;
 mod forming;
+mod growing;
 mod leaders;
 mod load;
 mod majority;
