@@ -11,6 +11,7 @@ use tokio::time::{interval, sleep, timeout};
 
 use super::bits::{Among, Flip};
 use super::disks::{Disks, Frozen};
+use super::guest::Guest;
 use super::readers::read_at;
 use super::writers::Writers;
 use super::{PARTITIONS, TOPICS};
@@ -43,10 +44,14 @@ pub enum Fault {
     CrashWithBit,
     /// All brokers are stopped and started, one after the other, beginning with this one.
     RollingRestart,
+    /// SIGKILL, while the replicas of any broker move to a fourth broker. They move back afterwards.
+    KilledInMoves,
+    /// The broker is drained to a fourth broker, which is drained and removed afterwards.
+    Drained,
 }
 
 impl Fault {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 15] = [
         Self::Killed,
         Self::Paused,
         Self::OneWay,
@@ -60,6 +65,8 @@ impl Fault {
         Self::CrashOfAll,
         Self::CrashWithBit,
         Self::RollingRestart,
+        Self::KilledInMoves,
+        Self::Drained,
     ];
 }
 
@@ -112,6 +119,7 @@ const ASK_EVERY: Duration = Duration::from_millis(100);
 struct Injected {
     frozen: Option<Frozen>,
     flip: Option<Flip>,
+    guest: Option<Guest>,
     /// The number of syncs that the shim had hindered before.
     hindered_syncs: i64,
 }
@@ -161,7 +169,7 @@ impl<'a> Chaos<'a> {
         let hits_all = matches!(fault, Fault::CrashOfAll | Fault::CrashWithBit);
         let is_measured = plan.must_be_overcome && !hits_all;
         let length = match fault {
-            Fault::RollingRestart => Duration::ZERO,
+            Fault::RollingRestart | Fault::Drained => Duration::ZERO,
             Fault::SlowDisk if is_measured => SLOW_DISK_LENGTH,
             _ => Duration::from_millis(random.u64(LENGTH_MS)),
         };
@@ -218,6 +226,15 @@ impl<'a> Chaos<'a> {
             }
             Fault::CrashOfAll => self.cluster.kill_all(),
             Fault::RollingRestart => self.restart_all(victim).await,
+            Fault::KilledInMoves => {
+                let guest = injected.guest.insert(Guest::join(self.cluster).await);
+                guest.take_replicas_of(random.usize(..BROKERS)).await;
+                self.cluster.kill(victim);
+            }
+            Fault::Drained => {
+                self.cluster.release_acknowledgements();
+                injected.guest.insert(Guest::join(self.cluster).await).drain(id(victim)).await;
+            }
         }
         injected
     }
@@ -242,6 +259,17 @@ impl<'a> Chaos<'a> {
                 self.cluster.start_together(&order);
             }
             Fault::RollingRestart => {}
+            Fault::KilledInMoves | Fault::Drained => {
+                self.cluster.release_acknowledgements();
+                let guest = injected.guest.unwrap();
+                if fault == Fault::Drained {
+                    guest.cancel_drain(id(victim)).await;
+                } else {
+                    self.cluster.start_one(victim);
+                    guest.finish_moves().await;
+                }
+                guest.leave().await;
+            }
         }
         injected.flip
     }

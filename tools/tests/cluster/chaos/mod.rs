@@ -11,6 +11,7 @@
 mod bits;
 mod disks;
 mod faults;
+mod guest;
 mod member;
 mod progress;
 pub mod readers;
@@ -86,7 +87,7 @@ async fn clients_see_no_anomaly() {
     let mut random = Rng::with_seed(seed);
     let disks = Disks::create();
     // Each broker fails again and again, and is soon in quarantine for 30 times this time.
-    let settings = ["storage.free_bytes_min=4MiB", "quarantine_ms=100"];
+    let settings = ["storage.free_bytes_min=4MiB", "quarantine_ms=100", "initial_balance=on"];
     let folders = disks.as_ref().map(Disks::folders);
     let mut cluster = Cluster::start_with_shims(folders.as_deref(), &settings);
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
