@@ -43,9 +43,9 @@ impl Cluster {
         Self::start_logging(None, settings, Vec::new(), None)
     }
 
-    /// Starts three brokers with the binary of another release.
+    /// Starts three brokers with the binary of another release. After an upgrade the balancer has its default.
     pub fn start_release(program: &Path) -> Self {
-        Self::start_logging(None, &[], Vec::new(), Some(program))
+        Self::start_logging(None, &["initial_balance=on"], Vec::new(), Some(program))
     }
 
     /// Starts three brokers whose syncs and clocks a [`Shim`] controls, with their data in these folders or in temporary ones.

@@ -85,6 +85,7 @@ impl Rollout<'_> {
             self.change_topics(place);
         }
         assert_eq!(self.cluster.run(UPGRADE).code, 1, "the version rose beside an old broker");
+        self.refuses_operations();
         let controller = place(self.admin.describe_cluster().await.unwrap().controller);
         self.controllers.insert(releases[controller]);
         say(&format!("brokers {releases:?}, controller {:?}", releases[controller]));
@@ -109,6 +110,34 @@ impl Rollout<'_> {
 
     fn command_line_for(&self, broker: Release) -> Command {
         if broker == Release::Old { thalweg() } else { program(&self.old) }
+    }
+
+    /// Tries the commands that would write new records, through a broker of this release. The next downgrade shows that they
+    /// have written nothing.
+    fn refuses_operations(&mut self) {
+        let place = self.releases.iter().position(|it| *it == Release::New).unwrap();
+        let commands: [&[&str]; 3] = [
+            &["cluster", "move", TOPICS[0], "--to", "3,2,1"],
+            &["cluster", "drain", "1"],
+            &["cluster", "set", "balance=on"],
+        ];
+        for args in commands {
+            let args = [args, &["--timeout", "1m"]].concat();
+            self.cluster.broker(place).run(&args).failed(1, &["thalweg cluster upgrade"]);
+        }
+    }
+
+    /// Moves the replicas of one broker away and back. An upgraded cluster only heals, so placements made by hand stay.
+    async fn move_replicas(&self) {
+        let settings = self.admin.cluster_settings().await.unwrap();
+        let balance = settings.into_iter().find(|it| it.key == "balance").unwrap();
+        assert_eq!(balance.value.as_deref(), Some("heal"));
+        for brokers in ["2,3", "3,1,2"] {
+            let args = ["cluster", "move", TOPICS[0], "--to", brokers, "--yes", "--wait"];
+            self.cluster.run(&[&args[..], &["--timeout", "1m"]].concat()).good();
+            self.writers.go_on().await;
+        }
+        self.settle().await;
     }
 
     /// Raises the version. The earlier release then refuses to start, and leaves the broker's data usable.
@@ -152,9 +181,13 @@ async fn upgrade_and_downgrade_under_load() {
     rollout.settle().await;
     for release in [Release::New, Release::Old, Release::New] {
         rollout.roll(release).await;
+        if release == Release::New {
+            rollout.refuses_operations();
+        }
         journal.check_troubles();
     }
     rollout.raise().await;
+    rollout.move_replicas().await;
 
     say(&writers.finish().await.to_string());
     readers.finish(&client).await;
