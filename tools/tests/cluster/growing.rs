@@ -68,8 +68,9 @@ async fn until_balanced(admin: &Admin, brokers: &[i32]) {
 #[ignore = "needs kcat"]
 async fn cluster_grows_drains_and_heals_under_load() {
     let _turn = Turn::take();
-    let temporary = tempfile::tempdir().unwrap();
-    let folder = temporary.path();
+    let kept = tempfile::tempdir().unwrap().keep();
+    let folder = kept.as_path();
+    say(&format!("after a failure, the logs stay in {}", folder.display()));
     let mut first = start(folder, 1, None);
     let client = Client::builder().bootstrap(&first.address).client_name("test").build().unwrap();
     let admin = client.admin();
@@ -108,4 +109,6 @@ async fn cluster_grows_drains_and_heals_under_load() {
     let sent = load.finish().await;
     readers.finish().await;
     check(&client, &sent).await;
+    drop(others);
+    std::fs::remove_dir_all(folder).unwrap();
 }
