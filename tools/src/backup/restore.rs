@@ -15,6 +15,7 @@ use super::manifest::{Manifest, Topic};
 use super::progress::Progress;
 use super::segment::read_segment;
 use super::summary::Summary;
+use crate::client_settings::shell_word;
 use crate::console::Console;
 use crate::failure::Failure;
 
@@ -71,7 +72,7 @@ impl RestoreArgs {
              Start its broker without `join` and `cluster_id`, at an address that the original does not use{}:\n  \
              thalweg serve --data-dir {} --listen HOST:PORT",
             if is_secured { ", and with settings for TLS and `access.mode`" } else { "" },
-            self.data_dir.display()
+            shell_word(&self.data_dir.display().to_string())
         );
         summary.print(&result, console)
     }
