@@ -136,7 +136,7 @@ impl World {
                 let (name, partitions) = (SECOND_TOPIC.to_owned(), Some(self.rng.i32(1..=3)));
                 let mut topic = NewTopic { name, partitions, ..NewTopic::default() };
                 topic.configs = self.topic.as_ref()?.request(SECOND_TOPIC).configs;
-                topic.configs.retain(|(key, _)| key.ends_with(".bytes"));
+                topic.configs.retain(|(key, _)| key.rsplit('.').next() == Some("bytes"));
                 ControllerRequest::CreateTopics { topics: vec![topic], validate_only: false }
             }
             Operation::AddPartition => {
