@@ -48,6 +48,7 @@ lint: ## format, lints and docs, without the tests
 	$(CARGO) clippy --workspace --all-features --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
 	scripts/lint.sh
+	scripts/lint-deploy.sh
 
 fix: ## format, and apply what the lints can mend themselves
 	$(CARGO) fmt --all
