@@ -41,6 +41,9 @@
 //!
 //! [`ClientBuilder::tls`] shows how to connect to a secured cluster.
 //!
+//! Descriptions such as [`DescribedTopic`] and [`ClusterDescription`] are the protocol's messages, which gain fields
+//! with new versions of the protocol. End a pattern for a description with `..`.
+//!
 //! More in the crate's `examples`: `worker_pool` (several processes, each record at least once),
 //! `exactly_once` (stores the offset with the result in an `SQLite` table), `replay_yesterday`
 //! (reads by time, independent of groups).
