@@ -1,5 +1,7 @@
 //! The commands, and the functions that run them.
 
+use std::path::PathBuf;
+
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::CompleteEnv;
 
@@ -16,6 +18,7 @@ use crate::failure::Failure;
 use crate::group::GroupCommand;
 use crate::log::LogCommand;
 use crate::logging;
+use crate::man;
 use crate::produce::ProduceArgs;
 use crate::security::SecurityCommand;
 use crate::serve::ServeArgs;
@@ -106,6 +109,12 @@ enum Command {
         /// The shell
         shell: Shell,
     },
+    /// Write the man pages, for a package
+    #[command(hide = true)]
+    Man {
+        /// The folder for the pages
+        folder: PathBuf,
+    },
 }
 
 impl Cli {
@@ -131,6 +140,7 @@ impl Cli {
             Command::Demo(args) => args.run(console),
             Command::Context(command) => command.run(console),
             Command::Completions { shell } => complete::print_script(shell, console),
+            Command::Man { folder } => man::write_pages(Self::command(), &folder),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The command line of Thalweg: the broker, and tools for its users and operators.
 //!
 //! Owns arguments, output, exit codes and log output. The broker is a library that [`serve`] runs; all other
-//! commands except `log` and `completions` use the client library.
+//! commands except `log`, `completions` and `man` use the client library.
 //! Exit codes: 0 success, 1 a failed operation, 2 bad usage.
 
 mod access;
@@ -26,6 +26,7 @@ mod failure;
 mod group;
 mod log;
 mod logging;
+mod man;
 mod private_file;
 mod produce;
 mod reader;

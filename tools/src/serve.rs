@@ -3,6 +3,7 @@
 mod add_one;
 mod beside;
 mod secure;
+mod systemd;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -125,6 +126,7 @@ impl ServeArgs {
         let (stop, reasons) = mpsc::channel();
         let has_started = Arc::new(AtomicBool::new(false));
         watch_signals(stop.clone(), Arc::clone(&has_started))?;
+        systemd::starting();
         let (config, broker) = self.start(config, candidates)?;
         has_started.store(true, Ordering::Release);
         let format = config.log.format;
@@ -147,11 +149,13 @@ impl ServeArgs {
         };
         broker.when_retired(move |reason| drop(stop.send(Stop::Retired(reason.clone()))));
         ready.announce(console, format)?;
+        systemd::ready();
         // The thread that watches for signals never ends, so the default is only a safeguard.
         let reason = reasons.recv().unwrap_or(Stop::Signal("the end of the watch for signals"));
         if let Stop::Signal(reason) = reason {
             tracing::info!(reason, "stopping");
         }
+        systemd::stopping();
         let is_clean = broker.stop();
         match reason {
             Stop::Retired(Retirement::Outdated(reason)) => Err(Failure::failed(reason)),

@@ -10,6 +10,7 @@ mod input;
 mod json_output;
 mod logs;
 pub mod moves;
+mod packaging;
 mod records;
 mod secured;
 mod security_files;
