@@ -1,5 +1,7 @@
 //! Changes the replication factor of a topic by moves, and stores the factor that results from moves.
 
+use std::cmp::Ordering;
+
 use thalweg_protocol::BrokerId;
 
 use super::partition_draft::PartitionDraft;
@@ -8,8 +10,35 @@ use super::plan::Plan;
 use super::topic_settings::TopicSettings;
 use super::{Refusal, Rules, moves, replicas};
 use crate::metadata::image::{Factor, Image, Topic};
-use crate::metadata::moves::MoveReason;
+use crate::metadata::moves::{Move, MoveReason};
 use crate::metadata::record::Record;
+
+/// An operator's change of the number of replicas of one partition.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Resize {
+    Shorter { replicas: usize },
+    Longer,
+}
+
+impl Resize {
+    /// A move to named brokers counts only at its end. Until then it may be cancelled.
+    pub(super) fn by_finishing(moving: &Move) -> Option<Self> {
+        Self::between(&moving.from, &moving.to).filter(|_| moving.reason == MoveReason::Manual)
+    }
+
+    /// A new factor is stored when its moves start. If it stayed, the balancer would start the cancelled moves again.
+    pub(super) fn by_cancelling(moving: &Move) -> Option<Self> {
+        Self::between(&moving.to, &moving.from).filter(|_| moving.reason == MoveReason::Factor)
+    }
+
+    fn between(old: &[BrokerId], new: &[BrokerId]) -> Option<Self> {
+        match new.len().cmp(&old.len()) {
+            Ordering::Less => Some(Self::Shorter { replicas: new.len() }),
+            Ordering::Equal => None,
+            Ordering::Greater => Some(Self::Longer),
+        }
+    }
+}
 
 /// Starts a move for each partition that would not have `factor` replicas. A move that is under way keeps as much of its target
 /// as it can.
@@ -32,6 +61,31 @@ pub(super) fn start_moves(image: &Image, topic: &Topic, factor: usize) -> Vec<Re
         records.extend(draft.finish());
     }
     records
+}
+
+/// One shorter list lowers the factor, so that the balancer adds nothing to that list. Longer lists raise the factor once all
+/// partitions have them.
+pub(super) fn after_resizes(topic: &Topic, resizes: &[Resize]) -> Option<Factor> {
+    let factor = topic.replication_factor();
+    let shortened = resizes.iter().filter_map(|resize| match resize {
+        Resize::Shorter { replicas } => Some(*replicas),
+        Resize::Longer => None,
+    });
+    let replicas = match shortened.min() {
+        Some(shortest) => factor.min(shortest),
+        None if resizes.is_empty() => factor,
+        None => factor.max(topic.replicas_min()),
+    };
+    if replicas == factor { topic.factor } else { Some(Factor::new(replicas, false)) }
+}
+
+/// The factor of an automatic topic rises with the first partition that gets more replicas.
+pub(super) fn after_growth(topic: &Topic, wanted: usize) -> Option<Factor> {
+    if wanted <= topic.replication_factor() {
+        return topic.factor;
+    }
+    let longest = topic.partitions.iter().map(|partition| partition.target().count()).max()?;
+    Some(Factor::new(longest.clamp(topic.replication_factor(), wanted), topic.is_automatic()))
 }
 
 /// Stores the factor of a topic whose replicas have changed since `before`, and the settings that depend on its replicas.

@@ -1,17 +1,17 @@
 //! The requests about moves: checks them, and keeps the factor and the minimum of each topic in line with its partitions.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use thalweg_protocol::{BrokerId, TopicId, TopicPartition};
 
+use super::factor::Resize;
 use super::partition_draft::PartitionDraft;
 use super::plan::Plan;
 use super::topic_settings::TopicSettings;
 use super::{Each, Refusal, Rules, factor, manual_placement, moves, replicas};
 use crate::metadata::field::{fields, variants};
-use crate::metadata::image::{Factor, Image, Partition, PartitionEpoch, Topic};
-use crate::metadata::moves::MoveReason;
+use crate::metadata::image::{Image, Partition, PartitionEpoch, Topic};
+use crate::metadata::moves::{Move, MoveReason};
 use crate::metadata::record::Record;
 
 fields! {
@@ -26,7 +26,7 @@ fields! {
 
 variants! {
     pub enum MoveAction {
-        /// Starts a move, or gives the current move another target. [`MoveReason::Manual`] also pins the partition.
+        /// Starts a move, or gives the current move another target. With [`MoveReason::Manual`], its end pins the partition.
         Start {
             /// The brokers after the move, the preferred leader first.
             to: Vec<BrokerId>,
@@ -41,6 +41,12 @@ variants! {
     }
 }
 
+/// The facts about a started or cancelled move on which the topic's factor depends.
+struct Effect {
+    reason: MoveReason,
+    resize: Option<Resize>,
+}
+
 /// Carries out the orders. Each succeeds or fails separately; its result is whether it has changed the partition.
 pub(crate) fn move_replicas(
     image: &Image,
@@ -48,25 +54,25 @@ pub(crate) fn move_replicas(
     rules: &Rules,
 ) -> Result<(Vec<Record>, Each<bool>), Refusal> {
     let mut plan = Plan::on(image);
-    // The topics with changed moves, and whether an operator's move is among them.
-    let mut topics: BTreeMap<TopicId, bool> = BTreeMap::new();
+    let mut topics: BTreeMap<TopicId, Vec<Effect>> = BTreeMap::new();
     let results = plan.each(orders, |now, order| {
         let (topic, partition) = replicas::find(now, order.partition)?;
         let mut draft = PartitionDraft::new(topic, partition);
-        let reason = carry_out(now, topic, order, rules, &mut draft)?;
+        let effect = carry_out(now, topic, order, rules, &mut draft)?;
         let record = draft.finish();
         let is_changed = record.is_some();
-        if let Some(reason) = reason.filter(|_| is_changed) {
-            *topics.entry(topic.id).or_default() |= reason.is_manual();
+        if let Some(effect) = effect.filter(|_| is_changed) {
+            topics.entry(topic.id).or_default().push(effect);
         }
         Ok((Vec::from_iter(record), is_changed))
     })?;
-    for (id, is_manual) in topics {
+    for (id, effects) in topics {
         let Some((before, after)) = image.topic(id).zip(plan.image().topic(id)) else { continue };
-        let factor = if is_manual {
-            after_manual_moves(before, after)
+        let factor = if effects.iter().any(|effect| effect.reason.is_manual()) {
+            let resizes: Vec<Resize> = effects.iter().filter_map(|effect| effect.resize).collect();
+            factor::after_resizes(after, &resizes)
         } else {
-            after_growth(after, rules.wanted_factor(image, before))
+            factor::after_growth(after, rules.wanted_factor(image, before))
         };
         factor::store(&mut plan, before, factor, rules)?;
     }
@@ -80,57 +86,80 @@ pub(crate) fn finish_moves(
     rules: &Rules,
 ) -> Result<(Vec<Record>, Each<bool>), Refusal> {
     let mut plan = Plan::on(image);
+    let mut resized: BTreeMap<TopicId, Vec<Resize>> = BTreeMap::new();
     let results = plan.each(partitions, |now, at| {
         let (topic, partition) = replicas::find(now, *at)?;
         let mut draft = PartitionDraft::new(topic, partition);
-        moves::finish(now, topic, &mut draft);
+        let finished = moves::finish(now, topic, &mut draft);
+        if let Some(resize) = finished.as_ref().and_then(Resize::by_finishing) {
+            resized.entry(topic.id).or_default().push(resize);
+        }
         let record = draft.finish();
         let has_finished = record.is_some();
         Ok((Vec::from_iter(record), has_finished))
     })?;
+    for (id, resizes) in resized {
+        let Some((before, after)) = image.topic(id).zip(plan.image().topic(id)) else { continue };
+        let factor = factor::after_resizes(after, &resizes);
+        factor::store(&mut plan, before, factor, rules)?;
+    }
     for topic in partitions.iter().map(|at| at.topic).collect::<BTreeSet<_>>() {
         replicas::raise_minimum(&mut plan, topic, rules)?;
     }
     Ok((plan.into_records(), results))
 }
 
-/// Returns the reason of the move that the order has started or cancelled.
+/// Returns `None` unless the order starts or cancels a move.
 fn carry_out(
     image: &Image,
     topic: &Topic,
     order: &MoveOrder,
     rules: &Rules,
     draft: &mut PartitionDraft<'_>,
-) -> Result<Option<MoveReason>, Refusal> {
+) -> Result<Option<Effect>, Refusal> {
     let partition = draft.entry();
     let current = partition.partition_epoch;
     if let Some(found) = order.partition_epoch.filter(|found| *found != current) {
         return Err(Refusal::StalePartition { partition: order.partition, found, current });
     }
-    let (to, reason) = match (&order.action, &partition.moving) {
+    let refuse = |reason| Refusal::Placement {
+        name: topic.name.clone(),
+        partition: partition.index,
+        reason,
+    };
+    let (to, reason, undone) = match (&order.action, &partition.moving) {
         (MoveAction::Start { to, reason, keeps_factor }, _) => {
             let (has, asked) = (partition.target().count(), to.len());
             if *keeps_factor && asked != has {
                 let (name, partition) = (topic.name.clone(), partition.index);
                 return Err(Refusal::OtherFactor { name, partition, has, asked });
             }
-            (to.clone(), *reason)
+            (to.clone(), *reason, None)
         }
-        (MoveAction::Cancel, Some(moving)) => (moving.from.clone(), moving.reason),
+        (MoveAction::Cancel, Some(moving)) => {
+            (moving.from.clone(), moving.reason, Resize::by_cancelling(moving))
+        }
         (MoveAction::Cancel, None) => return Ok(None),
+        (MoveAction::Unpin, Some(moving)) if moving.pins() => {
+            let reason =
+                "the end of its move would pin it again: wait for that, or cancel the move";
+            return Err(refuse(reason.to_owned()));
+        }
         (MoveAction::Unpin, _) => {
             draft.set_pinned(false);
             return Ok(None);
         }
     };
-    check_target(image, topic, partition, &to, reason, rules).map_err(|reason| {
-        Refusal::Placement { name: topic.name.clone(), partition: partition.index, reason }
-    })?;
-    if reason == MoveReason::Manual {
+    check_target(image, topic, partition, &to, reason, rules).map_err(refuse)?;
+    let finished = moves::start(image, topic, to, reason, draft);
+    // An operator may also name the brokers that the partition has, which is no move.
+    if matches!(order.action, MoveAction::Start { reason: MoveReason::Manual, .. })
+        && draft.entry().moving.as_ref().is_none_or(Move::is_cancelled)
+    {
         draft.set_pinned(true);
     }
-    moves::start(image, topic, to, reason, draft);
-    Ok(Some(reason))
+    let resize = undone.or_else(|| finished.as_ref().and_then(Resize::by_finishing));
+    Ok(Some(Effect { reason, resize }))
 }
 
 fn check_target(
@@ -150,48 +179,11 @@ fn check_target(
         return Ok(());
     }
     // A default follows the factor, as in `topic alter`. Tools such as Terraform lower a factor only by moves.
-    if reason.is_manual() && !TopicSettings::of(topic, &rules.topic_defaults).sets_minimum() {
+    let lowers_factor = reason == MoveReason::Manual && asked < partition.settled_count();
+    if lowers_factor && !TopicSettings::of(topic, &rules.topic_defaults).sets_minimum() {
         return Ok(());
     }
     Err(format!(
         "min.insync.replicas is {minimum}, so the number of its replicas cannot fall to {asked}: lower that setting first"
     ))
-}
-
-/// An operator's list that is shorter than before lowers the factor at once, so that the balancer adds nothing to it. Longer
-/// lists raise the factor once all partitions have them. A cancellation lowers only a factor that such lists may have raised.
-fn after_manual_moves(before: &Topic, after: &Topic) -> Option<Factor> {
-    let length = |partition: &Arc<Partition>| partition.target().count();
-    let lengths = before.partitions.iter().map(length).zip(after.partitions.iter().map(length));
-    let (factor, shortest) = (before.replication_factor(), lengths.clone().map(|it| it.1).min()?);
-    let may_be_raised = !before.is_automatic() && lengths.clone().all(|(old, _)| old >= factor);
-    let shortened = before
-        .partitions
-        .iter()
-        .zip(after.partitions.iter())
-        .filter(|&(old, new)| length(new) < length(old))
-        .filter(|&(old, new)| may_be_raised || !cancels_manual_move(old, new))
-        .map(|(_, new)| length(new))
-        .min();
-    let replicas = match shortened {
-        Some(shortened) => factor.min(shortened),
-        None if lengths.clone().any(|(old, new)| new > old) => factor.max(shortest),
-        None => factor,
-    };
-    if replicas == factor { before.factor } else { Some(Factor::new(replicas, false)) }
-}
-
-fn cancels_manual_move(old: &Partition, new: &Partition) -> bool {
-    old.moving.as_ref().is_some_and(|moving| {
-        moving.reason == MoveReason::Manual && new.target().eq(moving.from.iter().copied())
-    })
-}
-
-/// The factor of an automatic topic rises with the first partition that gets more replicas.
-fn after_growth(topic: &Topic, wanted: usize) -> Option<Factor> {
-    if wanted <= topic.replication_factor() {
-        return topic.factor;
-    }
-    let longest = topic.partitions.iter().map(|partition| partition.target().count()).max()?;
-    Some(Factor::new(longest.clamp(topic.replication_factor(), wanted), topic.is_automatic()))
 }

@@ -10,6 +10,9 @@
 //!
 //! Replication and elections know nothing of moves. Only the removal of a replica can lose records, and [`check_finish`]
 //! decides about that.
+//!
+//! An operator's move pins its partition and changes the topic's factor only when it finishes, so a cancellation has nothing to
+//! undo.
 
 use std::fmt;
 
@@ -91,21 +94,22 @@ pub fn check_finish(image: &Image, topic: &Topic, partition: &Partition) -> Resu
     Ok(())
 }
 
-/// Starts a move, or gives the current move another target. Finishes it at once if no replica has to be copied.
+/// Starts a move, or gives the current move another target. Finishes it at once if no replica has to be copied, and then
+/// returns it.
 pub(super) fn start(
     image: &Image,
     topic: &Topic,
     to: Vec<BrokerId>,
     reason: MoveReason,
     draft: &mut PartitionDraft<'_>,
-) {
+) -> Option<Move> {
     let partition = draft.entry();
     let from = match &partition.moving {
         Some(moving) => moving.from.clone(),
         None => partition.brokers().collect(),
     };
     if partition.moving.is_none() && to == from {
-        return;
+        return None;
     }
     // The target of an earlier request stops copying. Without a leader it stays: its log may be the best that is left.
     let is_needed = |broker: &BrokerId| {
@@ -118,23 +122,25 @@ pub(super) fn start(
     let brokers: Vec<BrokerId> = partition.brokers().filter(is_needed).chain(new).collect();
     draft.set_brokers(&brokers);
     draft.set_move(Some(Move { from, to, reason }));
-    finish(image, topic, draft);
+    finish(image, topic, draft)
 }
 
-/// Finishes the move if that is safe now.
-pub(super) fn finish(image: &Image, topic: &Topic, draft: &mut PartitionDraft<'_>) {
+/// Finishes the move if that is safe now, and returns it.
+pub(super) fn finish(image: &Image, topic: &Topic, draft: &mut PartitionDraft<'_>) -> Option<Move> {
     let partition = draft.entry();
-    let Some(Move { from, to, reason }) = partition.moving.clone() else { return };
-    if check_finish(image, topic, partition).is_err() {
-        return;
-    }
+    let moving = partition.moving.clone()?;
+    check_finish(image, topic, partition).ok()?;
     // As in Kafka, an operator who only reorders the replicas elects the leader in a second step.
     let is_reordering =
-        reason.is_manual() && partition.adding().chain(partition.leaving()).count() == 0;
-    draft.set_brokers(&to);
+        moving.reason.is_manual() && partition.adding().chain(partition.leaving()).count() == 0;
+    draft.set_brokers(&moving.to);
     draft.set_move(None);
+    if moving.pins() {
+        draft.set_pinned(true);
+    }
     election::elect(image, draft);
-    if to.first() != from.first() && !is_reordering {
+    if moving.to.first() != moving.from.first() && !is_reordering {
         election::improve(image, draft);
     }
+    Some(moving)
 }

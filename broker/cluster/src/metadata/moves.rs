@@ -22,6 +22,11 @@ impl Move {
     pub fn is_cancelled(&self) -> bool {
         self.to == self.from
     }
+
+    /// Whether the partition is pinned when the move finishes.
+    pub fn pins(&self) -> bool {
+        self.reason == MoveReason::Manual && !self.is_cancelled()
+    }
 }
 
 variants! {

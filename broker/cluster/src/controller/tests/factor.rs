@@ -114,12 +114,34 @@ fn cancelled_move_of_a_short_list_keeps_the_factor() {
 }
 
 #[test]
-fn cancelled_manual_move_restores_the_factor_that_it_raised() {
-    let mut cluster = Cluster::with_lists(&[&[2]], &[]);
-    cluster.move_to(0, &[2, 3]);
-    cluster.check_factor(2, 1);
+fn cancelled_manual_move_keeps_factor_and_minimum() {
+    for to in [&[5][..], &[5, 3], &[2, 3, 4, 5]] {
+        let mut cluster = Cluster::with_lists(&[&[2, 3, 4]], &[]);
+        cluster.change_factor(None).unwrap();
+        let before = cluster.image.topic_named("t").unwrap().clone();
+        cluster.move_to(0, to);
+        cluster.check_factor(3, 2);
+        cluster.order(0, MoveAction::Cancel).unwrap();
+        let after = cluster.image.topic_named("t").unwrap();
+        assert_eq!((after.factor, &after.configs), (before.factor, &before.configs), "{to:?}");
+        assert!(after.is_automatic());
+    }
+}
+
+#[test]
+fn cancellation_after_a_removal_lowers_nothing() {
+    let mut cluster = Cluster::with_lists(&[&[2, 3, 4]], &[]);
+    cluster.move_to(0, &[2, 5, 1]);
+    cluster.remove_fenced(3);
     cluster.order(0, MoveAction::Cancel).unwrap();
-    cluster.check_factor(1, 1);
+    assert_eq!(cluster.brokers_of(0), [2, 4]);
+    cluster.check_factor(3, 2);
+
+    cluster.move_to(0, &[2, 5, 1]);
+    cluster.remove_fenced(4);
+    let refusal = cluster.order(0, MoveAction::Cancel).unwrap_err();
+    assert!(refusal.to_string().contains("min.insync.replicas is 2"), "{refusal}");
+    cluster.check_factor(3, 2);
 }
 
 #[test]
@@ -140,10 +162,16 @@ fn lower_factor_waits_for_a_leader_and_keeps_it() {
 fn manual_moves_set_the_factor_to_the_shortest_list() {
     let mut cluster = Cluster::with_lists(&[&[2, 3, 4], &[3, 4, 5]], &[]);
     cluster.move_to(0, &[2, 3, 4, 5]);
-    cluster.check_factor(3, 2);
     cluster.move_to(1, &[2, 3, 4, 5]);
+    cluster.complete_move(0);
+    cluster.check_factor(3, 2);
+    cluster.complete_move(1);
     cluster.check_factor(4, 2);
-    cluster.move_to(1, &[3]);
+    cluster.move_to(1, &[3, 4]);
+    cluster.check_factor(2, 2);
+    cluster.move_to(1, &[1]);
+    cluster.check_factor(2, 2);
+    cluster.complete_move(1);
     cluster.check_factor(1, 1);
 }
 
@@ -154,7 +182,7 @@ fn minimum_never_exceeds_a_list_of_a_move() {
     cluster.propose(&[2, 3, 4], &[]).unwrap();
     let configs = vec![(MINIMUM.to_owned(), SettingChange::Set { value: "3".to_owned() })];
     cluster.alter_at_once(TopicChange { configs, ..unchanged() });
-    cluster.check_factor(3, 2);
+    cluster.check_factor(2, 2);
     assert!(cluster.finish_move(0));
     cluster.check_factor(3, 3);
 }

@@ -75,7 +75,7 @@ impl Cluster {
         assert!(!self.finish_move(0));
     }
 
-    fn remove_fenced(&mut self, broker: i32) {
+    pub(super) fn remove_fenced(&mut self, broker: i32) {
         self.fence(broker);
         let request = ControllerRequest::RemoveBroker { broker: id(broker), accept_loss: false };
         self.submit(&request).unwrap();
@@ -100,7 +100,7 @@ fn start_adds_replicas_and_keeps_the_leader_epoch() {
     assert_eq!(partition.replica(id(5)).unwrap().directory, DirectoryId::NONE);
     assert_eq!(partition.leader_epoch, before.leader_epoch);
     assert!(partition.adding().eq([id(5)]) && partition.leaving().eq([id(2)]));
-    assert!(partition.pinned && !partition.is_under_replicated());
+    assert!(!partition.is_under_replicated());
     assert_eq!(restored(&cluster.image), cluster.image);
     assert_eq!(cluster.order(0, start(&[5, 4, 3], MoveReason::Manual)), Ok(false));
 }
@@ -176,6 +176,30 @@ fn cancel_drops_the_new_replica_at_once() {
     assert_eq!((cluster.brokers_of(0), &partition.moving), (vec![2, 3, 4], &None));
     assert!(partition.leader_epoch > epoch);
     assert_eq!(cluster.order(0, MoveAction::Cancel), Ok(false));
+}
+
+#[test]
+fn only_a_finished_move_pins_its_partition() {
+    let mut cluster = moving();
+    let refusal = cluster.order(0, MoveAction::Unpin).unwrap_err();
+    assert!(refusal.to_string().contains("would pin it again"), "{refusal}");
+    cluster.order(0, MoveAction::Cancel).unwrap();
+    assert!(!cluster.partition(0).pinned);
+    cluster.move_to(0, &[5, 3, 4]);
+    cluster.complete_move(0);
+    assert!(cluster.partition(0).pinned);
+    cluster.move_to(0, &[1, 3, 4]);
+    cluster.order(0, MoveAction::Cancel).unwrap();
+    assert!(cluster.partition(0).pinned, "a cancellation keeps an earlier pin");
+}
+
+#[test]
+fn naming_the_present_brokers_pins_at_once() {
+    for mut cluster in [Cluster::with_lists(&[&[2, 3, 4]], &[]), moving()] {
+        cluster.move_to(0, &[2, 3, 4]);
+        let partition = cluster.partition(0);
+        assert!(partition.pinned && partition.moving.is_none());
+    }
 }
 
 #[test]
@@ -309,7 +333,6 @@ fn only_copy_that_lost_records_leads_during_a_move() {
 #[test]
 fn named_leader_is_preferred_only_if_pinned() {
     let mut cluster = moving();
-    cluster.order(0, MoveAction::Unpin).unwrap();
     for (leader, pin, replicas) in [(3, false, [2, 3, 4, 5]), (4, true, [4, 2, 3, 5])] {
         let leaders = vec![(at(0), id(leader)); 2];
         cluster.submit(&ControllerRequest::ElectLeaders { leaders, unclean: false, pin }).unwrap();
