@@ -24,7 +24,7 @@ fields! {
         pub unreachable: Vec<BrokerId>,
         /// Its log directories that are not offline.
         pub disks: Vec<DiskUsage>,
-        /// The bytes of its largest replicas, and of those that take part in a move.
+        /// The bytes of its largest replicas, and of those that take part in a move, in no order.
         pub replicas: Vec<(TopicPartition, u64)>,
         /// The bytes of the largest replica that is not listed.
         pub other_replica_bytes_max: u64,
@@ -57,9 +57,12 @@ impl Usage {
     /// Lists those of the broker's replicas whose sizes matter to the balancer.
     pub fn list_replicas(&mut self, image: &Image, mut sizes: Vec<(TopicPartition, u64)>) {
         sizes.retain(|(_, bytes)| *bytes > 0);
-        sizes.sort_unstable_by_key(|(partition, bytes)| (Reverse(*bytes), *partition));
+        if sizes.len() > LISTED_MAX {
+            let largest_first = |(at, bytes): &(TopicPartition, u64)| (Reverse(*bytes), *at);
+            let (_, (_, bytes), _) = sizes.select_nth_unstable_by_key(LISTED_MAX, largest_first);
+            self.other_replica_bytes_max = *bytes;
+        }
         let smaller = sizes.split_off(sizes.len().min(LISTED_MAX));
-        self.other_replica_bytes_max = smaller.first().map_or(0, |(_, bytes)| *bytes);
         let is_moving = |(partition, _): &(TopicPartition, u64)| {
             image.partition(*partition).is_some_and(|entry| entry.moving.is_some())
         };

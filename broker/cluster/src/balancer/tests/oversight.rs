@@ -190,5 +190,7 @@ fn usage_lists_large_and_moving_replicas() {
     let mut usage = Usage::new(id(1), 0);
     usage.list_replicas(&world.image, sizes.collect());
     assert_eq!((usage.replicas.len(), usage.other_replica_bytes_max), (1_001, 9));
-    assert_eq!(usage.replicas[999..], [(world.at("t", 10), 10), (world.at("t", 1), 1)]);
+    let mut sizes: Vec<u64> = usage.replicas.iter().map(|(_, bytes)| *bytes).collect();
+    sizes.sort_unstable();
+    assert_eq!(sizes[..2], [1, 10]);
 }
