@@ -26,7 +26,7 @@ struct Need<'a> {
 pub(super) fn repair(layout: &mut Layout<'_>, rules: &Rules) -> Rebuilds {
     let mut needs = needs(layout, rules);
     needs.sort_by_key(|need| need.entry.partition.isr.len());
-    let (mut rebuilds, has_outage) = (Rebuilds::new(), layout.roster.has_outage());
+    let (mut rebuilds, has_outage) = (Rebuilds::new(), layout.roster.has_outage(&layout.replicas));
     for Need { entry, reason, source } in needs {
         let started = if !is_allowed(layout.image, reason) {
             Err(Setback::Blocked(Hindrance::SwitchedOff))

@@ -9,6 +9,7 @@ use thalweg_base::Monotonic;
 use thalweg_protocol::{BrokerId, DirectoryId};
 
 use super::measurements::Measurements;
+use super::tally::Tally;
 use crate::metadata::image::{Broker, Image, Replica};
 use crate::usage::DiskUsage;
 
@@ -140,10 +141,14 @@ impl Roster {
 
     /// Whether several brokers are down, and a third of all. That is more likely a failure of a rack or of the network than of
     /// disks, and copying all their replicas would overload the others.
-    pub(super) fn has_outage(&self) -> bool {
+    ///
+    /// A broker that is down and has no `replicas` counts as removed. Otherwise the first failure that was healed would prevent
+    /// the healing of the second.
+    pub(super) fn has_outage(&self, replicas: &Tally) -> bool {
         let is_down = |it: &(_, &Member)| matches!(it.1.standing, Standing::Down | Standing::Lost);
-        let down = self.staying().filter(is_down).count();
-        down >= 2 && 3 * down >= self.staying().count()
+        let running = self.staying().filter(|it| !is_down(it)).count();
+        let down = self.staying().filter(|it| is_down(it) && replicas.of(*it.0) > 0).count();
+        down >= 2 && 3 * down >= running + down
     }
 
     /// Whether the first report of a broker is about to arrive. A choice without that broker would soon be regretted.
@@ -156,11 +161,11 @@ impl Roster {
     }
 
     /// The reason why the present counts are no basis for evening them out.
-    pub(super) fn pause(&self) -> Option<String> {
+    pub(super) fn pause(&self, replicas: &Tally) -> Option<String> {
         if self.members.len() < 2 {
             return None;
         }
-        if self.has_outage() {
+        if self.has_outage(replicas) {
             return Some("a third or more of the brokers are down".to_owned());
         }
         self.staying().find_map(|(broker, member)| {

@@ -136,10 +136,10 @@ impl Balancer {
     fn plan(&mut self, image: &Image, now: Monotonic) -> Vec<ControllerRequest> {
         let balance = image.settings().balance();
         let patience = self.options.patience.min(image.settings().heal_after());
-        self.report.pause = self.roster.pause().filter(|_| balance == Balance::On);
+        let mut layout = Layout::new(image, &self.roster, &self.measurements);
+        self.report.pause = self.roster.pause(&layout.replicas).filter(|_| balance == Balance::On);
         let may_even_out = balance == Balance::On && self.report.pause.is_none();
 
-        let mut layout = Layout::new(image, &self.roster, &self.measurements);
         let finished = self.oversight.review(&mut layout, now, patience);
         let rebuilds = repairs::repair(&mut layout, &self.rules);
         if balance == Balance::On {

@@ -83,6 +83,18 @@ fn outage_of_a_third_starts_no_healing() {
 }
 
 #[test]
+fn healed_failure_does_not_count_as_part_of_an_outage() {
+    let mut world = World::of(5);
+    world.create("t", 5, Some(3));
+    for broker in [5, 4] {
+        world.lose(&[broker]);
+        world.settle();
+    }
+    assert_eq!(world.replicas(None), [5, 5, 5, 0, 0]);
+    assert_eq!(world.balancer.report().activity(), "idle");
+}
+
+#[test]
 fn failure_during_off_is_not_forgotten() {
     let mut world = World::of(4);
     world.create("t", 4, Some(3));
