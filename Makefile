@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
+.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -101,6 +101,12 @@ metrics-check: ## a real Prometheus over a broker under load, every alert, every
 
 release: ## the optimised binary, in target/release
 	$(CARGO) build --release --package thalweg
+
+package: ## a tarball and a Debian package with a static binary, in target/dist: make package TARGET=aarch64-unknown-linux-musl
+	@CARGO="$(CARGO)" scripts/package.sh $(TARGET)
+
+package-check: ## install, run, upgrade and remove those packages in a new Debian; needs root, debootstrap and systemd-nspawn
+	@scripts/package-check.sh
 
 bench: release ## what this machine can do, and what a broker makes of it
 	@target/release/thalweg bench machine
