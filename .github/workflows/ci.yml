@@ -1,0 +1,33 @@
+# Runs .ci/run: all tests and lints.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  verify:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The test of upgrades builds the earlier release from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Install the Rust of Cargo.toml
+        run: |
+          rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
+          rustup toolchain install "$rust" --profile minimal --component clippy,rustfmt
+          rustup default "$rust"
+      # In CI no test may be left out, and some need loop devices and network namespaces.
+      - name: Test and lint, as root
+        run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
