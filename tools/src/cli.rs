@@ -20,6 +20,7 @@ use crate::log::LogCommand;
 use crate::logging;
 use crate::man;
 use crate::produce::ProduceArgs;
+use crate::ready::ReadyArgs;
 use crate::security::SecurityCommand;
 use crate::serve::ServeArgs;
 use crate::top::TopArgs;
@@ -62,6 +63,8 @@ pub(crate) struct Cli {
 enum Command {
     /// Run a broker; without options: one node on 127.0.0.1:9092, with its data in ./thalweg-data
     Serve(Box<ServeArgs>),
+    /// Ask the broker on this machine whether it is ready; the exit code is 1 if not
+    Ready(ReadyArgs),
     /// Create, list, describe, change and delete topics
     #[command(subcommand)]
     Topic(TopicCommand),
@@ -124,6 +127,7 @@ impl Cli {
         }
         match self.command {
             Command::Serve(args) => args.run(console),
+            Command::Ready(args) => args.run(console),
             Command::Topic(command) => command.run(console),
             Command::Produce(args) => args.run(console),
             Command::Consume(args) => args.run(console),

@@ -30,6 +30,7 @@ mod man;
 mod private_file;
 mod produce;
 mod reader;
+mod ready;
 mod remedy;
 mod runtime;
 mod security;

@@ -2,6 +2,8 @@
 
 mod add_one;
 mod beside;
+mod cgroup;
+mod container;
 mod secure;
 mod systemd;
 
@@ -12,13 +14,14 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use rustix::net::sockopt::ipv6_v6only;
 use rustix::net::{AddressFamily, SocketType, socket};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{
-    BrokerConfig, LogFormat, Machine, Sources, TlsMode, is_named_properties,
+    Address, BrokerConfig, LogFormat, Machine, Sources, TlsMode, is_named_properties,
 };
 use thalweg_broker::{Broker, Retirement};
 use thalweg_client::BrokerId;
@@ -49,6 +52,16 @@ pub(crate) struct ServeArgs {
     /// Also take settings from the variables of Kafka's container images, such as `KAFKA_LISTENERS`
     #[arg(long)]
     kafka_env: bool,
+
+    /// Use the defaults for a container: data in /var/lib/thalweg/data, port 9092 for the host, 29092 for other containers,
+    /// 9644 for metrics; includes --kafka-env
+    #[arg(long, env = "THALWEG_CONTAINER", value_parser = BoolishValueParser::new())]
+    container: bool,
+
+    /// The address at which the container's port 9092 is published (default 127.0.0.1:9092); replaces the setting `listeners`
+    #[arg(long, value_name = "HOST:PORT", env = "THALWEG_ADVERTISE")]
+    #[arg(requires = "container", conflicts_with = "listen")]
+    advertise: Option<Address>,
 
     /// Require TLS and logins. The first start creates a CA, a certificate and the admin's password in the folder (default
     /// ./thalweg-security); commands get a context in which they log in as admin
@@ -123,6 +136,7 @@ impl ServeArgs {
         console: &mut Console,
     ) -> Result<(), Failure> {
         raise_open_files_max();
+        log_budgets(&config);
         let (stop, reasons) = mpsc::channel();
         let has_started = Arc::new(AtomicBool::new(false));
         watch_signals(stop.clone(), Arc::clone(&has_started))?;
@@ -134,6 +148,7 @@ impl ServeArgs {
         let secure = self.secure_folder()?;
         let join = add_one::command(&config, &listen, secure.as_ref().map(Folder::path));
         let security = secure.map(|folder| secure::introduce(&folder, &config, &listen));
+        let clients = self.container.then(|| container::introduce(&config, &listen));
         let data_dirs = config.data_dirs;
         let (id, cluster) = broker.cluster().unzip();
         let ready = Ready {
@@ -145,6 +160,7 @@ impl ServeArgs {
             has_tls: config.tls.mode() != TlsMode::Off,
             cluster: cluster.map(|image| membership(id, &image)).unwrap_or_default(),
             join,
+            clients: clients.unwrap_or_default(),
             security: security.unwrap_or_default(),
         };
         broker.when_retired(move |reason| drop(stop.send(Stop::Retired(reason.clone()))));
@@ -199,6 +215,11 @@ impl ServeArgs {
     /// Combines all settings; `defaults` replaces some of the built-in ones.
     fn config(&self, defaults: Option<InstanceDefaults>) -> Result<BrokerConfig, Failure> {
         let mut sources = self.sources(self.config.as_deref())?;
+        if self.container {
+            for (key, value) in container::defaults(&machine().name) {
+                sources = sources.default_for("--container", key, value);
+            }
+        }
         for (key, value) in defaults.into_iter().flatten() {
             sources = sources.default_for("--join", key, value);
         }
@@ -218,11 +239,13 @@ impl ServeArgs {
     fn sources(&self, file: Option<&Path>) -> Result<Sources, Failure> {
         let shown = |path: &PathBuf| path.display().to_string();
         let secret = self.cluster_secret_file.as_ref().map(shown);
-        let mut sources = sources_of(file)?.with_kafka_variables(self.kafka_env);
+        let mut sources = sources_of(file)?.with_kafka_variables(self.kafka_env || self.container);
+        let published = self.advertise.as_ref().map(|at| container::listeners(&machine().name, at));
         let folders: Vec<String> = self.data_dirs.iter().map(shown).collect();
         let flags = [
             ("--data-dir", "data_dirs", joined(&folders)),
             ("--listen", "listeners", joined(&self.listen)),
+            ("--advertise", "listeners", published),
             ("--http", "http_address", self.http.clone()),
             ("--join", "join", self.join.clone()),
             ("--cluster-secret-file", "cluster_secret_file", secret),
@@ -242,6 +265,7 @@ impl ServeArgs {
 /// The sources of settings without the options: the file, and the environment.
 pub(crate) fn sources_of(file: Option<&Path>) -> Result<Sources, Failure> {
     let sources = Sources::new().environment(environment()).machine(machine());
+    let sources = sources.memory_limit(cgroup::memory_limit());
     let Some(file) = file else { return Ok(sources) };
     let read = if is_named_properties(file) { text::read_properties } else { text::read_file };
     Ok(sources.text(file, read(file).map_err(|error| Failure::usage(error.into_text()))?))
@@ -286,6 +310,18 @@ fn raise_open_files_max() {
     }
 }
 
+fn log_budgets(config: &BrokerConfig) {
+    let Some(limit) = config.memory_limit else { return };
+    tracing::info!(
+        %limit,
+        requests = %config.limits.request_memory_bytes_max,
+        largest_request = %config.limits.frame_bytes_max,
+        answers = %config.limits.answer_memory_bytes_max,
+        compaction = %config.storage.compaction_memory_max,
+        "the memory limit of the control group lowers the budgets"
+    );
+}
+
 /// The announcement of a running broker, for programs.
 #[derive(Debug, Serialize)]
 struct Ready {
@@ -303,6 +339,9 @@ struct Ready {
     /// The command with which other brokers join, for people.
     #[serde(skip)]
     join: String,
+    /// The lines about `--container`, each with a line break before it, for people.
+    #[serde(skip)]
+    clients: String,
     /// The lines about `--secure`, each with a line break before it, for people.
     #[serde(skip)]
     security: String,
@@ -340,10 +379,11 @@ impl Ready {
         let folders: Vec<String> =
             self.data_dirs.iter().map(|dir| dir.display().to_string()).collect();
         console.note(&format!(
-            "thalweg {}, broker {}, listens on {listen}\n  data     {}\n  metrics  {http}\n  \
+            "thalweg {}, broker {}, listens on {listen}{}\n  data     {}\n  metrics  {http}\n  \
              cluster  {}\n  add one  {}{}\n  stop with Ctrl-C",
             env!("RELEASE"),
             self.broker.unwrap_or_default(),
+            self.clients,
             folders.join(", "),
             self.cluster,
             self.join,

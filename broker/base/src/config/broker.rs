@@ -132,6 +132,8 @@ settings! {
         /// The name of the release that the broker reports to the cluster, if the program knows more than the version of
         /// this library, such as its commit.
         release: Option<String>,
+        /// The memory limit of the process, if it has lowered the default of a budget.
+        memory_limit: Option<ByteSize>,
     }
 }
 
@@ -167,14 +169,16 @@ settings! {
         /// Requests of Kafka's protocol with settings of topics may have five times as many.
         request_elements_max: u32 = 200_000, Allowed::Count(1_000, 4_194_304);
         /// Memory for large requests while they arrive, on all connections together, and as much again for requests
-        /// that wait for their answer. Without free memory, connections wait.
+        /// that wait for their answer. Without free memory, connections wait. Not set: at most an eighth of the memory limit
+        /// of the broker's container or service, and then `frame_bytes_max` is no larger.
         request_memory_bytes_max: ByteSize = ByteSize::mib(256),
             Allowed::Size(ByteSize::mib(1), ByteSize::gib(1024));
         /// The largest answer that describes topics. A request for more is refused.
         answer_bytes_max: ByteSize = ByteSize::mib(64),
             Allowed::Size(ByteSize::mib(1), ByteSize::gib(1));
         /// Memory for large answers that clients have not read yet, on all connections together. Without free memory,
-        /// the next one is an error instead. Records do not count: they are sent from the log.
+        /// the next one is an error instead. Records do not count: they are sent from the log. Not set: at most an eighth of
+        /// the memory limit of the broker's container or service, and then `answer_bytes_max` is no larger.
         answer_memory_bytes_max: ByteSize = ByteSize::mib(256),
             Allowed::Size(ByteSize::mib(1), ByteSize::gib(1024));
         /// The time after which a connection is closed if its client reads nothing of an answer, or has not finished
@@ -221,6 +225,7 @@ settings! {
         compaction_check_interval_ms: Millis = Millis::seconds(15),
             Allowed::Time(Millis::new(10), Millis::hours(24));
         /// Memory for the keys of a compaction run, 32 bytes each. If they do not fit, a run takes several passes.
+        /// Not set: at most a sixteenth of the memory limit of the broker's container or service.
         compaction_memory_max: ByteSize = ByteSize::mib(128),
             Allowed::Size(ByteSize::kib(64), ByteSize::gib(64));
         /// The most bytes that compaction reads and writes per second, together.

@@ -7,6 +7,7 @@
 
 mod balance;
 mod broker;
+mod budgets;
 mod error;
 mod file;
 mod groups;

@@ -12,17 +12,26 @@ use super::broker::{BrokerConfig, LogConfig, TOPIC_DEFAULTS, is_setting, keys};
 use super::error::{ConfigError, ConfigErrors, Origin};
 use super::kafka::{self, KafkaSettings, Machine};
 use super::likely_seconds::LikelySeconds;
+use super::listener::Address;
 use super::nearest::nearest;
 use super::setting::{Collected, Key, Raw, Refused, Section, SourceSetting};
 use super::topic::TOPIC_KEYS;
-use super::{file, validate};
+use super::{budgets, file, validate};
+use crate::ByteSize;
 
 /// The prefix of environment variables with settings.
 const PREFIX: &str = "THALWEG_";
 
 /// Variables of the command line tools, which are not settings of the broker.
-const VARIABLES_OF_TOOLS: &[&str] =
-    &["THALWEG_BROKER", "THALWEG_CONFIG", "THALWEG_CONTEXT", "THALWEG_OUTPUT", "THALWEG_PASSWORD"];
+const VARIABLES_OF_TOOLS: &[&str] = &[
+    "THALWEG_ADVERTISE",
+    "THALWEG_BROKER",
+    "THALWEG_CONFIG",
+    "THALWEG_CONTAINER",
+    "THALWEG_CONTEXT",
+    "THALWEG_OUTPUT",
+    "THALWEG_PASSWORD",
+];
 
 const SECURITY_SECTIONS: [&str; 4] = ["tls.", "access.", "oidc.", "audit."];
 
@@ -38,6 +47,7 @@ pub struct Sources {
     /// Whether Kafka's variables in the environment count.
     has_kafka_variables: bool,
     machine: Machine,
+    memory_limit: Option<ByteSize>,
     flags: Vec<Flag>,
 }
 
@@ -115,6 +125,13 @@ impl Sources {
         self
     }
 
+    /// Names the memory limit of the process, which lowers the defaults of the budgets.
+    #[must_use]
+    pub const fn memory_limit(mut self, limit: Option<ByteSize>) -> Self {
+        self.memory_limit = limit;
+        self
+    }
+
     /// Adds one `--set key=value`.
     #[must_use]
     pub fn set(mut self, pair: impl Into<String>) -> Self {
@@ -136,14 +153,21 @@ impl Sources {
 
     /// The log settings, as far as they are valid, even if the sources contain errors.
     pub fn log(&self) -> LogConfig {
+        self.valid_settings().log
+    }
+
+    /// The address for health checks, even if the sources contain errors or are incomplete.
+    pub fn http_address(&self) -> Option<Address> {
+        self.valid_settings().http_address
+    }
+
+    fn valid_settings(&self) -> BrokerConfig {
         let mut config = BrokerConfig::default();
         for setting in self.collect().settings {
-            if setting.key.starts_with("log.") {
-                // `BrokerConfig::load` reports invalid values.
-                drop(config.put(&setting.key, &setting.raw));
-            }
+            // `BrokerConfig::load` reports invalid values.
+            drop(config.put(&setting.key, &setting.raw));
         }
-        config.log
+        config
     }
 
     /// Reads all sources.
@@ -271,22 +295,25 @@ fn may_be_password(key: &str, value: &str) -> bool {
 impl BrokerConfig {
     /// Applies defaults, Kafka's settings, file, environment and command line, in this order. Returns all errors.
     pub fn load(sources: &Sources) -> Result<Self, ConfigErrors> {
-        Self::build(sources.collect())
+        Self::build(sources.collect(), sources.memory_limit)
     }
 
     /// Parses the text of a file. `path` is only used in messages.
     pub fn from_toml(path: &Path, text: &str) -> Result<Self, ConfigErrors> {
         let settings = file::parse(path, text).map_err(|error| ConfigErrors(vec![error]))?;
-        Self::build(Collected { settings, ..Collected::default() })
+        Self::build(Collected { settings, ..Collected::default() }, None)
     }
 
-    fn build(collected: Collected) -> Result<Self, ConfigErrors> {
+    fn build(collected: Collected, memory_limit: Option<ByteSize>) -> Result<Self, ConfigErrors> {
         let Collected { settings, warnings, mut errors } = collected;
         let mut config = Self { warnings, ..Self::default() };
         for setting in &settings {
             if let Err(refused) = config.put(&setting.key, &setting.raw) {
                 errors.push(explain(setting, refused));
             }
+        }
+        if let Some(limit) = memory_limit {
+            budgets::fit(&mut config, limit, |key| settings.iter().any(|it| it.key == key));
         }
         config.warnings.extend(likely_seconds(&settings));
         if errors.is_empty() {

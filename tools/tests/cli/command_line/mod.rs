@@ -3,6 +3,7 @@
 
 mod apply;
 mod cluster;
+mod container;
 mod contexts;
 mod demo;
 mod from_kafka;

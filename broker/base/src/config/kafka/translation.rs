@@ -94,10 +94,14 @@ impl Translation<'_> {
     /// Warns if Kafka's settings describe a broker without its folder. Each image has a default of its own, at which a
     /// volume may be mounted.
     fn check_folder(&mut self) {
-        let mut all = self.collected.settings.iter().chain(self.own);
-        let has_folder = all.clone().any(|it| it.key == "data_dirs");
-        if !has_folder && all.any(|it| it.key == "listeners" && it.alias.is_some()) {
-            let warning = "log.dirs is not set, so the data is in ./thalweg-data and not in the default folder of \
+        let is_translated = |key: &str| {
+            self.collected.settings.iter().any(|it| it.key == key && it.alias.is_some())
+        };
+        if is_translated("listeners")
+            && !is_translated("data_dirs")
+            && self.own("data_dirs").is_none()
+        {
+            let warning = "log.dirs is not set, so the data is in Thalweg's default folder and not in that of \
                 Kafka or its image: in a container, set KAFKA_LOG_DIRS to the folder of a volume";
             self.collected.warnings.push(warning.to_owned());
         }

@@ -1,0 +1,46 @@
+//! Lowers the defaults of the memory budgets for a process with a memory limit.
+//!
+//! Requests that arrive, requests that wait and answers each get an eighth of the limit, and compaction a sixteenth. More than
+//! half is left for partitions, connections and the page cache. From 2 GiB on, these shares are the usual defaults.
+//!
+//! Invariant: a setting that any source names keeps its value.
+
+use super::broker::BrokerConfig;
+use crate::ByteSize;
+
+/// Enough for a request with a batch of the default size, however low the limit is.
+const BUDGET_MIN: ByteSize = ByteSize::mib(4);
+
+/// Fits the budgets into `limit`. `is_set` tells whether a source names the setting with a key.
+pub(super) fn fit(config: &mut BrokerConfig, limit: ByteSize, is_set: impl Fn(&str) -> bool) {
+    let share = |divisor: u64| ByteSize::mib((limit.bytes() / divisor) >> 20).max(BUDGET_MIN);
+    let BrokerConfig { limits, storage, memory_limit, .. } = config;
+    let mut lower = |budget: &mut ByteSize, to: ByteSize| {
+        if to < *budget {
+            (*budget, *memory_limit) = (to, Some(limit));
+        }
+    };
+    // A budget must hold the largest message that it is for.
+    let pairs = [
+        (
+            ("limits.request_memory_bytes_max", &mut limits.request_memory_bytes_max),
+            ("limits.frame_bytes_max", &mut limits.frame_bytes_max),
+        ),
+        (
+            ("limits.answer_memory_bytes_max", &mut limits.answer_memory_bytes_max),
+            ("limits.answer_bytes_max", &mut limits.answer_bytes_max),
+        ),
+    ];
+    for ((budget_key, budget), (largest_key, largest)) in pairs {
+        if is_set(budget_key) {
+            continue;
+        }
+        if !is_set(largest_key) {
+            lower(largest, share(8));
+        }
+        lower(budget, share(8).max(*largest));
+    }
+    if !is_set("storage.compaction_memory_max") {
+        lower(&mut storage.compaction_memory_max, share(16));
+    }
+}

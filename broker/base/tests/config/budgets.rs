@@ -1,0 +1,46 @@
+//! A memory limit lowers the defaults of the budgets, and never a value that was set.
+
+use thalweg_base::ByteSize;
+use thalweg_base::config::{BrokerConfig, Sources};
+
+fn load(limit_mib: u64, settings: &[&str]) -> BrokerConfig {
+    let sources = Sources::new().memory_limit(Some(ByteSize::mib(limit_mib)));
+    BrokerConfig::load(&settings.iter().copied().fold(sources, Sources::set)).unwrap()
+}
+
+/// `expected_mib`: memory for requests, largest request, memory for answers, largest answer, memory for compaction.
+#[track_caller]
+fn check(limit_mib: u64, settings: &[&str], expected_mib: [u64; 5]) {
+    let BrokerConfig { limits, storage, memory_limit, .. } = load(limit_mib, settings);
+    let found = [
+        limits.request_memory_bytes_max,
+        limits.frame_bytes_max,
+        limits.answer_memory_bytes_max,
+        limits.answer_bytes_max,
+        storage.compaction_memory_max,
+    ];
+    assert_eq!(found, expected_mib.map(ByteSize::mib));
+    assert_eq!(memory_limit, Some(ByteSize::mib(limit_mib)));
+}
+
+#[test]
+fn budgets_are_shares_of_a_low_limit() {
+    check(1024, &[], [128, 100, 128, 64, 64]);
+    check(256, &[], [32, 32, 32, 32, 16]);
+    check(100, &[], [12, 12, 12, 12, 6]);
+    check(0, &[], [4; 5]);
+}
+
+#[test]
+fn high_limit_changes_nothing() {
+    assert_eq!(load(2048, &[]), BrokerConfig::default());
+    assert_eq!(load(1 << 40, &[]), BrokerConfig::default());
+}
+
+#[test]
+fn settings_win_over_the_limit() {
+    check(256, &["limits.request_memory_bytes_max=256MiB"], [256, 100, 32, 32, 16]);
+    check(256, &["limits.frame_bytes_max=100MiB"], [100, 100, 32, 32, 16]);
+    check(256, &["limits.answer_bytes_max=2MiB"], [32, 32, 32, 2, 16]);
+    check(256, &["storage.compaction_memory_max=128MiB"], [32, 32, 32, 32, 128]);
+}
