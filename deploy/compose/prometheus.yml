@@ -1,0 +1,12 @@
+# The Prometheus of compose.yaml.
+global:
+  scrape_interval: 5s
+  evaluation_interval: 15s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  - job_name: thalweg
+    static_configs:
+      - targets: ["broker-1:9644", "broker-2:9644", "broker-3:9644"]
