@@ -59,7 +59,8 @@ impl Connect {
         context::in_use(self.broker.as_deref(), self.context.as_deref(), credentials)
     }
 
-    fn builder(&self) -> Result<ClientBuilder, Failure> {
+    /// The options of a client, for a command that builds several.
+    pub(crate) fn builder(&self) -> Result<ClientBuilder, Failure> {
         let Context { broker, credentials } = self.in_use()?;
         let builder = advertised::watch(Client::builder(), &broker).client_name("thalweg-cli");
         let builder = credentials.apply(builder, Prompt::IfTerminal)?;

@@ -4,26 +4,36 @@ use std::time::Duration;
 
 use clap::Args;
 use serde::Serialize;
-use thalweg_client::{Admin, AdminError, BrokerId, CallError, ClusterCheck, Finding};
+use thalweg_client::{
+    Admin, AdminError, BrokerId, CallError, ClientBuilder, ClusterCheck, Finding,
+};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::values;
 
 /// The pause between two checks with `--wait`.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// The variable with the number of the broker that `--stop self` stands for.
+const NODE_ID_VARIABLE: &str = "THALWEG_NODE_ID";
 
 /// Options of `thalweg cluster check`.
 #[derive(Debug, Args)]
 #[command(mut_arg("timeout", |timeout| timeout.default_value_if("wait", "true", "10min")))]
 pub(crate) struct CheckArgs {
-    /// Check that this broker may be stopped, instead of that nothing is wrong at all
-    #[arg(long, value_name = "BROKER", value_parser = clap::value_parser!(i32).range(0..))]
+    /// Check that this broker may be stopped, instead of that nothing is wrong at all; "self" is the broker in
+    /// `THALWEG_NODE_ID`
+    #[arg(long, value_name = "BROKER", value_parser = broker_or_self)]
     stop: Option<i32>,
     /// Repeat the check until it passes, for 10min or until --timeout
     #[arg(long)]
     wait: bool,
+    /// End the wait early if no broker at the given addresses accepts a new connection for this time
+    #[arg(long, value_name = "TIME", requires = "wait", value_parser = values::wait)]
+    unreachable_max: Option<Duration>,
     #[command(flatten)]
     connect: Connect,
 }
@@ -42,11 +52,41 @@ struct ShownFinding<'a> {
     message: &'a str,
 }
 
+/// The source of the client for each check.
+enum Admins {
+    /// Follows the cluster, also while the given addresses do not answer.
+    Same(Admin),
+    /// Begins at the given addresses each time. An open connection would outlast their names: when a cluster is deleted as a
+    /// whole, its last brokers would wait in vain for the others to return.
+    New(Box<ClientBuilder>),
+}
+
+impl Admins {
+    fn next(&self) -> Result<Admin, Failure> {
+        Ok(match self {
+            Self::Same(admin) => admin.clone(),
+            Self::New(builder) => ClientBuilder::clone(builder).build()?.admin(),
+        })
+    }
+}
+
+/// Parses the value of `--stop`. Kubernetes replaces no variables in the command that it runs before a stop.
+fn broker_or_self(text: &str) -> Result<i32, String> {
+    let number = |text: &str| text.trim().parse().ok().filter(|id| *id >= 0);
+    if text != "self" {
+        return number(text).ok_or_else(|| "expected the number of a broker, or self".to_owned());
+    }
+    let own = std::env::var(NODE_ID_VARIABLE).ok();
+    own.as_deref().and_then(number).ok_or_else(|| {
+        format!("the variable {NODE_ID_VARIABLE} does not hold the number of a broker")
+    })
+}
+
 impl CheckArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let admin = self.connect.client()?.admin();
+        let admins = self.admins()?;
         let deadline = Instant::now() + self.connect.timeout;
-        let mut result = self.check(&admin).await?;
+        let mut result = self.check(&admins.next()?).await?;
         let mut told = None;
         while let Some(problem) = result.problems.first().filter(|_| self.wait) {
             if told.as_ref() != Some(&problem.code) {
@@ -55,7 +95,7 @@ impl CheckArgs {
             }
             let again = async {
                 sleep(PAUSE).await;
-                self.check(&admin).await
+                self.check(&admins.next()?).await
             };
             let Ok(next) = timeout_at(deadline, again).await else { break };
             result = next?;
@@ -63,6 +103,17 @@ impl CheckArgs {
         let shown = self.show(&result, console);
         // The exit code must say no even if nobody reads the output.
         if result.problems.is_empty() { shown } else { Err(Failure::Logged(1)) }
+    }
+
+    fn admins(&self) -> Result<Admins, Failure> {
+        Ok(match self.unreachable_max {
+            None => Admins::Same(self.connect.client()?.admin()),
+            Some(max) => {
+                let connect =
+                    Connect { timeout: max.min(self.connect.timeout), ..self.connect.clone() };
+                Admins::New(Box::new(connect.builder()?))
+            }
+        })
     }
 
     async fn check(&self, admin: &Admin) -> Result<ClusterCheck, Failure> {

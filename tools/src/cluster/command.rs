@@ -4,7 +4,7 @@ use clap::Subcommand;
 
 use super::check::CheckArgs;
 use super::elect::ElectArgs;
-use super::moves::{DrainArgs, MoveArgs, MovesArgs};
+use super::moves::{DrainArgs, MoveArgs, MovesArgs, RetireArgs};
 use super::rebuild::RebuildArgs;
 use super::recover::RecoverArgs;
 use super::remove::RemoveArgs;
@@ -38,6 +38,8 @@ pub(crate) enum ClusterCommand {
     Rebuild(RebuildArgs),
     /// Remove a drained broker, or one that never comes back and whose replicas others take over
     Remove(RemoveArgs),
+    /// Drain brokers, wait until they are empty, and remove them
+    Retire(RetireArgs),
     /// Show or choose the voters: the brokers that keep the metadata together
     Voters(VotersArgs),
     /// Raise the metadata version once all brokers run a new release; no broker can be downgraded afterwards
@@ -62,6 +64,7 @@ impl ClusterCommand {
                 Self::Elect(args) => args.run(console).await,
                 Self::Rebuild(args) => args.run(console).await,
                 Self::Remove(args) => args.run(console).await,
+                Self::Retire(args) => args.run(console).await,
                 Self::Voters(args) => args.run(console).await,
                 Self::Upgrade(args) => args.run(console).await,
                 Self::Recover(args) => args.run(console).await,

@@ -83,7 +83,7 @@ async fn count_replicas(admin: &Admin, broker: BrokerId) -> Result<u32, Failure>
 }
 
 /// The work until the broker is drained; `None` if it is.
-fn remaining(
+pub(super) fn remaining(
     broker: BrokerId,
     moves: &Moves,
     balancer: &BalancerState,

@@ -1,4 +1,4 @@
-//! `thalweg cluster move`, `moves` and `drain`: start moves of replicas, show them, and wait for their end.
+//! `thalweg cluster move`, `moves`, `drain` and `retire`: start moves of replicas, show them, and wait for their end.
 //!
 //! Owns the options and the output of these commands. Only the controller decides which moves are valid, and carries them out:
 //! interrupting a command ends no move.
@@ -7,10 +7,12 @@ mod balancer;
 mod drain;
 mod list;
 mod plan_file;
+mod retire;
 mod start;
 mod watch;
 
 pub(super) use balancer::{ShownBalancer, balancer_summary, obstacle_lines};
 pub(super) use drain::{DrainArgs, describe_drain};
 pub(super) use list::MovesArgs;
+pub(super) use retire::RetireArgs;
 pub(super) use start::MoveArgs;

@@ -13,6 +13,7 @@ mod logs;
 pub mod moves;
 mod packaging;
 mod records;
+mod retire;
 mod secured;
 mod security_files;
 mod serve;

@@ -1,0 +1,41 @@
+//! The commands with which an orchestrator stops and retires brokers: `cluster check --stop self` and `cluster retire`.
+
+use serde_json::json;
+use thalweg_harness::run;
+
+use super::broker;
+use super::json_output::{compare, documented};
+use super::moves::{good, two_brokers};
+
+#[test]
+fn self_is_the_broker_of_the_environment() {
+    let (_folder, broker) = broker();
+    let args = ["cluster", "check", "--stop", "self", "--wait", "--unreachable-max", "1m"];
+    broker.run(&args).failed(2, &["THALWEG_NODE_ID"]);
+    let check = |id: &str| run(broker.command(&args).env("THALWEG_NODE_ID", id), b"");
+    assert_eq!(check("1").good().stdout, "broker 1 can be stopped\n");
+    check("7").failed(2, &["no broker 7"]);
+    check("-1").failed(2, &["THALWEG_NODE_ID"]);
+}
+
+#[test]
+fn unknown_and_last_brokers_are_not_retired() {
+    let (_folder, broker) = broker();
+    let retire =
+        |args: &[&str]| broker.run(&[&["cluster", "retire", "--timeout", "1m"][..], args].concat());
+    retire(&["9"]).failed(1, &["broker 9 is not registered"]);
+    retire(&["0", "--and-higher"]).failed(1, &["no other broker would remain"]);
+    let nothing = retire(&["2", "--and-higher", "--output", "json"]).good().json();
+    assert_eq!(nothing, json!({ "removed": [] }));
+    compare("cluster retire", &[nothing], &documented("cluster retire"));
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn records_stay_when_their_broker_is_retired() {
+    let (_folder, first, mut second) = two_brokers();
+    good(&first, "cluster move events --to 2 --wait");
+    assert_eq!(good(&first, "cluster retire 2"), "broker 2 is drained and removed\n");
+    assert_eq!(second.stop_after_signal(), 0, "{}", second.log());
+    assert_eq!(good(&first, "consume events").lines().count(), 3);
+}
