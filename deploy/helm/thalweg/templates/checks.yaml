@@ -1,0 +1,39 @@
+{{- /* Refuses values that do not fit together. values.schema.json checks each value alone. */ -}}
+{{- $settings := include "thalweg.settings" . | fromJson -}}
+
+{{- range $key := list "node_id" "data_dirs" "listeners" "http_address" "join" "cluster_secret_file" -}}
+{{- if hasKey $settings $key -}}
+{{- fail (printf "settings.%s cannot be changed: the chart's volumes, Services and probes depend on it" $key) -}}
+{{- end -}}
+{{- end -}}
+
+{{- if eq (get $settings "tls.mode") "mutual" -}}
+{{- fail "settings.tls.mode cannot be mutual: the check before a stop and the drain have no client certificate. Use auth.enabled, and settings.tls.client_ca_file for logins with certificates" -}}
+{{- end -}}
+
+{{- if and (eq (get $settings "access.mode") "enforce") (not .Values.auth.enabled) -}}
+{{- fail "settings.access.mode=enforce needs auth.enabled: the check before a stop and the drain log in as admin" -}}
+{{- end -}}
+
+{{- with .Values.external -}}
+{{- if .enabled -}}
+{{- if not (or $.Values.auth.enabled .allowWithoutLogin) -}}
+{{- fail "external.enabled would let everybody who reaches the Services read and delete everything: set auth.enabled, or external.allowWithoutLogin" -}}
+{{- end -}}
+{{- if and (eq .type "LoadBalancer") (not .domain) -}}
+{{- fail "external.type=LoadBalancer needs external.domain: each broker advertises POD.DOMAIN" -}}
+{{- end -}}
+{{- if and $.Values.tls.existingSecret (not .domain) -}}
+{{- fail "external.enabled with TLS needs external.domain, which the certificate must name" -}}
+{{- end -}}
+{{- if and (eq .type "NodePort") (gt (int $.Values.replicas) 10) -}}
+{{- fail "external.type=NodePort serves at most 10 brokers, because the last digit of a port is the broker's id: use LoadBalancer" -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{- with .Values.serviceMonitor -}}
+{{- if and .enabled $.Values.auth.enabled (not .existingSecret) (ne (get $settings "access.open_metrics") "true") -}}
+{{- fail "with auth.enabled, Prometheus needs a login: set serviceMonitor.existingSecret, or settings.access.open_metrics=true" -}}
+{{- end -}}
+{{- end -}}

@@ -1,0 +1,12 @@
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ include "thalweg.name" . }}
+  namespace: {{ quote .Release.Namespace }}
+  labels:
+    {{- include "thalweg.labels" . | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      {{- include "thalweg.brokerLabels" . | nindent 6 }}

@@ -1,0 +1,31 @@
+# Gives each pod its name. Brokers need the names of each other before they are ready, and while they stop.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "thalweg.name" . }}-brokers
+  namespace: {{ quote .Release.Namespace }}
+  labels:
+    {{- include "thalweg.labels" . | nindent 4 }}
+    app.kubernetes.io/component: broker
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector:
+    {{- include "thalweg.brokerLabels" . | nindent 4 }}
+  ports:
+    - { name: clients, port: 9092, targetPort: clients }
+    - { name: http, port: 9644, targetPort: http }
+---
+# Leads the first connection of a client to a broker that is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "thalweg.name" . }}
+  namespace: {{ quote .Release.Namespace }}
+  labels:
+    {{- include "thalweg.labels" . | nindent 4 }}
+spec:
+  selector:
+    {{- include "thalweg.brokerLabels" . | nindent 4 }}
+  ports:
+    - { name: clients, port: 9092, targetPort: clients }

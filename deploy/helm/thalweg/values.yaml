@@ -1,0 +1,120 @@
+# The manual is docs/operating/kubernetes.md.
+
+# The number of brokers. Lower it only with `helm upgrade`, which drains the brokers that leave.
+replicas: 3
+
+image:
+  # No registry has the image: build it with `make image`, and push it to yours.
+  repository: thalweg
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# Any settings of config/broker.toml, nested or with dots, such as `log.format: json`. They replace those of the chart.
+settings: {}
+
+# The id that `thalweg cluster status` shows. Set it once the cluster exists: brokers with empty volumes then never form another.
+clusterId: ""
+
+# The Secret whose key `secret` holds the secret that all brokers share. Empty: the chart generates it.
+clusterSecret:
+  existingSecret: ""
+
+persistence:
+  size: 20Gi
+  # Empty: the default class.
+  storageClass: ""
+
+tls:
+  # The Secret with `tls.crt` and `tls.key`. With it, all connections need TLS.
+  existingSecret: ""
+  # The key of the CA's certificate in that Secret. Empty: the certificate is from a public CA.
+  caKey: ca.crt
+
+auth:
+  # Whether clients need a login and rights.
+  enabled: false
+  # The Secret whose key `password` holds the password of the user `admin`. Empty: the chart generates it.
+  existingSecret: ""
+
+# A Service for each broker, for clients outside of Kubernetes.
+external:
+  enabled: false
+  # LoadBalancer or NodePort.
+  type: LoadBalancer
+  # Each broker advertises POD.DOMAIN. With NodePort it may be empty: each then advertises the address of its node.
+  domain: ""
+  # With LoadBalancer, the port of all brokers.
+  port: 9094
+  # With NodePort, the port of broker 0. It ends with 0, and the last digit is the broker's id.
+  firstNodePort: 30090
+  # The networks that a load balancer admits, such as 203.0.113.0/24. Empty: all.
+  sourceRanges: []
+  annotations: {}
+  # Without `auth.enabled`, everybody who reaches these Services may read and delete everything. This confirms it.
+  allowWithoutLogin: false
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {}
+  # With `auth.enabled`, the Secret with `username` and `password` of a user with the role --monitor.
+  existingSecret: ""
+
+zones:
+  # The label of nodes over whose values the brokers are spread.
+  topologyKey: topology.kubernetes.io/zone
+  # With DoNotSchedule, a pod rather waits than unbalances the zones; it then needs nodes with that label.
+  whenUnsatisfiable: ScheduleAnyway
+  # The label of pods that becomes the broker's rack. Kubernetes 1.35 copies this label from the node. Empty: no racks.
+  rackLabel: topology.kubernetes.io/zone
+
+stop:
+  # How long a pod that is deleted waits until the cluster can spare its broker. It then stops in any case.
+  waitSeconds: 3600
+
+scaleDown:
+  # Whether upgrades and rollbacks first drain and remove the brokers that leave.
+  drain: true
+  # How long that may take. Give helm a --timeout that is as long.
+  waitSeconds: 86400
+
+# The broker sizes its memory budgets from the limit, which also bounds its page cache.
+resources:
+  requests:
+    cpu: 500m
+    memory: 2Gi
+  limits:
+    memory: 2Gi
+
+# The domain of the cluster's DNS.
+clusterDomain: cluster.local
+# The address on which brokers listen; "[::]" for IPv6.
+bindAddress: 0.0.0.0
+# Replaces the name of the objects, which is that of the release, followed by -thalweg unless it contains that word.
+fullnameOverride: ""
+
+# On OpenShift, set the three ids to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  # Otherwise each start would visit every file of the volume.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+
+# These go into the brokers' pods as they are. An `affinity` replaces the chart's, which prefers one broker for each node.
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
