@@ -24,6 +24,7 @@
 //! - `backup`: A backup of a cluster under load is restored beside it, and grows back to three replicas.
 //! - `growing`: One broker grows into a balanced cluster of five, retires a broker and replaces the replicas of a dead one, under
 //!   load from both protocols.
+//! - `kubernetes`: The pods of the Helm chart run in network namespaces. They are updated, lost and scaled under load.
 //! - `copy`: A copy of a broker's folder becomes a new cluster beside the running original.
 //! - `upgrade`: Brokers of this and of the earlier release run in one cluster, and can be downgraded until the metadata version
 //!   is raised. A cluster goes from open to enforced without a failed send.
@@ -56,6 +57,7 @@ mod faults;
 mod feed;
 mod forming;
 mod growing;
+mod kubernetes;
 mod leaders;
 mod load;
 mod majority;

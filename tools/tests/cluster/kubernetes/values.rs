@@ -1,0 +1,81 @@
+//! The objects that values lead to, where running the pods does not show them.
+
+use serde_json::{Value, json};
+
+use super::chart::{Release, items, selects, template, text};
+
+fn args(release: &Release) -> Vec<&str> {
+    items(&release.pod_template()["spec"]["containers"][0]["args"]).iter().map(text).collect()
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn values_that_do_not_fit_are_refused() {
+    let external = |more: Value| json!({ "auth": { "enabled": true }, "external": more });
+    let mut eleven = external(json!({ "enabled": true, "type": "NodePort" }));
+    eleven["replicas"] = json!(11);
+    for (values, text) in [
+        (json!({ "replica": 3 }), "replica"),
+        (json!({ "replicas": 0 }), "replicas"),
+        (json!({ "settings": { "node_id": 1 } }), "settings.node_id cannot be changed"),
+        (json!({ "settings": { "tls": { "mode": "mutual" } } }), "no client certificate"),
+        (json!({ "settings": { "access.mode": "enforce" } }), "needs auth.enabled"),
+        (json!({ "external": { "enabled": true, "domain": "a.example" } }), "allowWithoutLogin"),
+        (external(json!({ "enabled": true })), "needs external.domain"),
+        (external(json!({ "firstNodePort": 30_091 })), "firstNodePort"),
+        (eleven, "at most 10 brokers"),
+        (json!({ "auth": { "enabled": true }, "serviceMonitor": { "enabled": true } }), "a login"),
+    ] {
+        template(&values).failed(1, &[text]);
+    }
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn settings_and_node_ports_reach_the_command_line() {
+    let release = Release::render(&json!({
+        "auth": { "enabled": true },
+        "external": { "enabled": true, "type": "NodePort" },
+        "settings": {
+            "access": { "mode": "report", "super_users": ["CN=ops,O=Example", "root"] },
+            "topic_defaults.retention.ms": 604_800_000,
+            "auto_create_topics": false,
+        },
+    }));
+    let args = args(&release);
+    for expected in [
+        "--set=access.mode=report",
+        "--set=access.super_users=CN=ops,O=Example;root",
+        "--set=topic_defaults.retention.ms=604800000",
+        "--set=auto_create_topics=false",
+        "--listen=0.0.0.0:9094?advertised=$(NODE_IP):3009$(THALWEG_NODE_ID)",
+    ] {
+        assert!(args.contains(&expected), "{expected} is missing in {args:?}");
+    }
+    assert!(!args.contains(&"--set=access.mode=enforce"), "{args:?}");
+    let ports = release.all("Service").filter_map(|it| it["spec"]["ports"][0]["nodePort"].as_u64());
+    assert_eq!(ports.collect::<Vec<_>>(), [30_090, 30_091, 30_092]);
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn selectors_find_the_brokers_and_nothing_else() {
+    let release = Release::render(&json!({ "serviceMonitor": { "enabled": true } }));
+    let (broker, drain) = (release.pod_template(), &release.only("Job")["spec"]["template"]);
+    let mut selectors: Vec<_> = release.all("Service").map(|it| &it["spec"]["selector"]).collect();
+    selectors.push(&release.only("StatefulSet")["spec"]["selector"]["matchLabels"]);
+    selectors.push(&release.only("PodDisruptionBudget")["spec"]["selector"]["matchLabels"]);
+    selectors.push(&broker["spec"]["topologySpreadConstraints"][0]["labelSelector"]["matchLabels"]);
+    for selector in selectors {
+        assert!(selects(selector, broker) && !selects(selector, drain), "{selector}");
+    }
+    // Each broker is scraped once, also while it is not ready.
+    let monitor = &release.only("ServiceMonitor")["spec"];
+    let is_scraped = |service: &&Value| selects(&monitor["selector"]["matchLabels"], service);
+    let scraped: Vec<_> = release.all("Service").filter(is_scraped).collect();
+    let [service] = scraped.as_slice() else { panic!("{scraped:?}") };
+    assert_eq!(service["spec"]["publishNotReadyAddresses"], true);
+    let ports = items(&service["spec"]["ports"]);
+    assert!(ports.iter().any(|port| port["name"] == monitor["endpoints"][0]["port"]));
+    assert_eq!(service["metadata"]["labels"][text(&monitor["jobLabel"])], "thalweg");
+}
