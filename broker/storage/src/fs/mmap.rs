@@ -12,16 +12,16 @@
 )]
 
 use std::fs;
-use std::io::{self, IoSliceMut};
+use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use memmap2::{Advice, MmapOptions, MmapRaw};
-use rustix::io::{Errno, ReadWriteFlags, preadv2};
+use memmap2::{MmapOptions, MmapRaw};
 
 use super::file_system::Map;
+use super::system::system;
 
 /// The distance between the bytes that [`Map::is_resident`] checks. The kernel reads ahead and reclaims pages in pieces
 /// of about this size; checking each page of 1 MiB would need 256 system calls.
@@ -56,19 +56,19 @@ impl FileMap {
         );
     }
 
-    /// Whether the byte at `position` is in the page cache. Returns true on file systems that cannot tell: those in
-    /// memory never block, and on overlayfs every read would otherwise go through the read pool.
+    /// Whether the byte at `position` is in the page cache. Returns true if the system cannot tell: file systems in
+    /// memory never block, and on overlayfs or macOS every read would otherwise go through the read pool.
     fn is_byte_resident(&self, position: usize) -> bool {
         let Ok(position) = u64::try_from(position) else {
             return false;
         };
-        let mut byte = [0];
-        let mut target = [IoSliceMut::new(&mut byte)];
-        let read = preadv2(&*self.file, &mut target, position, ReadWriteFlags::NOWAIT);
-        matches!(read, Ok(1) | Err(Errno::OPNOTSUPP | Errno::NOSYS))
+        match system().read_cached(&self.file, position, &mut [0]) {
+            Ok(bytes) => bytes == 1,
+            Err(error) => error.kind() == io::ErrorKind::Unsupported,
+        }
     }
 
-    /// Loads the range through the page cache, for kernels before 5.14.
+    /// Loads the range through the page cache, where the system cannot populate a map.
     fn read_through(&self, position: usize, bytes: usize) -> io::Result<()> {
         let mut buffer = vec![0; bytes.min(READ_BYTES)];
         let end = position + bytes;
@@ -104,11 +104,8 @@ impl Map for FileMap {
         if bytes == 0 {
             return Ok(());
         }
-        let populated = self.memory.advise_range(Advice::PopulateRead, position, bytes);
-        // The kernel is too old, or a page cannot be read. A normal read returns the actual error.
-        let reads = [Errno::INVAL, Errno::FAULT].map(|errno| Some(errno.raw_os_error()));
-        match populated {
-            Err(error) if reads.contains(&error.raw_os_error()) => {
+        match system().populate(&self.memory, position, bytes) {
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => {
                 self.read_through(position, bytes)
             }
             other => other,
@@ -147,10 +144,7 @@ impl AsRef<[u8]> for Region {
 
 #[cfg(test)]
 mod tests {
-    use rustix::fs::{Advice, fadvise};
-
     use super::*;
-    use crate::fs::suite::knows_residency;
 
     fn mapped(bytes: usize) -> (Arc<fs::File>, Arc<FileMap>) {
         let file = Arc::new(tempfile::tempfile().expect("a temporary file"));
@@ -164,10 +158,10 @@ mod tests {
     fn evicted_range_is_resident_after_populate() {
         let (file, map) = mapped(400_000);
         assert!(map.is_resident(0, 400_000));
-        if !knows_residency(&file) {
+        if !system().knows_residency(&file) {
             return;
         }
-        fadvise(&file, 0, None, Advice::DontNeed).unwrap();
+        system().forget(&file, 0, 1 << 20);
         assert!(!map.is_resident(0, 400_000));
         map.populate(0, 400_000).unwrap();
         assert!(map.is_resident(0, 400_000));

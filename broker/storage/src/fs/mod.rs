@@ -11,6 +11,7 @@ mod resident;
 mod salvaging;
 #[cfg(any(test, feature = "testing"))]
 pub mod sim;
+mod system;
 
 pub(crate) use file_system::is_full;
 pub use file_system::{File, FileSystem, Map, Space};

@@ -1,24 +1,20 @@
 //! The file system of the operating system.
 //!
-//! Owns every system call on log files. Returns errors as the kernel reports them, and never retries a failed sync.
+//! Owns every system call on log files, with `system/` for the calls that only Linux has. Returns errors as the kernel reports
+//! them, and never retries a failed sync.
 
 use std::fs;
-use std::io::{self, IoSlice, IoSliceMut, Read};
-use std::num::NonZeroU64;
+use std::io::{self, IoSlice, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::fs::{
-    Advice, AtFlags, CWD, FallocateFlags, StatxFlags, fadvise, fallocate, statvfs, statx,
-};
-use rustix::io::{Errno, ReadWriteFlags, preadv2, pwritev};
+use rustix::fs::statvfs;
+use rustix::io::{Errno, pwritev};
 
 use super::file_system::{File, FileSystem, Map, Space, too_large};
 use super::mmap::FileMap;
-
-/// `STATX_MNT_ID_UNIQUE`: asks for an id that no later mount gets. Kernels before Linux 6.8 ignore it, and reuse ids.
-const MOUNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
+use super::system::system;
 
 /// The maximum size of one `pwritev`. Larger writes hold the file's lock in the kernel for longer, and were slower in
 /// measurements.
@@ -95,16 +91,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn page_cache_id(&self, path: &Path) -> Option<String> {
-        let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
-        let boot = Some(boot.trim()).filter(|boot| !boot.is_empty())?;
-        let wanted = StatxFlags::INO | StatxFlags::CTIME | StatxFlags::MNT_ID | MOUNT_ID_UNIQUE;
-        let file = statx(CWD, path, AtFlags::empty(), wanted).ok()?;
-        let (major, minor, changed) = (file.stx_dev_major, file.stx_dev_minor, file.stx_ctime);
-        // A copy of the file has another time of change, even if it gets the same inode number.
-        Some(format!(
-            "{boot} {} {major}:{minor} {} {}.{:09}",
-            file.stx_mnt_id, file.stx_ino, changed.tv_sec, changed.tv_nsec
-        ))
+        system().page_cache_id(path)
     }
 
     fn lock(&self, path: &Path) -> io::Result<Box<dyn Send + Sync>> {
@@ -152,39 +139,21 @@ impl File for OsFile {
     }
 
     fn read_at(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut filled = 0;
-        while let Some(rest) = buffer.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            let at = position + u64::try_from(filled).map_err(io::Error::other)?;
-            match self.file.read_at(rest, at) {
-                Ok(0) => break,
-                Ok(read) => filled += read,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(filled)
+        fill(position, buffer, |at, rest| self.file.read_at(rest, at))
     }
 
     fn read_nonblocking(&self, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut filled = 0;
-        while let Some(rest) = buffer.get_mut(filled..).filter(|rest| !rest.is_empty()) {
-            let at = position + u64::try_from(filled).map_err(io::Error::other)?;
-            let mut target = [IoSliceMut::new(rest)];
-            match preadv2(&*self.file, &mut target, at, ReadWriteFlags::NOWAIT) {
-                Ok(0) => break,
-                Ok(read) => filled += read,
-                Err(Errno::INTR) => {}
-                // The file system cannot tell whether it would block; see `FileMap::is_resident`.
-                Err(Errno::OPNOTSUPP | Errno::NOSYS) => return self.read_at(position, buffer),
-                Err(error) => return Err(error.into()),
+        match fill(position, buffer, |at, rest| system().read_cached(&self.file, at, rest)) {
+            // The system cannot tell whether it would block; see `FileMap::is_resident`.
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => {
+                self.read_at(position, buffer)
             }
+            other => other,
         }
-        Ok(filled)
     }
 
     fn forget(&self, position: u64, bytes: u64) {
-        // Only a hint: if the kernel ignores it, that costs memory and nothing else.
-        let _ = fadvise(&*self.file, position, NonZeroU64::new(bytes), Advice::DontNeed);
+        system().forget(&self.file, position, bytes);
     }
 
     fn length(&self) -> io::Result<u64> {
@@ -201,16 +170,7 @@ impl File for OsFile {
         let Some(bytes) = end.checked_sub(from).filter(|bytes| *bytes > 0) else {
             return Ok(());
         };
-        loop {
-            match fallocate(&*self.file, FallocateFlags::KEEP_SIZE, from, bytes) {
-                Ok(()) => return Ok(()),
-                Err(Errno::INTR) => {}
-                Err(Errno::OPNOTSUPP | Errno::NOSYS) => {
-                    return Err(io::ErrorKind::Unsupported.into());
-                }
-                Err(error) => return Err(error.into()),
-            }
-        }
+        system().preallocate(&self.file, from, bytes)
     }
 
     fn sync(&self) -> io::Result<()> {
@@ -220,6 +180,24 @@ impl File for OsFile {
     fn map(&self, bytes: usize) -> io::Result<Arc<dyn Map>> {
         Ok(Arc::new(FileMap::new(Arc::clone(&self.file), bytes)?))
     }
+}
+
+/// Calls `read` until `buffer` is full or the file ends. Returns the number of bytes read.
+fn fill(
+    position: u64,
+    buffer: &mut [u8],
+    read: impl Fn(u64, &mut [u8]) -> io::Result<usize>,
+) -> io::Result<usize> {
+    let mut filled = 0;
+    while let Some(rest) = buffer.get_mut(filled..).filter(|rest| !rest.is_empty()) {
+        match read(position + u64::try_from(filled).map_err(io::Error::other)?, rest) {
+            Ok(0) => break,
+            Ok(bytes) => filled += bytes,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(filled)
 }
 
 /// The parts that still have to be written.
@@ -273,7 +251,6 @@ mod tests {
     use std::os::unix::fs::MetadataExt;
 
     use super::*;
-    use crate::fs::suite::knows_residency;
 
     #[test]
     fn set_length_releases_preallocated_blocks() {
@@ -299,7 +276,7 @@ mod tests {
         file.sync().unwrap();
         let mut buffer = [0; 8_000];
         assert_eq!(file.read_nonblocking(0, &mut buffer).unwrap(), 8_000);
-        if !knows_residency(fs::File::open(folder.path()).unwrap()) {
+        if !system().knows_residency(&fs::File::open(folder.path()).unwrap()) {
             return;
         }
         file.forget(0, 100_000);

@@ -1,7 +1,6 @@
 //! The common behaviour of all file systems: one suite that runs against the real and the simulated one.
 
 use std::io::{ErrorKind, IoSlice};
-use std::os::fd::AsFd;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -53,13 +52,6 @@ suite! {
     nonblocking_read_after_normal_read,
     populate_beyond_end_is_an_error,
     concurrent_reads_and_writes,
-}
-
-/// Whether the file system of `file` can tell that a read would block. tmpfs and overlayfs cannot.
-pub(super) fn knows_residency(file: impl AsFd) -> bool {
-    const TMPFS: i64 = 0x0102_1994;
-    const OVERLAYFS: i64 = 0x794c_7630;
-    ![TMPFS, OVERLAYFS].contains(&rustix::fs::fstatfs(file).unwrap().f_type)
 }
 
 fn file_of(fs: &dyn FileSystem, path: &Path, bytes: &[u8]) -> Arc<dyn File> {

@@ -96,7 +96,11 @@ mod tests {
             let _lock = fs.lock(&dir.join(LOCK_FILE)).unwrap();
             find_last_stop(&fs, dir, directory, false)
         };
-        assert_eq!(last_stop(original.path()), LastStop::Killed);
+        // The fallback for other systems than Linux takes every kill for a power failure.
+        let has_id = fs.page_cache_id(&original.path().join(LOCK_FILE)).is_some();
+        let is_linux = cfg!(target_os = "linux") && std::env::var_os("STORAGE_FALLBACKS").is_none();
+        assert_eq!(has_id, is_linux);
+        assert_eq!(last_stop(original.path()) == LastStop::Killed, has_id);
         assert_eq!(last_stop(copy.path()), LastStop::Unclean);
     }
 }

@@ -1,0 +1,44 @@
+//! The calls that differ between systems. The default of each method is the fallback.
+
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use memmap2::MmapRaw;
+
+/// An operating system. Callers handle [`ErrorKind::Unsupported`] anyway, for old kernels and some file systems of Linux.
+pub(in crate::fs) trait System {
+    /// Reads from the page cache only, and fails with [`ErrorKind::WouldBlock`] if the first byte is not there.
+    fn read_cached(&self, _file: &File, _position: u64, _buffer: &mut [u8]) -> io::Result<usize> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    /// A hint that the range can leave the page cache.
+    fn forget(&self, _file: &File, _position: u64, _bytes: u64) {}
+
+    /// Reserves blocks without changing the length.
+    fn preallocate(&self, _file: &File, _position: u64, _bytes: u64) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    /// Loads a range of a map. After [`ErrorKind::Unsupported`] the caller reads the range instead.
+    fn populate(&self, _map: &MmapRaw, _position: usize, _bytes: usize) -> io::Result<()> {
+        Err(ErrorKind::Unsupported.into())
+    }
+
+    /// See [`crate::fs::FileSystem::page_cache_id`]. Without an id, a kill counts as a power failure.
+    fn page_cache_id(&self, _path: &Path) -> Option<String> {
+        None
+    }
+
+    /// Whether [`Self::read_cached`] can tell for this file that a read would block.
+    #[cfg(test)]
+    fn knows_residency(&self, _file: &File) -> bool {
+        false
+    }
+}
+
+/// A system with nothing but the fallbacks, such as macOS.
+pub(super) struct Posix;
+
+impl System for Posix {}

@@ -1,0 +1,62 @@
+//! The calls that only Linux has. The standard library classifies `ENOSYS` and `EOPNOTSUPP` as [`ErrorKind::Unsupported`].
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind, IoSliceMut};
+use std::num::NonZeroU64;
+use std::path::Path;
+
+use memmap2::MmapRaw;
+use rustix::fs::{Advice, AtFlags, CWD, FallocateFlags, StatxFlags, fadvise, fallocate, statx};
+use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
+
+use super::calls::System;
+
+/// `STATX_MNT_ID_UNIQUE`: asks for an id that no later mount gets. Kernels before Linux 6.8 ignore it, and reuse ids.
+const MOUNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
+
+pub(super) struct Linux;
+
+impl System for Linux {
+    fn read_cached(&self, file: &File, position: u64, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut target = [IoSliceMut::new(buffer)];
+        Ok(preadv2(file, &mut target, position, ReadWriteFlags::NOWAIT)?)
+    }
+
+    fn forget(&self, file: &File, position: u64, bytes: u64) {
+        // If the kernel ignores the hint, that costs memory and nothing else.
+        _ = fadvise(file, position, NonZeroU64::new(bytes), Advice::DontNeed);
+    }
+
+    fn preallocate(&self, file: &File, position: u64, bytes: u64) -> io::Result<()> {
+        Ok(retry_on_intr(|| fallocate(file, FallocateFlags::KEEP_SIZE, position, bytes))?)
+    }
+
+    fn populate(&self, map: &MmapRaw, position: usize, bytes: usize) -> io::Result<()> {
+        let populated = map.advise_range(memmap2::Advice::PopulateRead, position, bytes);
+        populated.map_err(|error| match Errno::from_io_error(&error) {
+            // The kernel is older than 5.14, or a page cannot be read. A normal read returns the actual error.
+            Some(Errno::INVAL | Errno::FAULT) => ErrorKind::Unsupported.into(),
+            _ => error,
+        })
+    }
+
+    fn page_cache_id(&self, path: &Path) -> Option<String> {
+        let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
+        let boot = Some(boot.trim()).filter(|boot| !boot.is_empty())?;
+        let wanted = StatxFlags::INO | StatxFlags::CTIME | StatxFlags::MNT_ID | MOUNT_ID_UNIQUE;
+        let file = statx(CWD, path, AtFlags::empty(), wanted).ok()?;
+        let (major, minor, changed) = (file.stx_dev_major, file.stx_dev_minor, file.stx_ctime);
+        // A copy of the file has another time of change, even if it gets the same inode number.
+        Some(format!(
+            "{boot} {} {major}:{minor} {} {}.{:09}",
+            file.stx_mnt_id, file.stx_ino, changed.tv_sec, changed.tv_nsec
+        ))
+    }
+
+    #[cfg(test)]
+    fn knows_residency(&self, file: &File) -> bool {
+        const TMPFS: i64 = 0x0102_1994;
+        const OVERLAYFS: i64 = 0x794c_7630;
+        ![TMPFS, OVERLAYFS].contains(&rustix::fs::fstatfs(file).unwrap().f_type)
+    }
+}
