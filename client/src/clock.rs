@@ -1,10 +1,12 @@
 //! The only file of this package that reads clocks: a monotonic one for deadlines, and the wall
 //! clock for record timestamps.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use thalweg_protocol::TimestampMs;
 pub(crate) use tokio::time::Instant;
+
+use crate::system::coarse_wall_clock;
 
 /// The monotonic time, for deadlines, back-off and linger.
 pub(crate) fn now() -> Instant {
@@ -13,24 +15,14 @@ pub(crate) fn now() -> Instant {
 
 /// The wall clock, for records without a timestamp. Never used for ordering.
 ///
-/// On Linux it reads the coarse clock: at most one kernel tick (1 to 4 ms) late, but 5 ns instead
-/// of 40 ns, which matters for every record.
-#[cfg(target_os = "linux")]
-pub(crate) fn wall_clock() -> TimestampMs {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::RealtimeCoarse);
-    let ms = time.tv_sec.saturating_mul(1000).saturating_add(time.tv_nsec / 1_000_000);
-    TimestampMs::new(ms)
-}
-
-/// The wall clock, for records without a timestamp. Never used for ordering.
-#[cfg(not(target_os = "linux"))]
+/// Prefers the coarse clock, because every record reads it.
 #[expect(
     clippy::disallowed_methods,
     reason = "the only place where the client reads the wall clock"
 )]
 pub(crate) fn wall_clock() -> TimestampMs {
-    let since_1970 =
-        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let since_1970 = coarse_wall_clock()
+        .unwrap_or_else(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default());
     TimestampMs::new(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
 }
 

@@ -73,6 +73,7 @@ mod producer;
 mod record;
 mod retry;
 mod router;
+mod system;
 mod tls;
 
 pub use thalweg_protocol::access;

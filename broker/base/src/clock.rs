@@ -7,9 +7,11 @@ use std::fmt::{self, Debug};
 use std::sync::Mutex;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use rustix::time::{ClockId, clock_gettime};
+use rustix::time::clock_gettime;
 use thalweg_protocol::TimestampMs;
 use thalweg_storage::MutexExt;
+
+use crate::system::BOOT_CLOCK;
 
 /// A monotonic time, counted from a start that differs between processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -75,7 +77,7 @@ impl SystemClock {
 
 /// Includes the time in which the machine was suspended, unlike `Instant`. Otherwise a resumed leader would trust its lease.
 fn since_boot() -> Duration {
-    Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default()
+    Duration::try_from(clock_gettime(BOOT_CLOCK)).unwrap_or_default()
 }
 
 impl Default for SystemClock {

@@ -1,17 +1,19 @@
-//! The CPU time of a process, from `/proc`. `None` on systems without it.
+//! The CPU time of a process.
 
 use std::fs;
 use std::time::Duration;
+
+use rustix::time::{ClockId, clock_gettime};
 
 /// The unit of CPU times in `/proc`. The kernel's interface defines it independently of the actual tick.
 const TICK_MS: u64 = 10;
 
 /// The CPU time of this process, user and system.
 pub fn own_cpu() -> Option<Duration> {
-    parse(&fs::read_to_string("/proc/self/stat").ok()?)
+    clock_gettime(ClockId::ProcessCPUTime).try_into().ok()
 }
 
-/// The CPU time of the process `pid`, user and system.
+/// The CPU time of the process `pid`, user and system. `None` on systems without `/proc`.
 pub fn process_cpu(pid: u32) -> Option<Duration> {
     parse(&fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
 }

@@ -6,6 +6,8 @@ use std::time::Duration;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
+use crate::system::set_unacknowledged_max;
+
 /// The idle time before keep-alive probes. NATs and load balancers drop connections after a few
 /// minutes without a packet.
 const IDLE: Duration = Duration::from_secs(15);
@@ -17,7 +19,6 @@ const PROBE_PAUSE: Duration = Duration::from_secs(5);
 const PROBES: u32 = 3;
 
 /// The minimum of the TCP user timeout: retransmissions take time.
-#[cfg(target_os = "linux")]
 const UNACKNOWLEDGED_MIN: Duration = Duration::from_secs(5);
 
 /// Sets the options. Where the system supports it, the connection is closed when sent data stays
@@ -27,11 +28,7 @@ pub(super) fn set_options(stream: &TcpStream, unacknowledged_max: Duration) -> i
     let socket = SockRef::from(stream);
     let keepalive = TcpKeepalive::new().with_time(IDLE).with_interval(PROBE_PAUSE);
     socket.set_tcp_keepalive(&keepalive.with_retries(PROBES))?;
-    #[cfg(target_os = "linux")]
-    socket.set_tcp_user_timeout(Some(unacknowledged_max.max(UNACKNOWLEDGED_MIN)))?;
-    #[cfg(not(target_os = "linux"))]
-    let _ = unacknowledged_max;
-    Ok(())
+    set_unacknowledged_max(&socket, unacknowledged_max.max(UNACKNOWLEDGED_MIN))
 }
 
 #[cfg(test)]

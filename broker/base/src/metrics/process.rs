@@ -1,4 +1,4 @@
-//! Figures of the process, read from `/proc` before each rendering. They are zero on systems without `/proc`.
+//! Figures of the process, read before each rendering. Memory, threads and open files are zero on systems without `/proc`.
 
 use std::fs;
 
@@ -26,7 +26,6 @@ pub(super) fn watch(registry: &Registry) {
     let files_max = registry.gauge(names::PROCESS_FILES_MAX, &[]);
     registry.before_render(move || {
         let figures = read();
-        // After a failed read the counter keeps its value: Prometheus would interpret a lower value as a restart.
         if let Some(time) = own_cpu() {
             cpu.set(time);
         }

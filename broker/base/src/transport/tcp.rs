@@ -7,6 +7,8 @@ use std::time::Duration;
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
 use tokio::net::{TcpListener, TcpStream};
 
+use crate::system::limit_unsent;
+
 /// Connections that may wait to be accepted. Beyond that the kernel makes clients retry.
 const BACKLOG: i32 = 1024;
 
@@ -48,8 +50,7 @@ pub fn prepare(stream: &TcpStream, connections: usize) -> io::Result<()> {
     let socket = SockRef::from(stream);
     let keepalive = TcpKeepalive::new().with_time(IDLE).with_interval(PROBE_PAUSE);
     socket.set_tcp_keepalive(&keepalive.with_retries(PROBES))?;
-    let bytes = u32::try_from(unsent_bytes_max(connections)).unwrap_or(u32::MAX);
-    socket.set_tcp_notsent_lowat(bytes)
+    limit_unsent(&socket, unsent_bytes_max(connections))
 }
 
 fn unsent_bytes_max(connections: usize) -> usize {
@@ -63,6 +64,7 @@ mod tests {
 
     /// A thousand clients that never read had 2.3 GB in the kernel: all that the machine had for its sockets.
     #[tokio::test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     async fn kernel_buffers_little_for_client_that_does_not_read() {
         let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let _client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();

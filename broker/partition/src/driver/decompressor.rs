@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::thread::JoinHandle;
 
 use bytes::Bytes;
-use thalweg_base::Tasks;
+use thalweg_base::{Tasks, set_thread_niceness};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchHeader, Scratch};
 use thalweg_storage::{CheckedBatch, Repetition};
@@ -140,7 +140,7 @@ impl DecompressorWorker {
 
 fn run(waiting: &Receiver<Next>) {
     // If this fails, large batches slow down other requests, but are still validated.
-    if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
+    if let Err(error) = set_thread_niceness(NICENESS) {
         tracing::debug!(%error, "the priority of the decompressor thread could not be lowered");
     }
     let mut scratch = Scratch::default();
