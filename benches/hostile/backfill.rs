@@ -6,15 +6,14 @@
 //! Only these two are asserted; all other results are just printed.
 
 use std::fmt;
-use std::fs::File;
 use std::ops::AddAssign;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use rustix::fs::{Advice, fadvise};
 use thalweg_client::{Client, StartAt};
 use thalweg_harness::{Broker, runtime, say};
+use thalweg_storage::fs::{FileSystem, OsFileSystem};
 
 use crate::good::{self, TARGET};
 use crate::measure::{Fixture, PART, ROUNDS, Side, fill, fixture};
@@ -127,9 +126,10 @@ fn put_out(fixture: &mut Fixture) {
     let data = fixture.temp.path().join("data");
     let logs = logs(&data);
     for path in &logs {
-        let file = File::open(path).unwrap();
-        file.sync_all().unwrap();
-        fadvise(&file, 0, None, Advice::DontNeed).unwrap();
+        let file = OsFileSystem.open(path).unwrap();
+        file.sync().unwrap();
+        // A length of zero means the whole file.
+        file.forget(0, 0);
     }
     match resident(&logs) {
         Some(bytes) => assert!(bytes < 64 << 20, "vacuous: {bytes} bytes are still in memory"),

@@ -37,6 +37,7 @@ mod security;
 mod serve;
 mod signals;
 mod stderr;
+mod system;
 mod table;
 mod text;
 mod timestamp;

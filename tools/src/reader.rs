@@ -48,8 +48,8 @@ impl OutputReader {
 /// Returns when the other end is closed; for a file it never returns.
 fn wait_until_gone() -> Result<(), Errno> {
     let stdout = io::stdout();
-    // Request no events: errors and hang-ups are reported anyway.
-    let mut watched = [PollFd::new(&stdout, PollFlags::empty())];
+    // Linux reports errors and hang-ups anyway, but macOS ignores a descriptor without requested events.
+    let mut watched = [PollFd::new(&stdout, PollFlags::HUP)];
     loop {
         match poll(&mut watched, None) {
             Ok(_) => {

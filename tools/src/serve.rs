@@ -32,6 +32,7 @@ use crate::failure::Failure;
 use crate::logging;
 use crate::security::Folder;
 use crate::signals::EndSignals;
+use crate::system::open_files_max;
 use crate::text;
 
 /// The time in which a broker must complete its start after a signal. It may be waiting for other brokers without end.
@@ -304,7 +305,7 @@ fn machine() -> Machine {
 /// programs that cannot handle more.
 fn raise_open_files_max() {
     let limit = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: limit.maximum, ..limit };
+    let raised = Rlimit { current: open_files_max(limit), ..limit };
     if let Err(error) = setrlimit(Resource::Nofile, raised) {
         tracing::warn!(%error, "the limit of open files stays as it is");
     }

@@ -7,6 +7,7 @@ use std::task::Poll;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::failure::Failure;
+use crate::system::ignores_hangup;
 
 /// Whether the command handles signals itself; stays true until the process ends.
 static ARE_WATCHED: AtomicBool = AtomicBool::new(false);
@@ -56,7 +57,7 @@ impl EndSignals {
         let mut kinds =
             vec![("SIGTERM", SignalKind::terminate()), ("SIGINT", SignalKind::interrupt())];
         // Installing a handler would make an ignored signal effective again.
-        if !is_ignored(SignalKind::hangup()) {
+        if !ignores_hangup() {
             kinds.push(("SIGHUP", SignalKind::hangup()));
         }
         let watched = kinds.into_iter().map(|(name, kind)| Ok((name, signal(kind)?)));
@@ -79,14 +80,6 @@ impl EndSignals {
     }
 }
 
-/// Whether this process was started with the signal ignored, according to `/proc`.
-fn is_ignored(kind: SignalKind) -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
-    mask.is_some_and(|mask| mask >> (kind.as_raw_value() - 1) & 1 == 1)
-}
-
 /// Drops `running` on an interrupt, so that it ends its processes and deletes its folders.
 pub(crate) async fn until_interrupted<T>(
     running: impl Future<Output = Result<T, Failure>>,
@@ -95,17 +88,5 @@ pub(crate) async fn until_interrupted<T>(
     tokio::select! {
         result = running => result,
         _ = signals.next() => Err(Failure::failed("interrupted")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ignored_signals_are_told_by_the_kernel() {
-        // The Rust runtime always ignores it.
-        assert!(is_ignored(SignalKind::pipe()));
-        assert!(!is_ignored(SignalKind::child()));
     }
 }

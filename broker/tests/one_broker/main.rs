@@ -14,6 +14,7 @@
 mod amplified;
 mod bad_input;
 mod brokers;
+#[cfg(target_os = "linux")]
 mod cold;
 mod compaction;
 mod consumers;

@@ -10,6 +10,7 @@ mod poll;
 mod port;
 pub mod process;
 pub mod proxy;
+mod system;
 #[cfg(feature = "testing")]
 mod testing;
 

@@ -34,11 +34,6 @@ pub(super) fn wait_until(started: Started, due: Duration) {
     }
 }
 
-/// Turns off the kernel's timer slack of 50 µs for this thread, if the kernel allows it.
-pub(super) fn disable_timer_slack() {
-    _ = rustix::thread::set_current_timer_slack(std::num::NonZeroU64::new(1));
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

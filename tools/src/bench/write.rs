@@ -15,11 +15,12 @@ use super::number::wide;
 use super::outcome::Outcome;
 use super::payload::Payload;
 use super::plan::{Limit, Plan};
-use super::schedule::{Schedule, disable_timer_slack, wait_until};
+use super::schedule::{Schedule, wait_until};
 use super::source::Source;
 use super::target::Target;
 use crate::clock::Started;
 use crate::failure::Failure;
+use crate::system::disable_timer_slack;
 
 /// This many consecutive failures end a writer.
 const FAILURES_MAX: u32 = 16;

@@ -21,6 +21,7 @@ const STRICT: &str = "strict";
 const HOUR: i64 = 3_600;
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn clock_jumps_change_no_order_and_delete_nothing() {
     let (temp, shim, runtime) = (tempfile::tempdir().unwrap(), Shim::build(), runtime());
     let variables = shim.variables();

@@ -20,6 +20,7 @@ fn state(pid: u32) -> char {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn paused_broker_loses_nothing() {
     let temp = tempfile::tempdir().unwrap();
     let mut broker = Broker::start(&temp.path().join("data"));

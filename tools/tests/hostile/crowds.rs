@@ -79,6 +79,7 @@ fn cost_of_each(
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn connection_without_handshake_uses_little_memory() {
     let temp = tempfile::tempdir().unwrap();
     let count = connections();

@@ -13,9 +13,9 @@ use tokio::net::tcp::ReadHalf;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
-use super::origin;
 use super::state::{Backend, Peer, State};
 use crate::port::ClosedPort;
+use crate::system::process_of_connection;
 
 /// The most bytes that are allocated before they have arrived.
 const PIECE_BYTES: usize = 64 * 1024;
@@ -147,7 +147,7 @@ impl Line {
             let pids: Vec<u32> = state.brokers.iter().flatten().map(|it| it.pid).collect();
             let (from, to) = (self.from.port(), self.port.reserved.socket_address().port());
             // The lookup can take 100 ms, and must not hold up the connections between healthy brokers.
-            let pid = block_in_place(|| origin::process(from, to, &pids));
+            let pid = block_in_place(|| process_of_connection(from, to, &pids));
             let index =
                 state.brokers.iter().position(|it| it.is_some_and(|it| Some(it.pid) == pid));
             index.map_or(Peer::Client, Peer::Broker)

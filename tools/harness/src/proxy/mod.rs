@@ -7,7 +7,6 @@
 
 mod line;
 mod network;
-mod origin;
 mod state;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! The surroundings of a test program: its variables, its output, and its other tests.
 
 use std::io::Write;
+use std::process::Command;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::runtime::{Builder, Runtime};
@@ -19,9 +20,7 @@ pub fn say(line: &str) {
 
 /// Whether this process and its children ignore the end of their terminal, as with `nohup`.
 pub fn ignores_hangup() -> bool {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:")).unwrap();
-    u64::from_str_radix(ignored.trim(), 16).unwrap() & 1 == 1
+    Command::new("sh").args(["-c", "kill -HUP $$"]).status().unwrap().success()
 }
 
 /// A runtime whose tasks go on while the test blocks.

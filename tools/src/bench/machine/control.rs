@@ -1,6 +1,6 @@
 //! The control of a run: comparable work without a broker, measured when the run has ended.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -21,6 +21,7 @@ use super::echo::Echo;
 use super::pauses::Pauses;
 use super::stream::stream;
 use crate::clock::Started;
+use crate::system::sync_file_system;
 
 /// Each control ends after this time.
 const TIME_MAX: Duration = Duration::from_secs(10);
@@ -153,8 +154,9 @@ impl FinishedRun {
     fn fresh(&self, folder: &Path) -> io::Result<Control> {
         fs::create_dir(folder)?;
         // Otherwise the kernel would write the run's dirty pages to disk during the measurement.
-        rustix::fs::syncfs(File::open(folder)?)?;
-        let bytes = self.bytes.min(free_bytes(folder)? / 4).min(free_memory_bytes() / 2);
+        sync_file_system(folder)?;
+        let memory_bytes = free_memory_bytes().unwrap_or(u64::MAX);
+        let bytes = self.bytes.min(free_bytes(folder)? / 4).min(memory_bytes / 2);
         let control =
             self.bare_loop("the bare produce loop into new memory", bytes, u64::MAX, folder);
         fs::remove_dir_all(folder)?;

@@ -32,7 +32,7 @@ impl Machine {
             kernel: rustix::system::uname().release().to_string_lossy().into_owned(),
             cpu: value(&read("/proc/cpuinfo"), "model name").unwrap_or_default(),
             cores: std::thread::available_parallelism().map_or(1, Into::into),
-            memory_bytes: bytes_of(&read("/proc/meminfo"), "MemTotal"),
+            memory_bytes: bytes_of(&read("/proc/meminfo"), "MemTotal").unwrap_or(0),
             file_system: file_system(&read("/proc/self/mounts"), &at).unwrap_or_default(),
             folder: at,
             fsync: match durability {
@@ -58,15 +58,14 @@ fn value(text: &str, name: &str) -> Option<String> {
     Some(line.split_once(':')?.1.trim().to_owned())
 }
 
-/// Memory that holds nothing, not even cached files.
-pub(super) fn free_memory_bytes() -> u64 {
+/// Memory that holds nothing, not even cached files. `None` on systems without `/proc`.
+pub(super) fn free_memory_bytes() -> Option<u64> {
     bytes_of(&fs::read_to_string("/proc/meminfo").unwrap_or_default(), "MemFree")
 }
 
-fn bytes_of(meminfo: &str, name: &str) -> u64 {
-    let found = value(meminfo, name);
-    let kilobytes = found.and_then(|text| text.split_whitespace().next()?.parse::<u64>().ok());
-    kilobytes.unwrap_or(0) * 1_024
+fn bytes_of(meminfo: &str, name: &str) -> Option<u64> {
+    let kilobytes: u64 = value(meminfo, name)?.split_whitespace().next()?.parse().ok()?;
+    Some(kilobytes * 1_024)
 }
 
 /// The type of the innermost mount that contains `folder`.
@@ -97,7 +96,7 @@ mod tests {
         let meminfo = "MemTotal:       2048 kB\nMemFree: 1 kB\n";
         assert_eq!(
             (bytes_of(meminfo, "MemTotal"), bytes_of(meminfo, "MemFree")),
-            (2_097_152, 1_024)
+            (Some(2_097_152), Some(1_024))
         );
         assert_eq!(value("model name\t: A B C\n", "model name").unwrap(), "A B C");
     }

@@ -8,12 +8,12 @@ use std::os::unix::fs::FileExt;
 use std::time::Duration;
 use std::{io, thread};
 
-use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use serde::Serialize;
 
 use super::super::latency::Latencies;
 use super::super::number::{float, nanos, rounded, share};
 use crate::clock::Started;
+use crate::system;
 
 /// Shorter gaps are interrupts or first accesses to a page, which occur in a broker, too.
 const GAP_MIN: Duration = Duration::from_micros(100);
@@ -60,10 +60,7 @@ struct Gap {
 impl Pauses {
     /// Keeps all cores busy for `time`.
     pub(crate) fn measure(time: Duration) -> io::Result<Self> {
-        let usable = sched_getaffinity(None)?;
-        // A CPU quota may allow fewer cores than the affinity mask.
-        let cores_max = thread::available_parallelism()?.into();
-        let cores = (0..CpuSet::MAX_CPU).filter(|core| usable.is_set(*core)).take(cores_max);
+        let cores = system::cores()?.into_iter();
         thread::scope(|scope| {
             let cores: Vec<_> = cores.map(|core| scope.spawn(move || watch(core, time))).collect();
             let mut watched = Duration::ZERO;
@@ -111,9 +108,7 @@ impl Waits {
 
 /// Keeps one core busy.
 fn watch(core: usize, time: Duration) -> io::Result<Vec<Gap>> {
-    let mut only = CpuSet::new();
-    only.set(core);
-    sched_setaffinity(None, &only)?;
+    system::pin_to(core)?;
     let statistics = File::open("/proc/thread-self/schedstat").ok();
     let mut waited = waited_for_core(statistics.as_ref());
     let mut gaps = Vec::new();

@@ -6,9 +6,8 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{FallocateFlags, fallocate};
-
 use super::super::number::wide;
+use crate::system::preallocate;
 
 /// The size of one file.
 const FILE_BYTES: u64 = 256 * 1024 * 1024;
@@ -78,8 +77,7 @@ impl Segments {
 
 fn preallocated(path: &Path, bytes: u64) -> io::Result<File> {
     let file = File::options().create_new(true).write(true).open(path)?;
-    // Some file systems cannot preallocate; the file works without.
-    _ = fallocate(&file, FallocateFlags::KEEP_SIZE, 0, bytes);
+    preallocate(&file, bytes);
     Ok(file)
 }
 

@@ -76,6 +76,7 @@ fn errors_are_counted_by_code() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn interrupt_ends_broker_and_deletes_files() {
     let folder = tempfile::tempdir().unwrap();
     let mut bench = thalweg_harness::thalweg();

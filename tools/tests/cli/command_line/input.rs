@@ -205,6 +205,7 @@ fn errors(child: &mut Child) -> mpsc::Receiver<String> {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn signals_end_reading_and_lose_no_line() {
     let (_folder, broker) = broker();
     broker.run(&["topic", "create", "events"]).good();
@@ -237,6 +238,7 @@ fn until_read(stdin: &ChildStdin) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn second_signal_ends_command_without_broker() {
     let (_folder, mut broker) = broker();
     broker.run(&["topic", "create", "events"]).good();

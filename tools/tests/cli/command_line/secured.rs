@@ -70,6 +70,7 @@ fn client_id_cannot_forge_a_line_of_the_log() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn start_renews_a_certificate_that_no_longer_fits() {
     let desk = Desk::new();
     let certificate_after = |options: &str| {

@@ -137,6 +137,7 @@ fn signal_ends_start_that_waits() {
 
 /// systemd and many shells start programs with a soft limit of 1,024.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn soft_limit_of_open_files_is_raised() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");

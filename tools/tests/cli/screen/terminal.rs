@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use rustix::fs::{Mode, OFlags};
 use rustix::process::{Pid, Signal, kill_process};
-use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
+use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
 use thalweg_harness::{DEADLINE, wait};
 
@@ -29,16 +29,15 @@ impl Terminal {
     /// Starts a program in a terminal of 80 columns and 24 lines.
     pub fn start(command: &mut Command) -> Self {
         // Close it in processes that other tests start, so that they do not keep it open.
-        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let outer = openpt(flags).unwrap();
+        let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+        let outer = rustix::fs::open("/dev/ptmx", flags, Mode::empty()).unwrap();
         grantpt(&outer).unwrap();
         unlockpt(&outer).unwrap();
         let size =
             Winsize { ws_row: LINES.get(), ws_col: COLUMNS.get(), ws_xpixel: 0, ws_ypixel: 0 };
-        tcsetwinsize(&outer, size).unwrap();
         let name = ptsname(&outer, Vec::new()).unwrap();
-        let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
         let inner = File::from(rustix::fs::open(name.as_c_str(), flags, Mode::empty()).unwrap());
+        tcsetwinsize(&inner, size).unwrap();
         let stdio = || Stdio::from(inner.try_clone().unwrap());
         command.env("TERM", "xterm-256color").stdin(stdio()).stdout(stdio()).stderr(stdio());
         let child = command.spawn().unwrap();

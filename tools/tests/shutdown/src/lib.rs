@@ -31,6 +31,7 @@ fn cut_power(mount_point: &Path) -> io::Result<()> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use super::*;
 

@@ -1,0 +1,84 @@
+//! The parts of the harness that differ between Linux and macOS.
+
+use std::fs;
+use std::process::Command;
+
+/// Whether a bound socket that does not listen refuses connections, and lets another socket listen on its port. On macOS it does
+/// neither.
+pub(crate) const CAN_RESERVE_PORTS: bool = cfg!(target_os = "linux");
+
+/// The process among `candidates` whose socket has local port `port` and is connected to `to`. The proxies need it to isolate a
+/// broker in both directions.
+pub(crate) fn process_of_connection(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
+    let find = if cfg!(target_os = "linux") { find_in_proc } else { find_with_lsof };
+    find(port, to, candidates)
+}
+
+fn find_with_lsof(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
+    let pids: Vec<String> = candidates.iter().map(u32::to_string).collect();
+    let mut lsof = Command::new("lsof");
+    lsof.args(["-nP", "-a", &format!("-iTCP:{port}"), "-p", &pids.join(","), "-Fpn"]);
+    let listed = String::from_utf8(lsof.output().ok()?.stdout).ok()?;
+    // A line `pPID` begins each process, and each of its sockets has a line `nLOCAL->REMOTE`.
+    let mut pid = None;
+    for line in listed.lines() {
+        if let Some(number) = line.strip_prefix('p') {
+            pid = number.parse().ok().filter(|pid| candidates.contains(pid));
+        } else if line.contains(&format!(":{port}->")) && line.ends_with(&format!(":{to}")) {
+            return pid;
+        }
+    }
+    None
+}
+
+fn find_in_proc(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
+    let table = fs::read_to_string("/proc/net/tcp").ok()?;
+    let inode = table.lines().skip(1).find_map(|line| inode(line, port, to))?;
+    let link = format!("socket:[{inode}]");
+    candidates.iter().copied().find(|pid| holds(*pid, &link))
+}
+
+/// The inode in a line of the kernel's table, if the line is about this connection.
+fn inode(line: &str, port: u16, to: u16) -> Option<&str> {
+    let mut columns = line.split_whitespace().skip(1);
+    let is = |address: &str, port| {
+        address.rsplit_once(':').is_some_and(|(_, hex)| u16::from_str_radix(hex, 16) == Ok(port))
+    };
+    let (local, remote) = (columns.next()?, columns.next()?);
+    (is(local, port) && is(remote, to)).then(|| columns.nth(6)).flatten()
+}
+
+fn holds(pid: u32, link: &str) -> bool {
+    let Ok(descriptors) = fs::read_dir(format!("/proc/{pid}/fd")) else { return false };
+    let mut links = descriptors.flatten().filter_map(|entry| fs::read_link(entry.path()).ok());
+    links.any(|found| found.as_os_str() == link)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{TcpListener, TcpStream};
+
+    use super::*;
+
+    fn check(find: fn(u16, u16, &[u32]) -> Option<u32>) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let to = listener.local_addr().unwrap().port();
+        let stream = TcpStream::connect(("127.0.0.1", to)).unwrap();
+        let port = stream.local_addr().unwrap().port();
+        let own = std::process::id();
+        assert_eq!(find(port, to, &[1, own]), Some(own));
+        assert_eq!(find(port, to, &[]), None);
+        assert_eq!(find(port, port, &[own]), None);
+    }
+
+    #[test]
+    fn connection_is_traced_to_its_process() {
+        check(process_of_connection);
+    }
+
+    #[test]
+    #[ignore = "needs lsof"]
+    fn connection_is_traced_with_lsof() {
+        check(find_with_lsof);
+    }
+}
