@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
+.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -34,9 +34,10 @@ run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
 	@$(BUILD)
 	@target/debug/thalweg serve
 
-# Many tests wait for clocks and disks, so two tests run for each core.
+# Many tests wait for clocks and disks, so two tests run for each core. A shell of macOS allows only 256 open files.
 test: ## the quick tests, with a short form of each proof: kill, cluster, simulator, Kafka's protocol
-	RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$((2 * $$(nproc)))} $(TEST) --no-fail-fast
+	@[ $$(uname) = Linux ] || ulimit -Sn 10240; \
+		RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu)))} $(TEST) --no-fail-fast
 
 test-slow: ## the other tests: long proofs, and those that need root or another program; TESTS='power_cut chaos' selects some
 	@CARGO="$(CARGO)" scripts/slow-tests.sh $(TESTS)
@@ -107,6 +108,15 @@ package: ## a tarball and a Debian package with a static binary, in target/dist:
 
 package-check: ## install, run, upgrade and remove those packages in a new Debian; needs root, debootstrap and systemd-nspawn
 	@scripts/package-check.sh
+
+image: ## the container image `thalweg`; needs Docker, Podman or Buildah: make image TARGET=aarch64-unknown-linux-musl
+	@CARGO="$(CARGO)" scripts/image.sh $(TARGET)
+
+image-test: ## run that image, with kcat as its client; needs Docker or Podman
+	@scripts/image-test.sh
+
+cross: ## check for macOS, run the demo on arm64 under qemu, and test the fallbacks; STEPS=macos selects one
+	@CARGO="$(CARGO)" scripts/cross.sh $(STEPS)
 
 bench: release ## what this machine can do, and what a broker makes of it
 	@target/release/thalweg bench machine

@@ -14,13 +14,23 @@ has_rights_of_root() {
     [ "$(id -u)" = 0 ] && command -v mkfs.ext4 && losetup --find && unshare --mount --pid --fork true && [ -w /sys/fs/cgroup ]
 } >/dev/null 2>&1
 
+has_namespaces() {
+    [ "$(id -u)" = 0 ] && command -v nsenter && unshare --net --mount --pid --fork --mount-proc ip link add name pods type bridge
+} >/dev/null 2>&1
+
 # Gets what a reason asks for. Prints what to do if that is impossible, and nothing otherwise.
 lacks() {
     case $1 in
         slow:*) ;;
         "needs root") has_rights_of_root || echo "run as root, with loop devices, mkfs.ext4 and control groups" ;;
         "needs Prometheus") scripts/debian-package.sh prometheus prometheus promtool >&2 || echo "put prometheus and promtool on PATH" ;;
+        "needs Helm") scripts/conda-package.sh kubernetes-helm helm >&2 || echo "put helm on PATH" ;;
+        "needs root and Helm")
+            has_namespaces || echo "run as root, with ip, unshare and nsenter"
+            lacks "needs Helm"
+            ;;
         "needs kcat") scripts/debian-package.sh kcat kcat >&2 || echo "put kcat on PATH" ;;
+        "needs lsof") scripts/debian-package.sh lsof lsof >&2 || echo "put lsof on PATH" ;;
         "needs openssl") scripts/debian-package.sh openssl openssl >&2 || echo "put openssl on PATH" ;;
         "needs the earlier release") [ -n "$OLD_THALWEG" ] || echo "run 'git fetch --unshallow', or name its binary in OLD_THALWEG" ;;
         *) echo "unknown reason; use one that $0 lists" ;;
