@@ -97,8 +97,9 @@ make_debian_package() {
 
 make_tarball
 make_debian_package
+# The packages for the other processor stay, unless they are of another version.
+find "$dist" -maxdepth 1 -type f -name 'thalweg[-_]*' ! -name "thalweg[-_]${version}[-_]*" -delete
 mv "$work"/*.tar.gz "$work"/*.deb "$dist"
-# The list also covers the packages of this version for the other processor.
-(cd "$dist" && sha256sum "thalweg-$version"-*.tar.gz "thalweg_$version"_*.deb >SHA256SUMS)
+(cd "$dist" && sha256sum thalweg[-_]* >SHA256SUMS)
 echo "package: $release is in target/dist:"
 cat "$dist/SHA256SUMS"
