@@ -71,6 +71,8 @@ fields! {
         pub epoch: BrokerEpoch,
         /// Its log directories. A broker that returns with one of them is refused.
         pub directories: Vec<DirectoryId>,
+        /// Whether it was draining and had no replicas left. The broker itself may have missed the images that show this.
+        pub was_drained: bool = since 4 else false,
     }
 
     /// The number of replicas that each partition of a topic is to have.

@@ -162,7 +162,7 @@ kinds! {
     /// An operator has chosen the voters, or leaves the choice to the controller.
     VotersChosen = 20, versions [3];
     /// A broker never comes back.
-    BrokerRemoved = 21, versions [3];
+    BrokerRemoved = 21, versions [3, 4];
     /// A broker is in quarantine, or has left it.
     SicknessChanged = 24, versions [4];
     /// A user was added or removed, or has another password.

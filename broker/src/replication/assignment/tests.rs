@@ -11,9 +11,9 @@ use thalweg_storage::{CheckedBatch, LogDirOptions, OpenFiles, Owner};
 use super::*;
 use crate::base::ManualClock;
 use crate::cluster::{
-    BrokerRemoved, ControllerResponse, METADATA_VERSION, NewTopic, Partition as PartitionEntry,
-    PartitionChanged, Record, RegisteredDirectory, Registration, RemovedBroker,
-    Replica as ReplicaEntry, Rules, Term, TopicChange, TopicSelector,
+    BrokerRemoved, ControllerResponse, METADATA_VERSION, Move, MoveReason, NewTopic,
+    Partition as PartitionEntry, PartitionChanged, Record, RegisteredDirectory, Registration,
+    RemovedBroker, Replica as ReplicaEntry, Rules, Term, TopicChange, TopicSelector,
 };
 use crate::partition::{Accepted, NoPeers, Outcome, SteppedDirectory};
 use crate::replication::LogReports;
@@ -24,16 +24,22 @@ const OTHER: BrokerId = BrokerId::new(2);
 /// This broker and the controller.
 struct World {
     fs: Arc<SimDisk>,
+    /// The disk of a second log directory.
+    second: Option<Arc<SimDisk>>,
     image: Arc<Image>,
     /// `None` while it is stopped, because it locks its log directory.
-    running: Option<(Assignment, SteppedDirectory)>,
+    running: Option<(Assignment, Vec<SteppedDirectory>)>,
     ids: u128,
 }
 
 impl World {
     fn new() -> Self {
+        Self::with_second_disk(None)
+    }
+
+    fn with_second_disk(second: Option<Arc<SimDisk>>) -> Self {
         let (fs, image) = (Arc::new(SimDisk::new(1)), Arc::default());
-        let mut world = Self { fs, image, running: None, ids: 0 };
+        let mut world = Self { fs, second, image, running: None, ids: 0 };
         world.restart();
         world
     }
@@ -49,11 +55,12 @@ impl World {
     /// Registers another start of this broker, which has not applied any image.
     fn restart(&mut self) {
         self.running = None;
-        let (unregistered, background) = start(&self.fs, BrokerEpoch::new(0));
-        let dir = unregistered.options.table.directories()[0].dir().directory_id();
+        let disks: Vec<_> = [&self.fs].into_iter().chain(&self.second).cloned().collect();
+        let (unregistered, background) = start(&disks, BrokerEpoch::new(0));
+        let directories = directory_ids(&unregistered.options.table);
         drop((unregistered, background));
-        let epoch = self.register(ME, dir);
-        self.running = Some(start(&self.fs, epoch));
+        let epoch = self.register_with(ME, directories);
+        self.running = Some(start(&disks, epoch));
     }
 
     fn assignment(&mut self) -> &mut Assignment {
@@ -61,6 +68,10 @@ impl World {
     }
 
     fn register(&mut self, broker: BrokerId, directory: DirectoryId) -> BrokerEpoch {
+        self.register_with(broker, vec![directory])
+    }
+
+    fn register_with(&mut self, broker: BrokerId, directories: Vec<DirectoryId>) -> BrokerEpoch {
         let registration = Registration {
             cluster: ClusterId::from_bytes([7; 16]),
             broker,
@@ -69,7 +80,7 @@ impl World {
             rack: None,
             release: "0.1.0".to_owned(),
             metadata_version_max: METADATA_VERSION,
-            directories: vec![RegisteredDirectory::new(directory)],
+            directories: directories.into_iter().map(RegisteredDirectory::new).collect(),
         };
         match self.submit(&ControllerRequest::Register { registration }) {
             ControllerResponse::Registered { epoch, .. } => epoch,
@@ -195,22 +206,30 @@ impl World {
     }
 }
 
-fn start(fs: &Arc<SimDisk>, epoch: BrokerEpoch) -> (Assignment, SteppedDirectory) {
+fn directory_ids(table: &Table) -> Vec<DirectoryId> {
+    table.directories().iter().map(|directory| directory.dir().directory_id()).collect()
+}
+
+fn start(disks: &[Arc<SimDisk>], epoch: BrokerEpoch) -> (Assignment, Vec<SteppedDirectory>) {
     let config = Arc::new(BrokerConfig::default());
     let metrics = Metrics::new(&config);
     let clock: Arc<dyn Clock> = Arc::new(ManualClock::new(TimestampMs::new(1_000_000)));
     let owner = Owner { node: ME, cluster: None };
-    let options =
-        LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(64) };
-    let fs: Arc<dyn FileSystem> = Arc::clone(fs) as _;
-    let dir = LogDir::open(fs, Path::new("/data"), &owner, options).unwrap();
-    let figures = metrics.directory(dir.path());
-    let (directory, background) = Directory::stepped(dir, Arc::clone(&clock), figures);
+    let open = |(disk, path): (&Arc<SimDisk>, &str)| {
+        let options =
+            LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(64) };
+        let fs: Arc<dyn FileSystem> = Arc::clone(disk) as _;
+        let dir = LogDir::open(fs, Path::new(path), &owner, options).unwrap();
+        let figures = metrics.directory(dir.path());
+        let (directory, background) = Directory::stepped(dir, Arc::clone(&clock), figures);
+        (Arc::new(directory), background)
+    };
+    let (directories, background) = disks.iter().zip(["/data", "/second"]).map(open).unzip();
     let options = AssignmentOptions {
         broker: ME,
         epoch,
         config,
-        table: Arc::new(Table::new(ME, vec![Arc::new(directory)])),
+        table: Arc::new(Table::new(ME, directories)),
         clock,
         metrics,
         isr_requests: Arc::new(NoPeers),
@@ -232,6 +251,39 @@ fn replica_is_used_once_its_directory_is_committed() {
     world.apply();
     assert!(world.table().get(at).unwrap().leads_in(LeaderEpoch::FIRST));
     assert!(!world.assignment().is_pending());
+}
+
+/// Creates two replicas on a broker with two disks, of which the second has `extra_bytes` more free space. Returns the number of
+/// replicas on the second disk.
+fn placed_on_larger_disk(extra_bytes: u64, are_copies: bool) -> usize {
+    const BYTES: u64 = (10 << 30) + (100 << 20);
+    let second = Arc::new(SimDisk::new(2));
+    second.set_capacity(Some(BYTES + extra_bytes));
+    let mut world = World::with_second_disk(Some(second));
+    world.fs.set_capacity(Some(BYTES));
+    for directory in world.table().directories() {
+        directory.dir().check_space().unwrap();
+    }
+    let partitions = ["a", "b"].map(|name| world.create(name));
+    let source = ReplicaEntry { broker: OTHER, directory: DirectoryId::from_bytes([9; 16]) };
+    world.register(OTHER, source.directory);
+    for at in partitions.into_iter().filter(|_| are_copies) {
+        let mut moving = PartitionEntry::clone(world.image.partition(at).unwrap());
+        moving.replicas.insert(0, source.clone());
+        (moving.leader, moving.isr) = (OTHER, vec![OTHER]);
+        moving.moving = Some(Move { from: vec![OTHER], to: vec![ME], reason: MoveReason::Drain });
+        world.change(at, moving);
+    }
+    world.apply();
+    assert_eq!(world.table().online().len(), 2);
+    world.table().held_by(directory_ids(world.table())[1]).len()
+}
+
+#[test]
+fn only_copies_go_to_the_disk_with_the_most_free_space() {
+    assert_eq!(placed_on_larger_disk(5 << 30, true), 2);
+    assert_eq!(placed_on_larger_disk(5 << 30, false), 1, "new partitions are spread by number");
+    assert_eq!(placed_on_larger_disk(5 << 20, true), 1, "so are copies, if the space is similar");
 }
 
 #[test]
@@ -379,7 +431,7 @@ fn removed_broker_leads_nothing_and_keeps_its_folders() {
     let partition = world.table().get(at).unwrap();
     assert!(partition.leads_in(LeaderEpoch::FIRST));
     let epoch = world.image.broker(ME).unwrap().epoch;
-    let removed = RemovedBroker { id: ME, epoch, directories: Vec::new() };
+    let removed = RemovedBroker { id: ME, epoch, directories: Vec::new(), was_drained: false };
     world.move_to(at, OTHER, DirectoryId::from_bytes([9; 16]));
     world.commit(&[BrokerRemoved { removed }.into()]);
     world.apply();

@@ -1,7 +1,5 @@
 //! Retires this broker when an operator has removed it from the cluster: after a drain, or while it could not reach the others.
 
-use std::sync::Arc;
-
 use thalweg_protocol::BrokerId;
 
 use super::parts::Parts;
@@ -14,26 +12,18 @@ impl Parts {
         let (broker, retire) = (self.membership.broker, self.retire());
         let mut newest = self.membership.metadata.subscribe();
         self.spawn("removal", async move {
-            let mut before = Arc::clone(&newest.borrow());
-            loop {
-                let image = Arc::clone(&newest.borrow_and_update());
-                if image.broker(broker).is_none() {
-                    return retire(retirement(&before, broker));
-                }
-                before = image;
-                if newest.changed().await.is_err() {
-                    return;
-                }
+            // The channel closes only when the broker shuts down.
+            let removed = newest.wait_for(|image| image.broker(broker).is_none()).await;
+            if let Ok(retirement) = removed.map(|image| retirement(&image, broker)) {
+                retire(retirement);
             }
         });
     }
 }
 
-/// Decides by the last image that this broker has seen before its removal. The drain of a broker without replicas ends at once,
-/// so no such image may show it.
-fn retirement(before: &Image, broker: BrokerId) -> Retirement {
-    let is_empty = || before.partitions().all(|(_, it)| it.replica(broker).is_none());
-    if before.is_draining(broker) || (before.broker(broker).is_some() && is_empty()) {
+fn retirement(image: &Image, broker: BrokerId) -> Retirement {
+    let removed = image.removed_brokers().iter().rfind(|removed| removed.id == broker);
+    if removed.is_some_and(|removed| removed.was_drained) {
         Retirement::Drained
     } else {
         Retirement::Outdated(Refusal::RemovedBroker { broker }.to_string())

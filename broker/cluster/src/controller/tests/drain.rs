@@ -114,6 +114,17 @@ fn running_broker_is_removed_only_when_it_is_drained() {
 }
 
 #[test]
+fn only_a_draining_broker_without_replicas_was_drained() {
+    for (broker, is_draining, expected) in [(2, true, false), (4, false, false), (4, true, true)] {
+        let mut cluster = Cluster::with_lists(&[&[2, 3]], &[]);
+        cluster.set_draining(broker, is_draining).unwrap();
+        cluster.remove_fenced(broker);
+        assert_eq!(cluster.image.removed_brokers()[0].was_drained, expected, "{broker}");
+        assert_eq!(restored(&cluster.image), cluster.image);
+    }
+}
+
+#[test]
 fn last_broker_that_stays_cannot_be_removed() {
     let mut cluster = Cluster::of(2);
     cluster.drain(1).unwrap();

@@ -86,7 +86,7 @@ fn parse(row: &str) -> (Cluster, VoterSelection) {
     }
     for broker in with('x') {
         let (id, epoch) = (id(broker), cluster.epoch(broker));
-        let removed = RemovedBroker { id, epoch, directories: Vec::new() };
+        let removed = RemovedBroker { id, epoch, directories: Vec::new(), was_drained: false };
         cluster.apply(BrokerRemoved { removed });
     }
     (cluster, choice)

@@ -256,6 +256,7 @@ pub(crate) fn quorum_kinds() -> Vec<Vec<Record>> {
         id: other,
         epoch: BrokerEpoch::new(3),
         directories: vec![directory(0xd3), directory(0xd4)],
+        was_drained: false,
     };
     vec![
         vec![MetadataVersionRaised { version: 3 }.into()],
