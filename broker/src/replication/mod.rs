@@ -45,3 +45,4 @@ pub use messages::{
 };
 pub(crate) use placement::MetadataPlacement;
 pub use usage::measure_usage;
+pub(crate) use usage::sync_median;

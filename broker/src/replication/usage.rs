@@ -1,5 +1,7 @@
 //! Measures this broker's disks and replicas for the controller.
 
+use std::time::Duration;
+
 use thalweg_storage::LogDir;
 
 use crate::cluster::{DiskUsage, Image, Usage};
@@ -8,9 +10,8 @@ use crate::partition::Table;
 /// The usage of this start of the broker, without the brokers that it cannot reach. Never touches a disk.
 pub fn measure_usage(table: &Table, image: &Image, incarnation: u64) -> Usage {
     let mut usage = Usage::new(table.me(), incarnation);
-    let directories = table.directories().iter();
-    usage.sync_median = directories.clone().filter_map(|it| it.flusher().sync_median()).max();
-    usage.disks = directories.filter_map(|directory| empty_disk(directory.dir())).collect();
+    usage.sync_median = sync_median(table);
+    usage.disks = table.directories().iter().filter_map(|it| empty_disk(it.dir())).collect();
     let mut sizes = Vec::new();
     for partition in table.online() {
         let (directory, bytes) =
@@ -22,6 +23,11 @@ pub fn measure_usage(table: &Table, image: &Image, incarnation: u64) -> Usage {
     }
     usage.list_replicas(image, sizes);
     usage
+}
+
+/// The median of the recent syncs on the slowest disk; `None` if there were too few.
+pub(crate) fn sync_median(table: &Table) -> Option<Duration> {
+    table.directories().iter().filter_map(|directory| directory.flusher().sync_median()).max()
 }
 
 /// The bytes that can be written to the directory before it becomes read-only. `None` if it is offline.
