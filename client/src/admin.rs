@@ -35,6 +35,9 @@ use crate::metadata::Topic;
 use crate::record::Partition;
 use crate::router::{Router, Target, only};
 
+/// The most topics that a listing describes in one request, so that the response stays small.
+const DESCRIBED_MAX: usize = 500;
+
 /// Administers topics, groups, access and the cluster. Cheap to clone.
 ///
 /// Each operation is retried until it succeeds, is refused for good, or the client's
@@ -195,9 +198,32 @@ impl Admin {
             .router
             .ask_cluster("list topics", self.any(), &request, |answer, _| Ok(answer.topics))
             .await?;
-        let mut listed: Vec<_> = topics.into_iter().map(listing).collect();
+        let (moving, settled): (Vec<_>, Vec<_>) = topics.into_iter().partition(may_all_move);
+        let mut listed: Vec<_> = moving.into_iter().map(listing).collect();
+        for topics in listed.chunks_mut(DESCRIBED_MAX) {
+            self.limit_to_factors(topics).await?;
+        }
+        listed.extend(settled.into_iter().map(listing));
         listed.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(listed)
+    }
+
+    /// Lowers each number of replicas to the topic's factor, which only its description has.
+    async fn limit_to_factors(&self, topics: &mut [TopicListing]) -> Result<(), AdminError> {
+        let names = topics.iter().map(|topic| topic.name.clone()).collect();
+        let request = DescribeTopicsRequest { names: Some(names) };
+        let described = self
+            .router
+            .ask_cluster("list topics", self.any(), &request, |answer, _| Ok(answer.topics))
+            .await?;
+        for topic in topics {
+            // The topic may have been deleted meanwhile.
+            if let Some(found) = described.iter().find(|it| it.id == topic.id && it.error.is_none())
+            {
+                topic.replication_factor = topic.replication_factor.min(found.replication_factor());
+            }
+        }
+        Ok(())
     }
 
     /// Looks up an offset of one partition by time, or an end of its log.
@@ -347,6 +373,11 @@ fn refused(operation: &str, error: ApiError) -> AdminError {
         code: error.code,
         message: error.message,
     }
+}
+
+/// Whether every partition may list the replicas that a move adds. A move ends once all replicas are in sync.
+fn may_all_move(topic: &TopicMetadata) -> bool {
+    topic.partitions.iter().all(|it| it.replicas.len() > it.isr.len().max(1))
 }
 
 fn listing(topic: TopicMetadata) -> TopicListing {

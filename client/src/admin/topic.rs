@@ -170,8 +170,8 @@ pub struct TopicListing {
     pub internal: bool,
     /// The number of partitions.
     pub partitions: usize,
-    /// The number of replicas of the partition with the fewest. A partition that moves has its former
-    /// and its new replicas; [`Admin::describe_topic`](super::Admin::describe_topic) has the exact factor.
+    /// The number of replicas of the partition with the fewest. Moves do not raise it above the
+    /// topic's factor.
     pub replication_factor: usize,
 }
 
