@@ -60,7 +60,7 @@ pub enum Refusal {
     TooManyPartitions { name: TopicName, asked: usize, has: usize, max: usize },
     /// The replication factor is out of range.
     #[error(
-        "topic {name}: replication factor {asked} is not from 1 to {brokers}, the number of brokers: start more, or ask for fewer replicas"
+        "topic {name}: replication factor {asked} is not from 1 to {brokers}, the number of brokers that are not draining: start more, or ask for fewer replicas"
     )]
     ReplicationFactor { name: TopicName, asked: i16, brokers: usize },
     /// The cluster is being formed, and the topic needs brokers that have not joined yet.
