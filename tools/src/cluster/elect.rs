@@ -3,6 +3,7 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
+use thalweg_broker::cluster::OPERATIONS_SINCE;
 use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode, LeaderChoice};
 
 use crate::complete;
@@ -63,10 +64,18 @@ impl ElectArgs {
             None => LeaderChoice::Preferred,
             Some(broker) => LeaderChoice::Broker(broker),
         };
+        let pins = matches!(choice, LeaderChoice::Broker(broker) if broker != BrokerId::NONE)
+            && admin.describe_cluster().await?.metadata_version >= OPERATIONS_SINCE;
         let elected = admin.elect_leader(topic, *partition, choice).await.map_err(failure)?;
         let (leader, leader_epoch) = (elected.leader.get(), elected.leader_epoch.get());
         if let Some(loss) = loss {
             console.note(&loss);
+        }
+        if pins {
+            console.note(&format!(
+                "{topic}:{partition} is pinned now, so the balancer keeps this leader and these replicas; \
+                 `thalweg cluster move {topic}:{partition} --unpin` ends that"
+            ));
         }
         if console.is_json() {
             let partition = *partition;

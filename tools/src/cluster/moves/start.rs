@@ -1,6 +1,6 @@
 //! `thalweg cluster move`: moves replicas to the brokers that an operator names, cancels moves, or unpins partitions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, ValueHint};
@@ -13,7 +13,7 @@ use thalweg_client::{
 
 use super::plan_file::{self, EXAMPLE, Placement};
 use super::watch::{Remaining, WaitLimit};
-use crate::confirm::ask_people;
+use crate::confirm::{ask, can_ask};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
@@ -57,7 +57,7 @@ pub(crate) struct MoveArgs {
     /// Only show what would change
     #[arg(long, visible_alias = "validate")]
     dry_run: bool,
-    /// Wait until the moves have ended
+    /// Wait until the moves have ended; fail if a move is cancelled or gets another target meanwhile
     #[arg(long, conflicts_with_all = ["dry_run", "unpin"])]
     wait: bool,
     #[command(flatten)]
@@ -111,10 +111,10 @@ impl MoveArgs {
         check_results(&validated, "nothing was changed")?;
         let changed = placements.iter().zip(&validated).filter(|(_, result)| result.changed);
         let changes: Vec<_> = changed.map(|(it, _)| self.change(it, &topics)).collect();
+        if !self.yes {
+            self.confirm_fewer_replicas(&changes, console)?;
+        }
         if !self.dry_run {
-            if !self.yes {
-                confirm_fewer_replicas(&changes, console)?;
-            }
             check_results(&admin.move_replicas(requests).await?, "all other changes were made")?;
         }
         if !console.is_json() {
@@ -183,6 +183,23 @@ impl MoveArgs {
         }
     }
 
+    /// Asks on a terminal. A script and a dry run get a warning.
+    fn confirm_fewer_replicas(&self, changes: &[Change], console: &Console) -> Result<(), Failure> {
+        let shrinking: Vec<_> = changes.iter().filter(|it| it.to.len() < it.from.len()).collect();
+        if shrinking.is_empty() {
+            return Ok(());
+        }
+        let effect = format!(
+            "leaves fewer copies of {}, and lowers the replication factor",
+            names(shrinking)
+        );
+        if can_ask(console) && !self.dry_run {
+            return ask(console, &format!("This {effect}. Go on?"));
+        }
+        console.note(&format!("warning: this move {effect}"));
+        Ok(())
+    }
+
     fn show(&self, changes: &[Change], console: &mut Console) -> Result<(), Failure> {
         let (names, count) = (names(changes), values::count(changes.len(), "partition"));
         let line = match (self.cancel, self.unpin, self.dry_run) {
@@ -213,13 +230,20 @@ impl MoveArgs {
         admin: &Admin,
         console: &mut Console,
     ) -> Result<(), Failure> {
-        let own: BTreeSet<_> =
-            placements.iter().map(|it| (it.topic.as_str(), it.partition)).collect();
-        let is_own = |it: &&DescribedMove| own.contains(&(it.topic.as_str(), it.partition.get()));
+        let targets: BTreeMap<_, _> =
+            placements.iter().map(|it| ((it.topic.as_str(), it.partition), &it.brokers)).collect();
+        let is_own = |it: &&DescribedMove| {
+            let target = targets.get(&(it.topic.as_str(), it.partition.get()));
+            target.is_some_and(|to| if self.cancel { it.to == it.from } else { it.to == **to })
+        };
         let watched = self.limit.watch(admin, console, |moves, _| {
             Ok(Some(Remaining::of(moves.moves.iter().filter(is_own))).filter(|it| it.replicas > 0))
         });
         watched.await?;
+        if !self.cancel {
+            let requests = placements.iter().map(|it| self.request(it)).collect();
+            check_arrival(&admin.validate_moves(requests).await?)?;
+        }
         if !console.is_json() {
             console.line("the moves have ended")?;
         }
@@ -255,16 +279,18 @@ fn check_results(results: &[MovedPartition], consequence: &str) -> Result<(), Fa
     Err(Failure::failed(lines.join("\n")))
 }
 
-fn confirm_fewer_replicas(changes: &[Change], console: &Console) -> Result<(), Failure> {
-    let shrinking: Vec<_> = changes.iter().filter(|it| it.to.len() < it.from.len()).collect();
-    if shrinking.is_empty() {
+/// Fails unless `repeated`, the controller's check of the same moves after their end, has found nothing to change. Any other
+/// broker could still describe the partitions as they were before the moves.
+fn check_arrival(repeated: &[MovedPartition]) -> Result<(), Failure> {
+    let mut astray = repeated.iter().filter(|it| it.changed || it.error.is_some()).peekable();
+    if astray.peek().is_none() {
         return Ok(());
     }
-    let names = names(shrinking);
-    ask_people(
-        console,
-        &format!("This leaves fewer copies of {names}, and lowers the replication factor. Go on?"),
-    )
+    let names = values::partitions(astray.map(|it| (it.topic.as_str(), it.partition.get())));
+    Err(Failure::failed(format!(
+        "the move of {names} was cancelled, or got another target\n  hint: `thalweg topic describe TOPIC` shows where the \
+         replicas are"
+    )))
 }
 
 fn names<'a>(changes: impl IntoIterator<Item = &'a Change>) -> String {

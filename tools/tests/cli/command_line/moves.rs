@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use thalweg_harness::{Broker, until_blocking};
+use thalweg_harness::{Broker, run, until_blocking};
 
 use super::broker;
 use super::json_output::{compare, documented};
@@ -128,7 +128,8 @@ fn moves_need_metadata_version_4() {
         fails(&broker, line, 1, &["needs metadata version 4", "thalweg cluster upgrade"]);
     }
     assert!(good(&broker, "topic alter events -r 1").contains("has 1 replica now"));
-    good(&broker, "cluster elect events:0 --leader 1");
+    let elected = broker.run(&words("cluster elect events:0 --leader 1")).good();
+    assert!(!elected.stderr.contains("pinned"), "{elected:?}");
     assert!(good(&broker, "cluster moves --wait").contains("thalweg cluster upgrade"));
     assert_eq!(json(&broker, "cluster status")["balance"], Value::Null);
 
@@ -160,10 +161,13 @@ fn partitions_are_moved_pinned_and_unpinned() {
     good(&first, "cluster moves --wait");
     until_partitions(&first, "replicas", &json!([[2, 1], [2, 1]]));
     until_partitions(&first, "pinned", &json!([false, false]));
+    let shorter = first.run(&words("cluster move events:0 --to 2 --dry-run")).good();
+    assert!(shorter.stderr.contains("lowers the replication factor"), "{shorter:?}");
     // On a busy machine the new replica may have left the ISR again.
-    until_blocking("broker 1 is elected", || {
-        first.run(&words("cluster elect events:1 --leader 1")).code == 0
+    let elected = until_blocking("broker 1 is elected", || {
+        Some(first.run(&words("cluster elect events:1 --leader 1"))).filter(|ran| ran.code == 0)
     });
+    assert!(elected.stderr.contains("events:1 is pinned now"), "{elected:?}");
     until_partitions(&first, "replicas", &json!([[2, 1], [1, 2]]));
     until_partitions(&first, "pinned", &json!([false, true]));
 }
@@ -203,4 +207,20 @@ fn waiting_moves_and_drains_are_explained_and_cancelled() {
     let cancelled = good(&first, "cluster move events --cancel --wait");
     assert!(cancelled.starts_with("cancelled the move of events:0\n"), "{cancelled}");
     until_partitions(&first, "replicas", &json!([[1], [1]]));
+    until_partitions(&first, "pinned", &json!([false, false]));
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn wait_fails_if_the_move_is_cancelled_or_redirected() {
+    let (_folder, first, mut second) = two_brokers();
+    assert_eq!(second.stop(), 0);
+    for interference in ["cluster move events --cancel", "cluster move events --to 1,2"] {
+        let mut command = first.command(&words("cluster move events --to 2 --wait"));
+        let waiting = std::thread::spawn(move || run(&mut command, b""));
+        until_partitions(&first, "replicas", &json!([[1, 2], [1, 2]]));
+        assert_eq!(json(&first, "topic list")[0]["replication_factor"], 1);
+        good(&first, interference);
+        waiting.join().unwrap().failed(1, &["events:0, events:1 was cancelled, or got another"]);
+    }
 }
