@@ -101,13 +101,15 @@ pub(super) fn remaining(
         || moves.moves.iter().filter(|it| it.from.contains(&broker) && !it.to.contains(&broker));
     let copied = leaving().map(|it| it.total_bytes.saturating_sub(it.remaining_bytes)).sum();
     let moving = Remaining::of(leaving());
+    // The broker gives up such a replica only after the present move of its partition.
+    let earlier = Remaining::of(moves.moves.iter().filter(|it| it.to.contains(&broker)));
     let obstacle = balancer.obstacles.iter().find(|obstacle| obstacle.reason == "drain");
     Ok(Some(Remaining {
         replicas: drain.replicas.into(),
         // Queued replicas have no move yet, so only the broker's own report includes their size.
         bytes: drain.log_bytes.unwrap_or(0).saturating_sub(copied).max(moving.bytes),
         bytes_per_second: moving.bytes_per_second,
-        hindrance: obstacle.map(describe_obstacle).or(moving.hindrance),
+        hindrance: obstacle.map(describe_obstacle).or(moving.hindrance).or(earlier.hindrance),
     }))
 }
 
@@ -173,6 +175,14 @@ mod tests {
         let expected =
             Remaining { replicas: 5, bytes: 4_400, bytes_per_second: 50, hindrance: None };
         assert_eq!(found, Some(expected));
+    }
+
+    #[test]
+    fn drain_names_the_move_for_which_it_waits() {
+        let (to, waits_for) =
+            (vec![DRAINED, BrokerId::new(4)], Some("broker 4 is down".to_owned()));
+        let found = check(1, false, vec![DescribedMove { to, waits_for, ..moving(1, 400) }]);
+        assert_eq!(found.unwrap().hindrance.unwrap(), "events:0: broker 4 is down");
     }
 
     #[test]
