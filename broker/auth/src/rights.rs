@@ -145,16 +145,24 @@ impl Rights {
         Err(self.deny(request, operation, resource))
     }
 
-    /// Checks that the caller may copy the keys of all passwords. No ACL allows that, in any mode. Audits both outcomes.
+    /// Checks that the caller may copy the keys of all passwords. No ACL allows that, in any mode. Audits only a denial: the
+    /// caller continues with [`audit_export`](Self::audit_export).
     pub fn require_for_keys(&self, request: &str) -> Result<(), Denied> {
         let (operation, resource) = (Operation::All, Resource::Cluster);
         let principal = &self.identity.principal;
         if self.is_super_user && *principal != Principal::Anonymous {
-            self.audit(AuditOutcome::Allowed, request, operation, resource);
             return Ok(());
         }
         self.audit(AuditOutcome::Denied, request, operation, resource);
         Err(Denied::new(principal, operation, resource, Remedy::SuperUserForKeys))
+    }
+
+    /// Audits that the keys of all passwords are sent, or the cause for which they are refused despite the right.
+    pub fn audit_export(&self, request: &str, refusal: Option<&str>) {
+        let outcome = if refusal.is_some() { AuditOutcome::Denied } else { AuditOutcome::Allowed };
+        let event =
+            AuditEvent { request, detail: refusal.unwrap_or_default(), ..AuditEvent::new(outcome) };
+        self.record_on(Operation::All, Resource::Cluster, event);
     }
 
     /// Audits a change of users, ACLs or quotas that is stored. The text must not contain a secret.
@@ -223,9 +231,12 @@ impl Rights {
         operation: Operation,
         resource: Resource<'_>,
     ) {
+        self.record_on(operation, resource, AuditEvent { request, ..AuditEvent::new(outcome) });
+    }
+
+    fn record_on(&self, operation: Operation, resource: Resource<'_>, event: AuditEvent<'_>) {
         let resource = &format!("{}:{}", resource.kind(), resource.short_name());
-        let operation = operation.name();
-        self.record(AuditEvent { request, operation, resource, ..AuditEvent::new(outcome) });
+        self.record(AuditEvent { operation: operation.name(), resource, ..event });
     }
 
     /// Adds the caller to the event.

@@ -23,7 +23,9 @@ impl Call for Request {
     }
 
     fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Secret> {
-        if !context.is_confidential {
+        let refusal = (!context.is_confidential).then_some("the connection has no TLS");
+        context.rights.audit_export(context.request, refusal);
+        if refusal.is_some() {
             let message = "the keys of passwords are not sent over a connection without TLS; \
                 connect with TLS, or set access.allow_cleartext on the broker";
             return Started::Ready(Err(Failure::new(ErrorCode::TlsRequired, message)));

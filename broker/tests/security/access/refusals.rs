@@ -32,6 +32,9 @@ async fn password_in_clear_text_needs_the_setting() {
         assert_eq!(admin.list_users().await.unwrap().len(), usize::from(allow_cleartext));
         let refusal = admin.export_access().await.err().and_then(|error| error.code());
         assert_eq!(refusal, (!allow_cleartext).then_some(thalweg_client::ErrorCode::TlsRequired));
+
+        let first = broker.audited(&[("request", "export_access")]).await;
+        assert_eq!(first["outcome"], if allow_cleartext { "allowed" } else { "denied" });
     }
 }
 
