@@ -17,12 +17,17 @@ use thalweg_protocol::access::{
 
 use super::shared_map::SharedMap;
 
-/// The ACLs of one user, by their pattern.
-type ByPattern = SharedMap<(ResourceKind, PatternKind, String), ByHost>;
+type PatternKey = (ResourceKind, PatternKind, String);
 
-/// The ACLs of one user and pattern, by their host; `None` is every host. Each list is sorted and short: its ACLs
-/// differ in operation and permission.
-type ByHost = SharedMap<Option<IpAddr>, Vec<Acl>>;
+/// `None` is every host.
+type HostKey = Option<IpAddr>;
+
+/// The ACLs of one user, by their pattern.
+type ByPattern = SharedMap<PatternKey, ByHost>;
+
+/// The ACLs of one user and pattern, by their host. Each list is sorted and short: its ACLs differ in operation and
+/// permission.
+type ByHost = SharedMap<HostKey, Vec<Acl>>;
 
 /// A set of ACLs, indexed for decisions. A clone takes constant time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -119,27 +124,37 @@ impl Acls {
 
     /// The ACLs that the filter matches. Visits only those of the user, pattern and host that the filter names.
     pub fn matching<'a>(&'a self, filter: &'a AclFilter) -> impl Iterator<Item = &'a Acl> {
-        let kind = match filter.pattern {
-            PatternFilter::Literal => Some(PatternKind::Literal),
-            PatternFilter::Prefixed => Some(PatternKind::Prefixed),
-            PatternFilter::Any | PatternFilter::Match => None,
-        };
-        let pattern = filter.resource.zip(kind).zip(filter.name.clone());
-        let pattern = pattern.map(|((resource, kind), name)| (resource, kind, name));
-        let host =
-            filter.host.as_ref().map(|host| host.parse().ok().as_ref().map(IpAddr::to_canonical));
+        let (pattern, host) = index_keys(filter);
+        self.select(filter.user.as_ref(), pattern, host).flatten().filter(|acl| filter.matches(acl))
+    }
+
+    /// An upper bound for the number of entries that [`matching`](Self::matching) visits. Takes at most as long as that search.
+    pub(crate) fn search_cost(&self, filter: &AclFilter) -> usize {
+        if filter.user.is_none() {
+            return self.count;
+        }
+        // Without a pattern, a host saves nothing: all patterns of the user are visited.
+        let (pattern, host) = index_keys(filter);
+        let host = host.filter(|_| pattern.is_some());
+        self.select(filter.user.as_ref(), pattern, host).map(Vec::len).sum()
+    }
+
+    /// The lists with these keys. `None` stands for all keys of its level.
+    fn select<'a>(
+        &'a self,
+        user: Option<&String>,
+        pattern: Option<PatternKey>,
+        host: Option<HostKey>,
+    ) -> impl Iterator<Item = &'a Vec<Acl>> + use<'a> {
         self.by_user
-            .select(filter.user.as_ref())
+            .select(user)
             .flat_map(move |patterns| patterns.select(pattern.as_ref()))
             .flat_map(move |hosts| hosts.select(host.as_ref()))
-            .flatten()
-            .filter(|acl| filter.matches(acl))
     }
 
     /// All ACLs, by user and pattern.
     pub fn iter(&self) -> impl Iterator<Item = &Acl> {
-        let hosts = self.by_user.select(None).flat_map(|patterns| patterns.select(None));
-        hosts.flat_map(|hosts| hosts.select(None)).flatten()
+        self.select(None, None, None).flatten()
     }
 
     pub const fn len(&self) -> usize {
@@ -201,6 +216,20 @@ impl FromIterator<Acl> for Acls {
         }
         all
     }
+}
+
+/// The pattern and the host, if the filter names exactly one.
+fn index_keys(filter: &AclFilter) -> (Option<PatternKey>, Option<HostKey>) {
+    let kind = match filter.pattern {
+        PatternFilter::Literal => Some(PatternKind::Literal),
+        PatternFilter::Prefixed => Some(PatternKind::Prefixed),
+        PatternFilter::Any | PatternFilter::Match => None,
+    };
+    let pattern = filter.resource.zip(kind).zip(filter.name.clone());
+    let pattern = pattern.map(|((resource, kind), name)| (resource, kind, name));
+    let host =
+        filter.host.as_ref().map(|host| host.parse().ok().as_ref().map(IpAddr::to_canonical));
+    (pattern, host)
 }
 
 fn allows(acl: &Acl, operation: Operation) -> bool {

@@ -24,7 +24,7 @@ pub const EDITS_MAX: usize = 10_000;
 /// The maximum number of ACLs that one request removes. Its response lists them, and is stored in the metadata.
 pub const ACLS_REMOVED_MAX: usize = 10_000;
 
-/// The maximum number of ACLs that one request reads for its filters without a user, which takes about half a second.
+/// The maximum number of ACLs that one request reads for its filters, which takes about half a second.
 const ACLS_SEARCHED_MAX: usize = 10_000_000;
 
 variants! {
@@ -98,11 +98,18 @@ pub(crate) fn check_edit_count(lists: &[Vec<AccessEdit>]) -> Result<(), Refusal>
     if count > EDITS_MAX { Err(Refusal::TooManyEdits { count, max: EDITS_MAX }) } else { Ok(()) }
 }
 
+/// Refuses a request whose filters would read more than [`ACLS_SEARCHED_MAX`] ACLs, and names the number of filters that fit.
 fn check_searches(access: &Access, lists: &[Vec<AccessEdit>]) -> Result<(), Refusal> {
-    let reads_all = |edit: &&AccessEdit| matches!(edit, AccessEdit::RemoveAcls { filter } if filter.user.is_none());
-    let count = lists.iter().flatten().filter(reads_all).count();
-    let max = ACLS_SEARCHED_MAX / access.acls().len().max(1);
-    if count > max { Err(Refusal::TooManySearches { count, max }) } else { Ok(()) }
+    let filters = lists.iter().flatten().filter_map(|edit| match edit {
+        AccessEdit::RemoveAcls { filter } => Some(filter),
+        _ => None,
+    });
+    let mut searched = 0;
+    let first_excess = filters.clone().position(|filter| {
+        searched += access.acls().search_cost(filter);
+        searched > ACLS_SEARCHED_MAX
+    });
+    first_excess.map_or(Ok(()), |max| Err(Refusal::TooManySearches { count: filters.count(), max }))
 }
 
 impl Image {
@@ -228,11 +235,11 @@ fn remove_acls(
     filter: &AclFilter,
     removable: usize,
 ) -> Result<Option<Record>, Refusal> {
-    let mut removed: Vec<Acl> =
-        access.acls().matching(filter).take(removable + 1).cloned().collect();
-    if removed.len() > removable {
+    let matching: Vec<&Acl> = access.acls().matching(filter).take(removable + 1).collect();
+    if matching.len() > removable {
         return Err(Refusal::TooManyAclsRemoved { max: ACLS_REMOVED_MAX });
     }
+    let mut removed: Vec<Acl> = matching.into_iter().cloned().collect();
     removed.sort_unstable();
     Ok((!removed.is_empty()).then(|| AclsChanged { removed, added: Vec::new() }.into()))
 }

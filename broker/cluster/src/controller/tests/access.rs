@@ -226,6 +226,12 @@ fn acls_have_limits_and_fit_a_snapshot() {
     let search = vec![AccessEdit::RemoveAcls { filter: AclFilter::default() }];
     let refusal = cluster.alter_access(vec![search; 101]).unwrap_err();
     assert_eq!(refusal, Refusal::TooManySearches { count: 101, max: 100 });
+    // User 0 has a tenth of the ACLs, and none for this host.
+    let filter = AclFilter { host: Some("10.0.0.7".to_owned()), ..AclFilter::of_user("0") };
+    let refusal = cluster.alter_access(vec![vec![AccessEdit::RemoveAcls { filter }]; 1_001]);
+    assert_eq!(refusal.unwrap_err(), Refusal::TooManySearches { count: 1_001, max: 1_000 });
+    let filter = AclFilter::exactly(&read("0", "missing"));
+    cluster.alter_access(vec![vec![AccessEdit::RemoveAcls { filter }]; 1_001]).unwrap();
     let remove = |user| vec![AccessEdit::RemoveAcls { filter: AclFilter::of_user(user) }];
     let results = cluster.alter_access(vec![remove("0"), remove("1")]).unwrap();
     let counts: Vec<_> = results.into_iter().map(|it| it.map(|removed| removed.len())).collect();
