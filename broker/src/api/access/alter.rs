@@ -25,6 +25,8 @@ pub(crate) struct Request {
     pub(crate) validate_only: bool,
     /// Whether the failure of a list is the failure of the request, for a request with a single list.
     pub(crate) fails_as_a_whole: bool,
+    /// Whether the request concerns quotas even without a change, as when it only removes unknown quotas.
+    pub(crate) is_of_quotas: bool,
 }
 
 #[derive(Debug)]
@@ -51,7 +53,7 @@ impl Call for Request {
     const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
-        let has_quotas = self.changes().any(Change::is_of_quota);
+        let has_quotas = self.is_of_quotas || self.changes().any(Change::is_of_quota);
         if has_quotas {
             guard.require_for_access(Operation::AlterConfigs)?;
         }

@@ -32,8 +32,12 @@ fn described_user(user: describe::User) -> native::DescribedUser {
 impl Translate for native::AlterAccessRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let lists = vec![self.changes.into_iter().map(change).collect()];
-        let request =
-            alter::Request { lists, validate_only: self.validate_only, fails_as_a_whole: true };
+        let request = alter::Request {
+            lists,
+            validate_only: self.validate_only,
+            fails_as_a_whole: true,
+            is_of_quotas: false,
+        };
         context.change(request, |alter::Response { lists, metadata_index }| {
             let removed_acls = lists.into_iter().flatten().flatten().collect();
             Reply::new(Vec::new(), native::AlterAccessResponse { removed_acls, metadata_index })

@@ -382,18 +382,19 @@ fn access() -> Vec<Row> {
         kafka(&[(DescribeConfigs, Cluster)], |_| {
             with!(describe_client_quotas::DescribeClientQuotasRequest {})
         }),
-        kafka(&[(AlterConfigs, Cluster)], |_| {
-            let part = with!(describe_client_quotas::EntityPart {
-                entity_type: "user".to_owned(),
-                entity_name: Some("added".to_owned())
-            });
-            let change = with!(alter_client_quotas::QuotaChange {
-                key: "producer_byte_rate".to_owned(),
-                value: QuotaValue::new(1e6)
-            });
-            let entry =
-                with!(alter_client_quotas::AlterEntity { entity: vec![part], ops: vec![change] });
-            with!(alter_client_quotas::AlterClientQuotasRequest { entries: vec![entry] })
-        }),
+        kafka(&[(AlterConfigs, Cluster)], |_| alter_quota("producer_byte_rate", false)),
+        // This broker has no such quota, so the request has no change from which its right could follow.
+        kafka(&[(AlterConfigs, Cluster)], |_| alter_quota("controller_mutation_rate", true)),
     ]
+}
+
+fn alter_quota(key: &str, remove: bool) -> k::alter_client_quotas::AlterClientQuotasRequest {
+    let part = with!(describe_client_quotas::EntityPart {
+        entity_type: "user".to_owned(),
+        entity_name: Some("added".to_owned())
+    });
+    let (key, value) = (key.to_owned(), QuotaValue::new(1e6));
+    let change = k::alter_client_quotas::QuotaChange { key, value, remove };
+    let entry = with!(alter_client_quotas::AlterEntity { entity: vec![part], ops: vec![change] });
+    with!(alter_client_quotas::AlterClientQuotasRequest { entries: vec![entry] })
 }

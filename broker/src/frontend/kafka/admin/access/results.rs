@@ -35,7 +35,8 @@ pub(super) fn alter<R: Request, K: Send + 'static>(
         let results = results.into_iter().map(|(key, result)| entry_result(api, key, result));
         Reply::new(error_codes, respond(results.collect()))
     };
-    let request = alter::Request { lists, validate_only, fails_as_a_whole: false };
+    let is_of_quotas = api == ApiKey::AlterClientQuotas;
+    let request = alter::Request { lists, validate_only, fails_as_a_whole: false, is_of_quotas };
     context.begin(request, respond).exclusive()
 }
 
