@@ -22,6 +22,7 @@ use super::failed::Failed;
 use super::hello::PeerIdentity;
 use super::socket::FrameSocket;
 use crate::config::TlsMode;
+use crate::server::handshake::METADATA_VERSION_FEATURE;
 use crate::server::tls::TlsConnector;
 use crate::transport::prepare;
 
@@ -48,12 +49,20 @@ pub(super) struct Dialed {
     pub(super) round_trip: Duration,
 }
 
+impl Dialed {
+    /// The highest metadata version that the broker supports. The releases without TLS name none.
+    pub(super) fn metadata_version(&self) -> Option<u16> {
+        let version = |it: &String| it.strip_prefix(METADATA_VERSION_FEATURE)?.parse().ok();
+        self.response.features.iter().find_map(version)
+    }
+}
+
 impl Dialing<'_> {
     /// Connects and performs the handshake.
     ///
     /// The secret makes a broker, so this broker shows its certificate only if one of the two sides has the mode `mutual`:
-    /// certificates of public CAs are not valid for clients. Only `optional` falls back to plain TCP, and never after a
-    /// certificate error.
+    /// certificates of public CAs are not valid for clients. Only `optional` falls back to plain TCP, and only to a broker
+    /// that has no TLS.
     pub(super) async fn dial(self) -> Result<Dialed, Failed> {
         let Some(tls) = self.tls else { return self.attempt(None).await };
         let config = |with_certificate| tls.config(with_certificate).map(Some).map_err(Box::new);
@@ -63,15 +72,16 @@ impl Dialing<'_> {
         };
         match error.cause() {
             Cause::CertificateRequired => self.attempt(config(true)?).await,
-            // Releases without TLS just close the connection.
-            Cause::NotTls | Cause::Closed if tls.mode() == TlsMode::Optional => {
-                match self.attempt(None).await {
-                    // The broker has TLS, and has closed the first connection for another reason.
-                    Err(Failed::Refused(it)) if it.code == ErrorCode::TlsRequired => {
-                        Err(error.into())
-                    }
-                    result => result,
-                }
+            cause @ (Cause::NotTls | Cause::Closed) if tls.mode() == TlsMode::Optional => {
+                let plain = self.attempt(None).await;
+                // Releases without TLS just close the connection, but later releases respond to TLS, if only with a refusal.
+                // If such a broker has closed the connection, it had another reason, such as its restart.
+                let may_have_tls = match &plain {
+                    Ok(dialed) => cause == Cause::Closed && dialed.metadata_version().is_some(),
+                    Err(Failed::Refused(refusal)) => refusal.code == ErrorCode::TlsRequired,
+                    Err(_) => false,
+                };
+                if may_have_tls { Err(error.into()) } else { plain }
             }
             _ => Err(error.into()),
         }

@@ -15,7 +15,6 @@ use super::resolver::resolve;
 use super::security::PeerSecurity;
 use crate::cluster::{METADATA_VERSION, QUORUM_SINCE};
 use crate::config::Address;
-use crate::server::handshake::METADATA_VERSION_FEATURE;
 
 /// The time for the brokers to answer. They have just answered another call, so they rarely need more than a round trip.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -53,7 +52,5 @@ async fn supported_at(
 }
 
 async fn ask(dialing: Dialing<'_>) -> Result<u16, Failed> {
-    let features = dialing.dial().await?.response.features;
-    let version = |feature: &String| feature.strip_prefix(METADATA_VERSION_FEATURE)?.parse().ok();
-    Ok(features.iter().find_map(version).unwrap_or(QUORUM_SINCE))
+    Ok(dialing.dial().await?.metadata_version().unwrap_or(QUORUM_SINCE))
 }

@@ -1,6 +1,7 @@
 //! Brokers call each other over real loopback sockets. Only the replies are made up.
 
 mod errors;
+mod fallback;
 mod followers;
 mod forming;
 mod slow;
