@@ -31,6 +31,15 @@ fn secret_that_others_can_read_gets_a_warning() {
 }
 
 #[test]
+fn space_after_the_admins_password_gets_a_warning() {
+    let log = Log::of_process();
+    let mut secured = Secured::new(TlsMode::Off, AccessMode::Enforce);
+    let file = secured.write("admin.password", &format!("{ADMIN_PASSWORD} \n"));
+    secured.start().unwrap();
+    assert!(log.has_line(&["WARN", "white space", file.to_str().unwrap()]));
+}
+
+#[test]
 fn data_folder_is_private_unless_access_is_open() {
     for (access, expected) in [(AccessMode::Open, 0o755), (AccessMode::Report, 0o700)] {
         let mut secured = Secured::new(TlsMode::Off, access);

@@ -97,5 +97,9 @@ where
 }
 
 fn refused(password: Option<&str>) -> Problem {
-    if password.is_some() { Problem::WrongPassword } else { Problem::PasswordNeeded }
+    match password {
+        None => Problem::PasswordNeeded,
+        Some(password) if password.trim() != password => Problem::WrongPasswordWithSpace,
+        Some(_) => Problem::WrongPassword,
+    }
 }

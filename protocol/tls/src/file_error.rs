@@ -27,6 +27,8 @@ pub enum Problem {
     JavaKeyStore,
     PasswordNeeded,
     WrongPassword,
+    /// A wrong password that begins or ends with white space, which is the likely mistake.
+    WrongPasswordWithSpace,
     /// A password file is not one line of text.
     NotOneLine,
     UnsupportedKeyEncryption,
@@ -64,7 +66,10 @@ pub enum Problem {
 impl FileError {
     /// Whether the caller should add the name of its setting for the password.
     pub fn is_about_password(&self) -> bool {
-        matches!(self.problem, Problem::PasswordNeeded | Problem::WrongPassword)
+        matches!(
+            self.problem,
+            Problem::PasswordNeeded | Problem::WrongPassword | Problem::WrongPasswordWithSpace
+        )
     }
 }
 
@@ -96,6 +101,9 @@ impl Problem {
             ),
             Self::PasswordNeeded => "it is encrypted, and no password is given".into(),
             Self::WrongPassword => "the password is wrong, or the file is damaged".into(),
+            Self::WrongPasswordWithSpace => {
+                "the password is wrong; it begins or ends with white space, which counts as part of it".into()
+            }
             Self::NotOneLine => "expected one line of text, in UTF-8 or UTF-16".into(),
             Self::UnsupportedKeyEncryption => format!(
                 "the cipher that protects its key is not supported; encrypt the key anew with \

@@ -10,7 +10,7 @@ use thalweg_client::access::{Acl, Operation, PatternKind, Permission, ResourceKi
 use super::change::{ShownAcl, shown};
 use crate::client_settings::ClientSettings;
 use crate::console::Console;
-use crate::context::{Context, read_secret};
+use crate::context::{Context, read_password};
 use crate::failure::Failure;
 
 /// The source of a new password, and its destination.
@@ -36,7 +36,7 @@ struct WithPassword<'a> {
 impl PasswordArgs {
     pub(super) fn new_password(&self) -> Result<String, Failure> {
         match &self.new_password_file {
-            Some(path) => read_secret(path),
+            Some(path) => read_password(path),
             None => Ok(thalweg_sasl::generate_password()),
         }
     }

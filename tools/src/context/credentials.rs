@@ -14,6 +14,7 @@ use thalweg_tls::KeyFile;
 use tokio::task::spawn_blocking;
 
 use crate::failure::Failure;
+use crate::stderr::note;
 
 const HEADING: &str = "TLS and login";
 
@@ -84,6 +85,21 @@ pub(crate) enum Prompt {
     Never,
 }
 
+/// The secret with which a user logs in. It has no `Debug`, so that no message can show it.
+#[derive(Clone)]
+pub(crate) enum Login {
+    Password { user: String, password: String },
+    Token(TokenFile),
+}
+
+#[derive(Clone)]
+pub(crate) enum TokenFile {
+    /// Is read again for each login.
+    File(PathBuf),
+    /// The token from a pipe, as from `<(command)`, which can be read only once.
+    Pipe(String),
+}
+
 impl Credentials {
     pub(crate) const fn uses_tls(&self) -> bool {
         self.tls || self.ca_file.is_some() || self.cert_file.is_some()
@@ -132,24 +148,40 @@ impl Credentials {
         builder: ClientBuilder,
         prompt: Prompt,
     ) -> Result<ClientBuilder, Failure> {
-        let builder = self.with_tls(builder).allow_cleartext(self.allow_cleartext);
+        Ok(self.apply_with(builder, self.login(prompt)?))
+    }
+
+    /// Reads the password or token. A prompt or a pipe gives it only once.
+    pub(crate) fn login(&self, prompt: Prompt) -> Result<Option<Login>, Failure> {
         match (&self.user, &self.token_file) {
             (Some(_), Some(_)) => {
                 Err(Failure::usage("a context has a user or a token file, not both"))
             }
             (Some(user), None) => {
-                let mechanism = match self.mechanism {
-                    None | Some(Mechanism::ScramSha512) => PasswordMechanism::ScramSha512,
-                    Some(Mechanism::ScramSha256) => PasswordMechanism::ScramSha256,
-                    Some(Mechanism::Plain) => PasswordMechanism::Plain,
-                };
-                Ok(builder.password(user, self.password(user, prompt)?).mechanism(mechanism))
+                let password = self.password(user, prompt)?;
+                Ok(Some(Login::Password { user: user.clone(), password }))
             }
             (None, _) if self.password_file.is_some() || self.mechanism.is_some() => {
                 Err(Failure::usage("--password-file and --mechanism need --user NAME"))
             }
-            (None, Some(path)) => with_token_file(builder, path.clone()),
-            (None, None) => Ok(builder),
+            (None, Some(path)) => Ok(Some(Login::Token(TokenFile::open(path)?))),
+            (None, None) => Ok(None),
+        }
+    }
+
+    /// Like [`apply`](Self::apply), with the result of [`login`](Self::login).
+    pub(crate) fn apply_with(&self, builder: ClientBuilder, login: Option<Login>) -> ClientBuilder {
+        let builder = self.with_tls(builder).allow_cleartext(self.allow_cleartext);
+        match login {
+            Some(Login::Password { user, password }) => {
+                builder.password(user, password).mechanism(match self.mechanism {
+                    None | Some(Mechanism::ScramSha512) => PasswordMechanism::ScramSha512,
+                    Some(Mechanism::ScramSha256) => PasswordMechanism::ScramSha256,
+                    Some(Mechanism::Plain) => PasswordMechanism::Plain,
+                })
+            }
+            Some(Login::Token(file)) => builder.token_provider(move || file.clone().current()),
+            None => builder,
         }
     }
 
@@ -185,7 +217,8 @@ impl Credentials {
 
     fn password(&self, user: &str, prompt: Prompt) -> Result<String, Failure> {
         if let Some(path) = &self.password_file {
-            return read_secret(path);
+            // The completion of words must print nothing.
+            return if prompt == Prompt::Never { read_secret(path) } else { read_password(path) };
         }
         if let Some(password) = env::var_os(PASSWORD_VARIABLE).filter(|it| !it.is_empty()) {
             let not_text = |_| Failure::usage(format!("{PASSWORD_VARIABLE} is not UTF-8"));
@@ -203,31 +236,48 @@ impl Credentials {
     }
 }
 
+impl TokenFile {
+    fn open(path: &Path) -> Result<Self, Failure> {
+        let first = read_token(path)?;
+        Ok(if path.is_file() { Self::File(path.to_owned()) } else { Self::Pipe(first) })
+    }
+
+    pub(crate) async fn current(self) -> Result<String, String> {
+        match self {
+            Self::Pipe(token) => Ok(token),
+            Self::File(path) => {
+                let read = spawn_blocking(move || read_token(&path).map_err(Failure::into_text));
+                read.await.map_err(|error| error.to_string())?
+            }
+        }
+    }
+}
+
+/// Reads a password, and warns of white space around it: that is valid, but mostly a mistake that nobody sees.
+pub(crate) fn read_password(path: &Path) -> Result<String, Failure> {
+    let password = read_secret(path)?;
+    if password.trim() != password {
+        note(&format!(
+            "warning: the password in {} begins or ends with white space, which counts as part of it",
+            path.display()
+        ));
+    }
+    Ok(password)
+}
+
+/// A token never contains white space.
+fn read_token(path: &Path) -> Result<String, Failure> {
+    Ok(read_secret(path)?.trim().to_owned())
+}
+
 /// Reads the one line of a file with a password or token.
-pub(crate) fn read_secret(path: &Path) -> Result<String, Failure> {
+fn read_secret(path: &Path) -> Result<String, Failure> {
     match KeyFile::read(path).and_then(|file| file.password()) {
         Ok(secret) if secret.is_empty() => {
             Err(Failure::usage(format!("cannot use {}: it is empty", path.display())))
         }
         read => read.map_err(|error| Failure::usage(error.to_string())),
     }
-}
-
-fn with_token_file(builder: ClientBuilder, path: PathBuf) -> Result<ClientBuilder, Failure> {
-    let first = read_secret(&path)?;
-    // A pipe, as from `<(command)`, can be read only once.
-    if !path.is_file() {
-        return Ok(
-            builder.token_provider(move || std::future::ready(Ok::<_, String>(first.clone())))
-        );
-    }
-    Ok(builder.token_provider(move || {
-        let path = path.clone();
-        async move {
-            let read = spawn_blocking(move || read_secret(&path).map_err(Failure::into_text));
-            read.await.map_err(|error| error.to_string())?
-        }
-    }))
 }
 
 #[cfg(test)]

@@ -10,5 +10,5 @@ mod file;
 
 pub(crate) use adopt::{Adoption, adopt};
 pub(crate) use command::ContextCommand;
-pub(crate) use credentials::{Credentials, Prompt, read_secret};
+pub(crate) use credentials::{Credentials, Login, Prompt, read_password};
 pub(crate) use file::{Context, in_use, names};

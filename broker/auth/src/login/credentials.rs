@@ -103,5 +103,11 @@ fn read_admin(file: &Path) -> Result<Vec<ScramCredential>, String> {
             "access.admin_password_file: {file} is empty; write a password into it"
         ));
     }
+    if password.trim() != password {
+        tracing::warn!(
+            file = %file.display(),
+            "the password in access.admin_password_file begins or ends with white space, which counts as part of it"
+        );
+    }
     Ok(ScramHash::ALL.iter().map(|hash| derive_credential(*hash, &password)).collect())
 }

@@ -32,6 +32,7 @@ fn missing_and_wrong_passwords() {
         let problem = |password| identity("ec.pem", key, password).unwrap_err().problem;
         assert_eq!(problem(None), Problem::PasswordNeeded, "{key}");
         assert_eq!(problem(Some("other")), Problem::WrongPassword, "{key}");
+        assert_eq!(problem(Some("other ")), Problem::WrongPasswordWithSpace, "{key}");
     }
 }
 
