@@ -1,12 +1,9 @@
 //! Counters of a broker, read from its `/metrics`.
 
-use std::io;
-use std::time::Duration;
+use thalweg_harness::Metrics;
 
-use thalweg_harness::{Metrics, http};
-use tokio::time::timeout;
-
-const RESPONSE_TIME_MAX: Duration = Duration::from_secs(5);
+use super::http_port::HttpPort;
+use crate::failure::Failure;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Counters {
@@ -24,14 +21,8 @@ pub(super) struct Counters {
 }
 
 impl Counters {
-    pub(super) async fn read(address: &str) -> io::Result<Self> {
-        match timeout(RESPONSE_TIME_MAX, http::get(address, "/metrics")).await?? {
-            (200, text) => Ok(Self::parse(&text)),
-            (400..=403 | 426, _) => Err(io::Error::other(
-                "the broker requires TLS or a login there, which --http does not support: leave that option out",
-            )),
-            _ => Err(io::Error::other("expected the HTTP port of a broker")),
-        }
+    pub(super) async fn read(port: &HttpPort) -> Result<Self, Failure> {
+        Ok(Self::parse(&port.metrics().await?))
     }
 
     pub(super) fn since(self, earlier: Self) -> Self {

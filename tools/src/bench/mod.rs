@@ -16,6 +16,7 @@ mod errors;
 mod figure;
 mod folder;
 mod groups;
+mod http_port;
 mod latency;
 mod machine;
 mod number;

@@ -8,6 +8,7 @@ use thalweg_client::{Client, ClientBuilder, DescribedTopic, NewTopic};
 use thalweg_harness::process::ANY_PORT;
 
 use super::counters::Counters;
+use super::http_port::HttpPort;
 use super::options::WorkloadArgs;
 use super::plan::Plan;
 use crate::advertised;
@@ -26,8 +27,8 @@ pub(super) struct Target {
     address: String,
     /// Has the options for TLS and the login, so that a password is asked for only once.
     secured: ClientBuilder,
-    /// The HTTP addresses of the brokers; empty if their metrics are unknown.
-    http: Vec<String>,
+    /// The HTTP ports of the brokers; empty if their metrics are unknown.
+    http: Vec<HttpPort>,
     embedded: Vec<Broker>,
     timeout: Duration,
     /// Whether this run created the topic, and so has to delete it.
@@ -45,18 +46,20 @@ pub(super) struct Usage {
 impl Target {
     /// Connects to the brokers, or starts them with their data in `folder`.
     pub(super) async fn open(args: &WorkloadArgs, folder: &Path) -> Result<Self, Failure> {
-        let (address, secured) = if args.embedded {
-            (String::new(), Client::builder())
+        let (address, secured, http) = if args.embedded {
+            (String::new(), Client::builder(), None)
         } else {
             let credentials = Credentials::clone(&args.credentials);
             let used =
                 context::in_use(args.broker.as_deref(), args.context.as_deref(), credentials)?;
-            (used.broker, used.credentials.apply(Client::builder(), Prompt::IfTerminal)?)
+            let login = used.credentials.login(Prompt::IfTerminal)?;
+            let http = args.http.as_ref().map(|http| HttpPort::of(http, &used, login.clone()));
+            (used.broker, used.credentials.apply_with(Client::builder(), login), http.transpose()?)
         };
         let mut target = Self {
             address,
             secured,
-            http: args.http.iter().cloned().collect(),
+            http: Vec::from_iter(http),
             embedded: Vec::new(),
             timeout: args.timeout,
             is_new_topic: false,
@@ -79,7 +82,7 @@ impl Target {
         let join = self.embedded.first().map(|first| format!("join={}", first.address));
         let settings: Vec<&str> = [FREE_BYTES_MIN].into_iter().chain(join.as_deref()).collect();
         let broker = Broker::start(folder, ANY_PORT, ANY_PORT, &settings).await?;
-        self.http.push(broker.http.clone());
+        self.http.push(HttpPort::plain(&broker.http)?);
         self.embedded.push(broker);
         Ok(())
     }
@@ -125,11 +128,7 @@ impl Target {
     pub(super) async fn usage(&self) -> Result<Usage, Failure> {
         let mut counters: Option<Counters> = None;
         for http in &self.http {
-            let read = Counters::read(http).await.map_err(|error| {
-                Failure::failed(format!(
-                    "cannot read the metrics at http://{http}/metrics: {error}"
-                ))
-            })?;
+            let read = Counters::read(http).await?;
             counters = Some(counters.unwrap_or_default().plus(read));
         }
         let cpu_seconds = if self.embedded.is_empty() {

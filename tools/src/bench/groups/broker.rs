@@ -7,6 +7,7 @@ use thalweg_client::{Client, NewTopic};
 use thalweg_harness::process::ANY_PORT;
 
 use super::super::counters::Counters;
+use super::super::http_port::HttpPort;
 use crate::broker::Broker;
 use crate::failure::Failure;
 
@@ -45,10 +46,7 @@ impl GroupBroker {
     }
 
     pub(super) async fn counters(&self) -> Result<Counters, Failure> {
-        let http = &self.broker.http;
-        Counters::read(http).await.map_err(|error| {
-            Failure::failed(format!("cannot read the metrics at http://{http}/metrics: {error}"))
-        })
+        Counters::read(&HttpPort::plain(&self.broker.http)?).await
     }
 
     /// Ends the broker without a shutdown.

@@ -34,6 +34,17 @@ fn every_command_names_a_wrong_password() {
 }
 
 #[test]
+fn space_after_a_password_is_named() {
+    let secured = Secured::start();
+    secured.write("spaced", format!("{ADMIN_PASSWORD} \n"));
+    let warning = "the password in spaced begins or ends with white space";
+    fails(&secured, "topic list --password-file spaced", &["refused the login", warning]);
+    let added = secured.run("user add ada --new-password-file spaced").good();
+    assert!(added.stderr.contains(warning), "{added:?}");
+    secured.run("topic list --user ada --password-file spaced").good();
+}
+
+#[test]
 fn token_from_a_file_logs_in() {
     let (signer, keys) = (TokenSigner::new("a"), tempfile::NamedTempFile::new().unwrap());
     std::fs::write(&keys, signer.key_set()).unwrap();
@@ -47,7 +58,7 @@ fn token_from_a_file_logs_in() {
     let claims = serde_json::json!({
         "iss": "https://issuer.invalid", "aud": "thalweg", "sub": "ada", "exp": u32::MAX,
     });
-    secured.write("token", signer.sign(&claims) + "\r\n");
+    secured.write("token", signer.sign(&claims) + " \r\n");
     secured.run("topic create orders --token-file token").good();
     secured.run("topic create other --token-file token").failed(1, &["User:ada lacks"]);
 }
@@ -156,5 +167,18 @@ fn completion_uses_the_context() {
 #[ignore = "slow: runs a benchmark"]
 fn benchmark_uses_the_context() {
     let secured = Secured::start();
-    secured.run("bench produce --duration 1s --no-control").good();
+    let bench = format!("bench produce --duration 1s --no-control --http {}", secured.broker.http);
+    let report = secured.run(&format!("{bench} --output json")).good().json();
+    assert!(report["flushes"].is_f64(), "{report}");
+}
+
+#[test]
+#[ignore = "slow: runs a benchmark"]
+fn benchmark_names_why_it_gets_no_metrics() {
+    let secured = Secured::start();
+    secured.add("writer", "--manage *");
+    let http = &secured.broker.http;
+    let bench = "bench produce --records 1 --no-control --http";
+    secured.run_as("writer", &format!("{bench} {http}")).failed(1, &["https://", "writer lacks"]);
+    secured.run(&format!("{bench} http://{http}")).failed(1, &["at http://", "requires TLS"]);
 }
