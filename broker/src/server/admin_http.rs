@@ -89,12 +89,18 @@ async fn serve_within(
 }
 
 fn router(sources: Arc<Sources>, tls: TlsMode, access: HttpAccess) -> Router {
-    Router::new()
-        .route("/healthz", get(alive))
-        .route("/readyz", get(answer_ready))
-        .route("/can-stop", get(answer_can_stop))
-        .route("/metrics", get(render))
-        .fallback(unknown)
+    let routes = [
+        ("/can-stop", get(answer_can_stop)),
+        ("/healthz", get(alive)),
+        ("/readyz", get(answer_ready)),
+        ("/metrics", get(render)),
+    ];
+    let [others @ .., last] = routes.each_ref().map(|(path, _)| *path);
+    let unknown = format!("not found; there are {} and {last}\n", others.join(", "));
+    routes
+        .into_iter()
+        .fold(Router::new(), |router, (path, handler)| router.route(path, handler))
+        .fallback((StatusCode::NOT_FOUND, unknown))
         .layer(middleware::from_fn_with_state(Arc::new(access), check_access))
         .layer(middleware::from_fn_with_state(tls, require_tls))
         .layer(middleware::from_fn(protect_slot))
@@ -179,10 +185,6 @@ async fn render(State(sources): State<Arc<Sources>>) -> Response {
         Some(text) => ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
         None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
     }
-}
-
-async fn unknown() -> (StatusCode, &'static str) {
-    (StatusCode::NOT_FOUND, "not found; there are /can-stop, /healthz, /readyz and /metrics\n")
 }
 
 #[cfg(test)]

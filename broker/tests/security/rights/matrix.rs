@@ -12,7 +12,7 @@ use super::row::{Kind, Names, Refusal, Right, Row};
 use super::setup::{Setup, USER, allow};
 use super::{kafka_rows, native_rows};
 
-const KINDS: [ResourceKind; 4] = [
+pub const KINDS: [ResourceKind; 4] = [
     ResourceKind::Topic,
     ResourceKind::Group,
     ResourceKind::TransactionalId,
@@ -235,6 +235,6 @@ impl Check<'_> {
     }
 }
 
-fn on_every(operation: Operation, kind: ResourceKind) -> Acl {
+pub fn on_every(operation: Operation, kind: ResourceKind) -> Acl {
     allow(operation, kind, if kind == ResourceKind::Cluster { CLUSTER_NAME } else { "*" })
 }

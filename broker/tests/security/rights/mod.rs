@@ -1,6 +1,7 @@
 //! Rights: every request with and without its right, and what callers learn.
 
 mod cases;
+mod http;
 mod kafka_rows;
 mod matrix;
 mod native_rows;
