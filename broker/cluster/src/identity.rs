@@ -13,7 +13,7 @@ use crate::metadata::image::{Broker, Image};
 pub enum IdentityError {
     /// The disks belong to a cluster whose metadata is missing.
     #[error(
-        "a log directory belongs to cluster {cluster}, but there is no metadata in the first log directory: mount the disk that holds the folder `metadata`, or name its directory first in `data_dirs`; if the disk is lost and other brokers of the cluster run, start with `--join` and the address of one of them"
+        "a log directory belongs to cluster {cluster}, but there is no metadata in the first log directory: mount the disk that holds the folder `metadata`, or name its directory first in `data_dirs`; if the disk is lost and other brokers of the cluster run, start with `--join` and the address of one of them; if `thalweg backup restore` was interrupted, empty the folder and repeat that command"
     )]
     MetadataMissing {
         /// The cluster of the disks.

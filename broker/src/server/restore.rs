@@ -25,7 +25,7 @@ use thalweg_storage::{
 use super::recover::METADATA_FOLDER;
 use crate::base::{Clock, SystemClock, parallel_for_each};
 use crate::cluster::{
-    ExportedAccess, FileMetadataLog, FileMetadataLogOptions, MetadataLogError, Refusal,
+    Configs, ExportedAccess, FileMetadataLog, FileMetadataLogOptions, MetadataLogError, Refusal,
     RestoredCluster, RestoredTopic, plan_restoration,
 };
 use crate::config::BrokerConfig;
@@ -138,6 +138,7 @@ impl Restoration {
         mut logs: Vec<RestoredLog>,
         offsets: Vec<(Name, TopicPartition, CommittedOffset)>,
         access: &ExportedAccess,
+        settings: &Configs,
     ) -> Result<ClusterId, RestoreError> {
         if !offsets.is_empty() {
             let shards = usize::try_from(self.config.groups.offsets_partitions).unwrap_or(1);
@@ -152,6 +153,7 @@ impl Restoration {
             directory: self.dir.directory_id(),
             topics: &topics,
             access,
+            settings,
             producer_max: logs.iter().map(|it| it.producer_max).max().unwrap_or(ProducerId::NONE),
         };
         let records = plan_restoration(&restored, self.now)?;

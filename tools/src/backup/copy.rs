@@ -7,6 +7,8 @@
 //!                  removed    kept          44 to 48 are copied
 //! ```
 //!
+//! The complete files of unfinished runs count, too, if they continue the kept files and the log still has their records.
+//!
 //! Compaction removes a record because of a later record. So a copy that meets compacted batches continues up to the high
 //! watermark of that moment: otherwise it could lack a key altogether. It keeps nothing of a former run, because a tombstone
 //! for those records may have expired since.
@@ -20,14 +22,17 @@ use thalweg_client::{
     StoredBatches,
 };
 use thalweg_protocol::TopicPartition;
-use thalweg_protocol::batch::{Attributes, BatchReader, offsets_only};
+use thalweg_protocol::batch::{Attributes, offsets_only};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
+use super::batches::{advance, cut_below};
 use super::folder::Folder;
+use super::journal::{Entry, Journal};
 use super::manifest::{Partition, Segment, Topic};
+use super::merge::{first_to_merge, merge};
 use super::progress::Progress;
-use super::segment::{SegmentWriter, check_batch};
+use super::segment::{SegmentWriter, read_segment};
 use crate::clock::Started;
 use crate::failure::Failure;
 
@@ -43,6 +48,7 @@ pub(super) struct Run<'a> {
     pub(super) admin: Admin,
     pub(super) runtime: &'a Handle,
     pub(super) folder: &'a Folder,
+    pub(super) journal: &'a Journal<'a>,
     pub(super) progress: &'a Progress,
     /// Whether records that the cluster has lost may leave the backup.
     pub(super) prunes: bool,
@@ -77,7 +83,7 @@ impl Source<'_> {
         segments.fold(bytes, |left, segment| left.saturating_sub(segment.bytes))
     }
 
-    const fn at(&self) -> TopicPartition {
+    pub(super) const fn at(&self) -> TopicPartition {
         TopicPartition::new(self.topic.id, self.described.partition)
     }
 
@@ -102,8 +108,12 @@ impl Run<'_> {
             let end = self.find(source, OffsetQuery::Latest)?;
             let leader_epoch = source.described.leader_epoch.get();
             let kept = self.kept(source, start, end)?.filter(|_| !is_compacted);
+            let kept = kept.map(|kept| self.merged(source, kept)).transpose()?.flatten();
             let mut copy = kept.unwrap_or_else(|| Partition::empty(start, leader_epoch));
-            copy.leader_epoch = copy.leader_epoch.max(leader_epoch);
+            if !is_compacted {
+                self.resume(source, &mut copy, end)?;
+            }
+            copy.leader_epoch = copy.leader_epoch.max(leader_epoch).max(copy.last_epoch);
             match self.extend(source, copy, end)? {
                 Ok(copy) => return Ok(copy),
                 Err(Restart::Compacted) => is_compacted = true,
@@ -138,7 +148,7 @@ impl Run<'_> {
         if former.log_end <= start {
             return Ok(None);
         }
-        if end < former.log_end || self.has_diverged(source, former)? {
+        if end < former.log_end || self.has_diverged(source, former.last_epoch, former.log_end)? {
             if self.prunes {
                 return Ok(None);
             }
@@ -149,23 +159,63 @@ impl Run<'_> {
         }
         let mut kept = Partition { log_start: start.max(former.log_start), ..former.clone() };
         kept.segments.retain(|segment| segment.end_offset > start);
-        if !kept.segments.iter().all(|segment| self.has_file(source, segment)) {
-            let warning = "a file of the backup is missing or has another size; copying all again";
+        Ok(Some(kept))
+    }
+
+    /// Merges the last files of `kept`, if they are small. `None` if a file is missing, or is found to be damaged.
+    fn merged(
+        &self,
+        source: &Source<'_>,
+        mut kept: Partition,
+    ) -> Result<Option<Partition>, Failure> {
+        let small = first_to_merge(&kept).map(|first| kept.segments.split_off(first));
+        let is_usable = kept.segments.iter().all(|segment| self.has_file(source, segment))
+            && small.iter().flatten().all(|segment| self.is_intact(source, segment));
+        if !is_usable {
+            let warning = "a file of the backup is missing or damaged; copying all again";
             self.progress.note(&format!("warning: {source}: {warning}"));
             return Ok(None);
+        }
+        if let Some(small) = small {
+            kept.segments.push(merge(self.folder, self.number, source.at(), &small)?);
         }
         Ok(Some(kept))
     }
 
-    /// Whether the last batch of the former run was truncated in the log.
-    fn has_diverged(&self, source: &Source<'_>, former: &Partition) -> Result<bool, Failure> {
-        let epoch = LeaderEpoch::new(former.last_epoch);
+    /// Adds the files of unfinished runs that continue `copy` in a log that ends at `end`.
+    fn resume(&self, source: &Source<'_>, copy: &mut Partition, end: i64) -> Result<(), Failure> {
+        while let Some(Entry { segment, last_epoch, .. }) =
+            self.journal.find(source.at(), copy.log_end)
+        {
+            let continues = copy.segments.is_empty() || segment.base_offset == copy.log_end;
+            if !continues
+                || end < segment.end_offset
+                || self.has_diverged(source, last_epoch, segment.end_offset)?
+                || !self.is_intact(source, &segment)
+            {
+                break;
+            }
+            copy.segments.push(segment);
+            (copy.log_end, copy.last_epoch) = (segment.end_offset, last_epoch);
+            self.progress.skip(segment.bytes);
+        }
+        Ok(())
+    }
+
+    /// Whether a copied batch, which has this epoch and ends at `end`, was truncated in the log.
+    fn has_diverged(&self, source: &Source<'_>, epoch: i32, end: i64) -> Result<bool, Failure> {
+        let epoch = LeaderEpoch::new(epoch);
         if epoch == LeaderEpoch::UNCHECKED {
             return Ok(false);
         }
         let (topic, partition) = (source.topic.name.as_str(), source.described.partition);
         let found = self.runtime.block_on(self.admin.epoch_end(topic, partition, epoch))?;
-        Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < former.log_end))
+        Ok(found.is_none_or(|found| found.epoch != epoch || found.end.get() < end))
+    }
+
+    fn is_intact(&self, source: &Source<'_>, segment: &Segment) -> bool {
+        let path = self.folder.segment(segment.run, source.at(), segment.base_offset);
+        read_segment(&path, segment, |_| Ok(())).is_ok()
     }
 
     fn has_file(&self, source: &Source<'_>, segment: &Segment) -> bool {
@@ -180,7 +230,9 @@ impl Run<'_> {
         mut copy: Partition,
         mut end: i64,
     ) -> Result<Result<Partition, Restart>, Failure> {
-        let mut writer = SegmentWriter::new(self.folder, self.number, source.at());
+        let (at, has_earlier_files) = (source.at(), !copy.segments.is_empty());
+        // The next run copies compacted and lost records again: tombstones may have expired, and damage may be repaired.
+        let (mut open, mut is_resumable) = (None, !source.config().cleanup_policy.compacts());
         let (started, mut next, mut is_compacted) = (Started::now(), None, false);
         while copy.log_end < end {
             let fetch = next.take().unwrap_or_else(|| self.fetch(source, &copy));
@@ -190,7 +242,7 @@ impl Run<'_> {
             let added = advance(&mut copy, &batches);
             let added = added.map_err(|reason| Failure::failed(format!("{source}: {reason}")))?;
             if added.is_compacted {
-                if !copy.segments.is_empty() {
+                if has_earlier_files {
                     return Ok(Err(Restart::Compacted));
                 }
                 is_compacted = true;
@@ -200,7 +252,19 @@ impl Run<'_> {
                 // The broker reads the next batches while these are written.
                 next = Some(self.fetch(source, &copy));
             }
-            writer.append(&batches, added.base_offset, copy.log_end)?;
+            is_resumable &= !added.is_compacted && !added.has_lost_range;
+            let create = || SegmentWriter::create(self.folder, self.number, at, added.base_offset);
+            let mut writer = open.take().map_or_else(create, Ok)?;
+            writer.append(&batches, copy.log_end)?;
+            if writer.is_full() || copy.log_end >= end {
+                let segment = writer.close()?;
+                copy.segments.push(segment);
+                if is_resumable {
+                    self.journal.add(at, segment, copy.last_epoch)?;
+                }
+            } else {
+                open = Some(writer);
+            }
             self.progress.advance(batches.len())?;
         }
         let elapsed_ms = i64::try_from(started.elapsed().as_millis()).unwrap_or(i64::MAX);
@@ -209,7 +273,6 @@ impl Run<'_> {
                 "warning: {source}: the copy took longer than delete.retention.ms, so it may have keys that were deleted meanwhile"
             ));
         }
-        copy.segments.extend(writer.finish()?);
         Ok(Ok(copy))
     }
 
@@ -252,70 +315,5 @@ impl Run<'_> {
         let lost = Attributes::default().with_lost();
         let (_, batch) = offsets_only(from, delta, LeaderEpoch::UNCHECKED, lost);
         Ok(Some(Bytes::copy_from_slice(&batch)))
-    }
-}
-
-/// Cuts an empty first batch so that it begins at `offset`. Compaction merges empty batches, so the first batch may cover
-/// offsets that are already copied.
-fn cut_below(offset: Offset, batches: Bytes) -> Bytes {
-    let Some(Ok(first)) = BatchReader::new(batches.clone()).next() else { return batches };
-    let header = &first.header;
-    let is_inside = header.base_offset < offset && offset < header.next_offset();
-    if !is_inside || header.record_count > 0 || first.verify_checksum().is_err() {
-        return batches;
-    }
-    let delta = i32::try_from(header.last_offset().since(offset)).unwrap_or(i32::MAX);
-    let (_, cut) = offsets_only(offset, delta, header.leader_epoch, header.attributes);
-    [&cut[..], &batches[header.total_bytes()..]].concat().into()
-}
-
-/// The batches of one fetch.
-struct Added {
-    base_offset: i64,
-    /// Whether compaction has removed records from them.
-    is_compacted: bool,
-}
-
-/// Checks that whole batches continue `copy`, and moves its end behind them.
-fn advance(copy: &mut Partition, batches: &Bytes) -> Result<Added, String> {
-    let mut added = Added { base_offset: copy.log_end, is_compacted: false };
-    let mut reader = BatchReader::new(batches.clone());
-    for batch in &mut reader {
-        let batch =
-            batch.map_err(|error| format!("the batch at offset {}: {error}", copy.log_end))?;
-        let header = &batch.header;
-        let mut offset = copy.log_end;
-        // The log start may lie inside the first batch.
-        if offset == copy.log_start && offset < header.next_offset().get() {
-            offset = offset.min(header.base_offset.get());
-            added.base_offset = offset;
-        }
-        copy.log_end = check_batch(&batch, offset)?;
-        copy.last_epoch = header.leader_epoch.get();
-        copy.leader_epoch = copy.leader_epoch.max(copy.last_epoch);
-        added.is_compacted |=
-            header.record_count <= header.last_offset_delta && !header.attributes.is_lost();
-    }
-    if !reader.rest().is_empty() {
-        return Err(format!("the batch at offset {} is incomplete", copy.log_end));
-    }
-    Ok(added)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn empty(base: i64, delta: i32) -> [u8; thalweg_protocol::batch::HEADER_BYTES] {
-        offsets_only(Offset::new(base), delta, LeaderEpoch::FIRST, Attributes::default()).1
-    }
-
-    #[test]
-    fn empty_batch_that_overlaps_the_copy_is_cut() {
-        let mut copy = Partition { log_end: 2, ..Partition::empty(0, 0) };
-        let batches = cut_below(Offset::new(2), [empty(0, 4), empty(5, 0)].concat().into());
-        assert_eq!(batches, [empty(2, 2), empty(5, 0)].concat());
-        let added = advance(&mut copy, &batches).unwrap();
-        assert_eq!((added.base_offset, copy.log_end, added.is_compacted), (2, 6, true));
     }
 }

@@ -10,6 +10,7 @@ use thalweg_client::{ClusterId, TopicName};
 use super::copy::{Run, Source};
 use super::folder::Folder;
 use super::inventory::{Inventory, export_access};
+use super::journal::Journal;
 use super::manifest::{Manifest, Partition, Topic};
 use super::progress::Progress;
 use super::summary::Summary;
@@ -19,9 +20,9 @@ use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::runtime::runtime;
-use crate::values::{count, size};
+use crate::values::{count, printable, size};
 
-/// The number of topics that an error names.
+/// The number of topics or groups that an error names.
 const NAMED_MAX: usize = 10;
 
 /// Options of `thalweg backup create`.
@@ -29,7 +30,7 @@ const NAMED_MAX: usize = 10;
 #[command(
     after_help = "A later run with the same folder copies only new records, except those of compacted topics. Records \
     that the cluster has deleted, such as by retention, leave the backup, too.\n\
-    A run that fails or is interrupted leaves the former backup as it was."
+    A run that fails or is interrupted leaves the former backup as it was, and the next run continues its work."
 )]
 pub(crate) struct CreateArgs {
     /// The folder of the backup: empty, missing, or with an earlier backup of this cluster
@@ -40,7 +41,7 @@ pub(crate) struct CreateArgs {
     /// Leave out users, ACLs and quotas, which only `admin` and the super users may copy
     #[arg(long)]
     without_users: bool,
-    /// Let the backup lose topics and users that this run does not copy, and records that the cluster has lost
+    /// Let the backup lose topics, groups, settings and users that this run does not copy, and records that the cluster has lost
     #[arg(long)]
     prune: bool,
     /// Go on after records that are damaged in the cluster, and mark them as lost
@@ -63,26 +64,28 @@ impl CreateArgs {
             if self.without_users { None } else { runtime.block_on(export_access(&admin))? };
         let inventory = runtime.block_on(Inventory::take(&admin, &self.topics))?;
         if let Some(former) = former.filter(|_| !self.prune) {
-            check_complete(former, &inventory, access.is_some())?;
+            let hidden_groups =
+                runtime.block_on(inventory.hidden_groups(&admin, &former.groups))?;
+            check_complete(former, &inventory, &hidden_groups, access.is_some())?;
         }
 
-        folder.remove_unused(former)?;
-        let number = former.map_or(1, |former| former.run.saturating_add(1));
         let sources = sources(&inventory, former);
+        let log_starts = sources.iter().map(|it| (it.at(), it.described.log_start.get())).collect();
+        let journal = Journal::open(&folder, cluster, former, &log_starts)?;
+        let number = journal.next_run();
         let progress = Progress::new(sources.iter().map(Source::estimate).sum(), console);
         let run = Run {
             number,
             admin,
             runtime: runtime.handle(),
             folder: &folder,
+            journal: &journal,
             progress: &progress,
             prunes: self.prune,
             skips_damaged: self.skip_damaged,
         };
-        let partitions = progress.each(&sources, |source| run.copy(source)).inspect_err(|_| {
-            // The disk may be full. If this fails, too, the next run removes the files.
-            drop(folder.remove_unused(former));
-        })?;
+        let partitions = progress.each(&sources, |source| run.copy(source));
+        let partitions = partitions.map_err(|cause| unfinished(cause, journal.abandon()))?;
         let mut partitions = partitions.into_iter();
         let topics = inventory.topics.into_iter().map(|(topic, described)| Topic {
             partitions: partitions.by_ref().take(described.partitions.len()).collect(),
@@ -95,9 +98,10 @@ impl CreateArgs {
             topics: topics.collect(),
             groups: inventory.groups,
             access: access.as_ref().map(|it| folder.write_access(number, it)).transpose()?,
+            settings: inventory.settings.unwrap_or_default(),
         };
-        folder.commit(&manifest)?;
-        folder.remove_unused(Some(&manifest))?;
+        folder.commit(former, &manifest)?;
+        folder.remove_unused(Some(&manifest), [])?;
 
         let mut summary = Summary::of(&manifest, access.as_ref());
         summary.copied_bytes = Some(progress.bytes());
@@ -115,25 +119,41 @@ impl CreateArgs {
     }
 }
 
-/// Refuses a run that would remove topics, partitions or users from the backup. After a mistake in the cluster, it may be their only copy.
+/// Adds to the cause of a failed run that its files of `kept_bytes` remain.
+fn unfinished(cause: Failure, kept_bytes: u64) -> Failure {
+    if kept_bytes == 0 {
+        return cause;
+    }
+    let (cause, kept) = (cause.into_text(), size(kept_bytes));
+    Failure::failed(format!(
+        "{cause}\n  the next run continues after the {kept} that are copied already"
+    ))
+}
+
+/// Refuses a run that would remove topics, partitions, groups, settings or users from the backup. After a mistake in the cluster, it may be their only copy.
 fn check_complete(
     former: &Manifest,
     inventory: &Inventory,
+    hidden_groups: &[String],
     has_access: bool,
 ) -> Result<(), Failure> {
     let copied: BTreeMap<_, _> =
         inventory.topics.iter().map(|(topic, it)| (topic.id, it.partitions.len())).collect();
     let has_shrunk = |it: &&Topic| copied.get(&it.id).is_some_and(|now| *now < it.partitions.len());
     let missing = former.topics.iter().filter(|topic| !copied.contains_key(&topic.id));
-    let missing: Vec<&str> = missing.map(|topic| topic.name.as_str()).collect();
+    let missing: Vec<String> = missing.map(|topic| topic.name.to_string()).collect();
     let loss = if !missing.is_empty() {
-        let named = missing[..missing.len().min(NAMED_MAX)].join(", ");
-        let topics = count(missing.len(), "topic");
+        let (topics, named) = (count(missing.len(), "topic"), first_names(&missing));
         format!("{topics} that the cluster has deleted or that this run leaves out: {named}")
     } else if let Some(topic) = former.topics.iter().find(has_shrunk) {
         format!("partitions of topic {} that the cluster has lost", topic.name)
     } else if former.access.is_some() && !has_access {
         "its users, ACLs and quotas".to_owned()
+    } else if !hidden_groups.is_empty() {
+        let (groups, named) = (count(hidden_groups.len(), "group"), first_names(hidden_groups));
+        format!("{groups} for which this user lacks the right describe: {named}")
+    } else if !former.settings.is_empty() && inventory.settings.is_none() {
+        "the cluster's settings, for which this user lacks the right describe-configs".to_owned()
     } else {
         return Ok(());
     };
@@ -141,6 +161,10 @@ fn check_complete(
         "nothing was changed, because the backup would lose {loss}\n  \
          hint: back up into a new folder to keep them, or give them up with --prune"
     )))
+}
+
+fn first_names(names: &[String]) -> String {
+    printable(&names[..names.len().min(NAMED_MAX)].join(", "))
 }
 
 /// All partitions to copy, in the order of the inventory.

@@ -6,6 +6,7 @@
 //!     run-000001/<topic id>-<partition>/<base offset>.log
 //!     run-000002/<topic id>-<partition>/<base offset>.log
 //!     run-000002/access
+//!     journal-000002                                       while a run after run 2 is unfinished
 //! ```
 //!
 //! Each run writes only into a folder of its own, so an interrupted run leaves the former backup intact. Only the owner can
@@ -23,7 +24,7 @@ use thalweg_client::Offset;
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::{FileKind, FileName};
 
-use super::manifest::{AccessFile, Manifest};
+use super::manifest::{AccessFile, Manifest, REPLACE_HINT};
 use crate::failure::Failure;
 use crate::{private_file, text};
 
@@ -32,6 +33,7 @@ const LOCK_FILE: &str = "backup.lock";
 const MANIFEST_FILE: &str = "manifest.json";
 const ACCESS_FILE: &str = "access";
 const RUN_PREFIX: &str = "run-";
+const JOURNAL_PREFIX: &str = "journal-";
 
 pub(super) struct Folder {
     path: PathBuf,
@@ -57,12 +59,7 @@ impl Folder {
         if path.join(MANIFEST_FILE).exists() {
             return Ok((folder, Some(read_manifest(path)?)));
         }
-        if folder.runs()?.iter().any(|run| *run != folder.run(1)) {
-            return Err(Failure::failed(format!(
-                "the backup in {} has lost its {MANIFEST_FILE}: put that file back, or name an empty folder",
-                path.display()
-            )));
-        }
+        folder.check_manifest_is_not_lost()?;
         Ok((folder, None))
     }
 
@@ -73,30 +70,56 @@ impl Folder {
         if let Some(lock) = &lock {
             check_lock(path, lock.try_lock_shared())?;
         }
-        if !path.join(MANIFEST_FILE).exists() {
-            let cause = if lock.is_some() {
-                "the backup was interrupted, or copied incompletely; run `thalweg backup create` again"
-            } else {
-                "name the folder that `thalweg backup create` has written"
-            };
-            return Err(Failure::failed(format!(
-                "{} has no {MANIFEST_FILE}: {cause}",
-                path.display()
-            )));
+        let is_backup = lock.is_some();
+        let folder = Self { path: path.to_owned(), _lock: lock };
+        if path.join(MANIFEST_FILE).exists() {
+            return Ok((folder, read_manifest(path)?));
         }
-        Ok((Self { path: path.to_owned(), _lock: lock }, read_manifest(path)?))
+        folder.check_manifest_is_not_lost()?;
+        let cause = if is_backup {
+            "the backup was interrupted, or copied incompletely; run `thalweg backup create` again"
+        } else {
+            "name the folder that `thalweg backup create` has written"
+        };
+        Err(Failure::failed(format!("{} has no {MANIFEST_FILE}: {cause}", path.display())))
+    }
+
+    /// For a folder without a manifest: only the runs before the first manifest leave files there, and they have a journal.
+    fn check_manifest_is_not_lost(&self) -> Result<(), Failure> {
+        if self.journal(None).exists() || self.numbered(RUN_PREFIX)?.is_empty() {
+            return Ok(());
+        }
+        let path = self.path.display();
+        Err(Failure::failed(format!(
+            "the backup in {path} has lost its {MANIFEST_FILE}{REPLACE_HINT}"
+        )))
+    }
+
+    /// Whether `path`, which need not exist, is this folder or lies below it.
+    pub(super) fn contains(&self, path: &Path) -> bool {
+        let path = std::path::absolute(path).unwrap_or_default();
+        let existing = path.ancestors().find_map(|it| it.canonicalize().ok());
+        existing.zip(self.path.canonicalize().ok()).is_some_and(|(it, own)| it.starts_with(own))
     }
 
     fn run(&self, run: u32) -> PathBuf {
-        self.path.join(format!("{RUN_PREFIX}{run:06}"))
+        self.with_number(RUN_PREFIX, run)
     }
 
-    /// The folders of all runs.
-    fn runs(&self) -> Result<Vec<PathBuf>, Failure> {
-        let number =
-            |path: &Path| path.file_name()?.to_str()?.strip_prefix(RUN_PREFIX)?.parse().ok();
+    /// The journal of the runs that follow `former`.
+    pub(super) fn journal(&self, former: Option<&Manifest>) -> PathBuf {
+        self.with_number(JOURNAL_PREFIX, last_run(former))
+    }
+
+    fn with_number(&self, prefix: &str, number: u32) -> PathBuf {
+        self.path.join(format!("{prefix}{number:06}"))
+    }
+
+    /// The folders of all runs, or all journals.
+    fn numbered(&self, prefix: &str) -> Result<Vec<PathBuf>, Failure> {
+        let number = |path: &Path| path.file_name()?.to_str()?.strip_prefix(prefix)?.parse().ok();
         let mut found = entries(&self.path)?;
-        found.retain(|path| number(path).is_some_and(|run| *path == self.run(run)));
+        found.retain(|path| number(path).is_some_and(|it| *path == self.with_number(prefix, it)));
         Ok(found)
     }
 
@@ -133,30 +156,44 @@ impl Folder {
         access.map(Some).map_err(|error| Failure::failed(format!("{}: {error}", path.display())))
     }
 
-    /// Makes the files of a run the backup. Each partition's folder must be synced.
-    pub(super) fn commit(&self, manifest: &Manifest) -> Result<(), Failure> {
-        let run = self.run(manifest.run);
-        if run.exists() {
-            sync_folder(&run)?;
-            sync_folder(&self.path)?;
-        }
+    /// Makes the files of the runs since `former` the backup. Each partition's folder must be synced.
+    pub(super) fn commit(
+        &self,
+        former: Option<&Manifest>,
+        manifest: &Manifest,
+    ) -> Result<(), Failure> {
+        let runs = (last_run(former)..=manifest.run).skip(1).map(|run| self.run(run));
+        runs.filter(|run| run.exists()).try_for_each(|run| sync_folder(&run))?;
+        sync_folder(&self.path)?;
         private_file::replace(&self.path.join(MANIFEST_FILE), manifest.encode())?;
         // The backup's own folder may be new, too. Its parent need not be readable.
         drop(sync_folder(&self.path.join("..")));
         Ok(())
     }
 
-    /// Removes the files of runs that `manifest` does not name: those of an interrupted run, and those that were replaced.
-    pub(super) fn remove_unused(&self, manifest: Option<&Manifest>) -> Result<(), Failure> {
-        let mut used = HashSet::new();
+    /// Removes the journals and the files of runs, except those that `manifest` names and those in `unfinished`.
+    pub(super) fn remove_unused(
+        &self,
+        manifest: Option<&Manifest>,
+        unfinished: impl IntoIterator<Item = PathBuf>,
+    ) -> Result<(), Failure> {
+        let mut used: HashSet<PathBuf> = unfinished.into_iter().collect();
         if let Some(manifest) = manifest {
             used.extend(
                 manifest.segments().map(|(_, at, it)| self.segment(it.run, at, it.base_offset)),
             );
             used.extend(manifest.access.map(|_| self.run(manifest.run).join(ACCESS_FILE)));
         }
-        self.runs()?.iter().try_for_each(|run| remove_except(run, &used))
+        self.numbered(RUN_PREFIX)?.iter().try_for_each(|run| remove_except(run, &used))?;
+        let mut journals = self.numbered(JOURNAL_PREFIX)?;
+        journals.retain(|journal| !used.contains(journal));
+        journals.iter().try_for_each(|it| fs::remove_file(it).map_err(cannot("remove", it)))
     }
+}
+
+/// The number of the last complete run, or 0.
+pub(super) fn last_run(manifest: Option<&Manifest>) -> u32 {
+    manifest.map_or(0, |it| it.run)
 }
 
 fn read_manifest(folder: &Path) -> Result<Manifest, Failure> {
@@ -212,7 +249,13 @@ pub(super) fn sync_folder(path: &Path) -> Result<(), Failure> {
 
 /// Converts the error of an action on a file.
 pub(super) fn cannot(action: &str, path: &Path) -> impl FnOnce(io::Error) -> Failure {
-    move |error| Failure::failed(format!("cannot {action} {}: {error}", path.display()))
+    move |error| {
+        let is_full =
+            matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+        let hint = "\n  hint: free some space on that disk, and repeat the command; an earlier backup in the folder is intact";
+        let hint = if is_full { hint } else { "" };
+        Failure::failed(format!("cannot {action} {}: {error}{hint}", path.display()))
+    }
 }
 
 pub(super) fn damaged(path: &Path, reason: &str) -> Failure {

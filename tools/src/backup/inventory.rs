@@ -1,12 +1,12 @@
-//! Asks a cluster for everything that a backup holds besides records: groups, topics, users, ACLs and quotas.
+//! Asks a cluster for everything that a backup holds besides records: groups, topics, settings, users, ACLs and quotas.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use thalweg_broker::cluster::{ExportedAccess, TopicSettings};
+use thalweg_broker::cluster::{ClusterSettings, ExportedAccess, TopicSettings};
 use thalweg_client::{
-    Admin, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic, ErrorCode, Offset,
-    TopicId, TopicName,
+    Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
+    ErrorCode, Offset, TopicId, TopicName,
 };
 
 use super::manifest::{Group, GroupOffset, Topic};
@@ -20,6 +20,8 @@ pub(super) struct Inventory {
     /// Each topic, still without partitions, and its description.
     pub(super) topics: Vec<(Topic, DescribedTopic)>,
     pub(super) groups: Vec<Group>,
+    /// The settings that were set for the whole cluster; `None` if this user may not read them.
+    pub(super) settings: Option<BTreeMap<String, String>>,
 }
 
 impl Inventory {
@@ -33,7 +35,27 @@ impl Inventory {
         let topics: Vec<_> = topics.collect::<Result<_, Failure>>()?;
         let names = topics.iter().map(|(topic, _)| (topic.id, &topic.name)).collect();
         let groups = groups.into_iter().filter_map(|it| group(it, &names)).collect();
-        Ok(Self { topics, groups })
+        Ok(Self { topics, groups, settings: describe_settings(admin).await? })
+    }
+
+    /// Those of the `former` groups that are missing because this user may not see them. The others were deleted, or have expired.
+    pub(super) async fn hidden_groups(
+        &self,
+        admin: &Admin,
+        former: &[Group],
+    ) -> Result<Vec<String>, Failure> {
+        let known: BTreeSet<&str> = self.groups.iter().map(|it| it.name.as_str()).collect();
+        let names = former.iter().map(|it| it.name.as_str());
+        let missing: Vec<&str> = names.filter(|name| !known.contains(name)).collect();
+        let mut hidden = Vec::new();
+        for names in missing.chunks(GROUPS_AT_ONCE) {
+            for group in admin.describe_groups(names).await? {
+                if group.error.is_some_and(|error| error.code == ErrorCode::NotAuthorized) {
+                    hidden.push(group.group);
+                }
+            }
+        }
+        Ok(hidden)
     }
 }
 
@@ -47,6 +69,20 @@ pub(super) async fn export_access(admin: &Admin) -> Result<Option<ExportedAccess
     })?;
     let decoded = exported.map(|it| ExportedAccess::decode(Bytes::copy_from_slice(it.expose())));
     decoded.transpose().map_err(|error| Failure::failed(error.to_string()))
+}
+
+/// Leaves out the throttles of Kafka's tools, which belong to moves that a restored cluster does not continue.
+async fn describe_settings(admin: &Admin) -> Result<Option<BTreeMap<String, String>>, Failure> {
+    let mut settings = match admin.cluster_settings().await {
+        Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => return Ok(None),
+        // The broker's release, or the cluster's metadata version, has no such settings.
+        Err(AdminError::Unreachable { last: CallError::Unsupported { .. }, .. }) => Vec::new(),
+        Err(error) if error.code() == Some(ErrorCode::UnsupportedVersion) => Vec::new(),
+        settings => settings?,
+    };
+    settings
+        .retain(|it| !it.is_default && !ClusterSettings::KAFKA_NAMES.contains(&it.name.as_str()));
+    Ok(Some(settings.into_iter().filter_map(|it| Some((it.name, it.value?))).collect()))
 }
 
 async fn describe_groups(admin: &Admin) -> Result<Vec<DescribedGroup>, Failure> {

@@ -13,6 +13,10 @@ use crate::values::printable;
 /// The version of the format of backups.
 const FORMAT: u32 = 1;
 
+/// Ends the message about a manifest that is damaged or lost.
+pub(super) const REPLACE_HINT: &str =
+    "\n  hint: take that file from a copy of the backup, or begin a new backup in an empty folder";
+
 /// The content of the manifest's file.
 #[derive(Serialize, Deserialize)]
 struct Envelope<T> {
@@ -39,6 +43,9 @@ pub(super) struct Manifest {
     pub(super) groups: Vec<Group>,
     /// The file with users, ACLs and quotas, if there is one.
     pub(super) access: Option<AccessFile>,
+    /// The settings that were set for the whole cluster.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) settings: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -114,7 +121,8 @@ impl Manifest {
     /// The error completes a sentence that begins with the file's name.
     pub(super) fn decode(text: &str) -> Result<Self, String> {
         let damaged = |error: serde_json::Error| {
-            format!("is damaged, or no manifest of a backup: {}", printable(&error.to_string()))
+            let error = printable(&error.to_string());
+            format!("is damaged, or no manifest of a backup: {error}{REPLACE_HINT}")
         };
         let Version { format } = serde_json::from_str(text).map_err(damaged)?;
         if format != FORMAT {
@@ -125,7 +133,9 @@ impl Manifest {
         let Envelope::<Self> { crc32c, backup, .. } =
             serde_json::from_str(text).map_err(damaged)?;
         if backup.checksum() != crc32c {
-            return Err("is damaged, or was edited: its checksum does not match".to_owned());
+            return Err(format!(
+                "is damaged, or was edited: its checksum does not match{REPLACE_HINT}"
+            ));
         }
         if let Some((topic, at, _)) = backup.partitions().find(|(.., it)| !it.is_gapless()) {
             let (name, index) = (&topic.name, at.partition);
@@ -178,18 +188,21 @@ impl Partition {
 }
 
 /// Ids and names, in the form in which they are printed.
-mod as_text {
+pub(super) mod as_text {
     use std::fmt::Display;
     use std::str::FromStr;
 
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serializer};
 
-    pub(super) fn serialize<S: Serializer>(value: &impl Display, to: S) -> Result<S::Ok, S::Error> {
+    pub(in crate::backup) fn serialize<S: Serializer>(
+        value: &impl Display,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
         to.collect_str(value)
     }
 
-    pub(super) fn deserialize<'de, D, T>(from: D) -> Result<T, D::Error>
+    pub(in crate::backup) fn deserialize<'de, D, T>(from: D) -> Result<T, D::Error>
     where
         D: Deserializer<'de>,
         T: FromStr<Err: Display>,

@@ -6,12 +6,15 @@
 //! Invariants: a backup is exactly the files that its manifest names; these files never change, and are synced before the
 //! manifest replaces the former one; each partition is a gapless range of its committed log.
 
+mod batches;
 mod command;
 mod copy;
 mod create;
 mod folder;
 mod inventory;
+mod journal;
 mod manifest;
+mod merge;
 mod progress;
 mod restore;
 mod segment;

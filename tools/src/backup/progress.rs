@@ -56,6 +56,11 @@ impl Progress {
         self.check()
     }
 
+    /// Advances the bar for bytes that an earlier run has done.
+    pub(super) fn skip(&self, bytes: u64) {
+        self.bar.inc(bytes);
+    }
+
     fn check(&self) -> Result<(), Failure> {
         self.failure.get().map_or(Ok(()), |text| Err(Failure::failed(text)))
     }

@@ -9,6 +9,7 @@ use thalweg_broker::coordinator::{CommittedOffset, Name};
 use thalweg_broker::{Restoration, RestoreError};
 use thalweg_client::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
 use thalweg_protocol::TopicPartition;
+use thalweg_storage::AppendError;
 
 use super::folder::Folder;
 use super::manifest::{Manifest, Topic};
@@ -39,6 +40,12 @@ pub(crate) struct RestoreArgs {
 impl RestoreArgs {
     pub(super) fn run(self, console: &mut Console) -> Result<(), Failure> {
         let (folder, manifest) = Folder::open_to_read(&self.folder)?;
+        if folder.contains(&self.data_dir) {
+            return Err(Failure::failed(format!(
+                "{} is part of the backup, whose next update could delete it: name a folder outside",
+                self.data_dir.display()
+            )));
+        }
         let access = folder.read_access(&manifest)?;
         let mut summary = Summary::of(&manifest, access.as_ref());
         let access = access.unwrap_or_default();
@@ -60,10 +67,18 @@ impl RestoreArgs {
             }
             Ok(log.close()?)
         });
-        let logs = logs
-            .map_err(|it| Failure::failed(format!("nothing was restored: {}", it.into_text())))?;
+        let logs = logs.map_err(nothing_restored)?;
         let topics = topics.into_values().collect();
-        let cluster = restoration.finish(topics, logs, committed_offsets(&manifest), &access)?;
+        let offsets = committed_offsets(&manifest);
+        let cluster = restoration
+            .finish(topics, logs, offsets, &access, &manifest.settings)
+            .map_err(|error| nothing_restored(error.into()))?;
+        if manifest.settings.get("balance").is_some_and(|mode| mode == "off") {
+            console.note(
+                "warning: the backup has the setting balance=off, so topics keep a single replica when brokers join; \
+                 `thalweg cluster set balance=on` changes that",
+            );
+        }
 
         summary.new_cluster = Some(cluster.to_string());
         let is_secured = access.user_count() + access.acl_count() > 0;
@@ -80,8 +95,14 @@ impl RestoreArgs {
 
 impl From<RestoreError> for Failure {
     fn from(error: RestoreError) -> Self {
-        Self::failed(error.to_string())
+        let is_full = matches!(error, RestoreError::Append(AppendError::StorageFull { .. }));
+        let hint = "\n  hint: the disk of --data-dir is full; it must hold the size that `thalweg backup verify` prints";
+        Self::failed(error.to_string() + if is_full { hint } else { "" })
     }
+}
+
+fn nothing_restored(cause: Failure) -> Failure {
+    Failure::failed(format!("nothing was restored: {}", cause.into_text()))
 }
 
 fn restored(topic: &Topic) -> RestoredTopic {

@@ -29,71 +29,45 @@ pub(super) fn check_batch(batch: &Batch, offset: i64) -> Result<i64, String> {
     Ok(next)
 }
 
-/// Writes the batches that one run adds to one partition.
-pub(super) struct SegmentWriter<'a> {
-    folder: &'a Folder,
-    run: u32,
-    at: TopicPartition,
-    closed: Vec<Segment>,
-    open: Option<OpenSegment>,
-}
-
-struct OpenSegment {
+/// Writes one file.
+pub(super) struct SegmentWriter {
+    folder: PathBuf,
     path: PathBuf,
     file: File,
     digest: Digest,
     segment: Segment,
 }
 
-impl<'a> SegmentWriter<'a> {
-    pub(super) const fn new(folder: &'a Folder, run: u32, at: TopicPartition) -> Self {
-        Self { folder, run, at, closed: Vec::new(), open: None }
+impl SegmentWriter {
+    pub(super) fn create(
+        backup: &Folder,
+        run: u32,
+        at: TopicPartition,
+        base_offset: i64,
+    ) -> Result<Self, Failure> {
+        let (folder, path) = (backup.partition(run, at), backup.segment(run, at, base_offset));
+        create_folder(&folder)?;
+        let segment = Segment { run, base_offset, end_offset: base_offset, bytes: 0, crc32c: 0 };
+        Ok(Self { file: create_file(&path)?, folder, path, digest: new_digest(), segment })
     }
 
-    /// Appends the batches that cover the offsets from `base_offset` to `end_offset`.
-    pub(super) fn append(
-        &mut self,
-        batches: &[u8],
-        base_offset: i64,
-        end_offset: i64,
-    ) -> Result<(), Failure> {
-        let mut open = match self.open.take() {
-            Some(open) => open,
-            None => self.create(base_offset)?,
-        };
-        open.file.write_all(batches).map_err(cannot("write", &open.path))?;
-        open.digest.update(batches);
-        open.segment.bytes += batches.len() as u64;
-        open.segment.end_offset = end_offset;
-        if open.segment.bytes < SEGMENT_BYTES {
-            self.open = Some(open);
-        } else {
-            self.closed.push(open.close()?);
-        }
+    /// Appends batches, after which the file ends at `end_offset`.
+    pub(super) fn append(&mut self, batches: &[u8], end_offset: i64) -> Result<(), Failure> {
+        self.file.write_all(batches).map_err(cannot("write", &self.path))?;
+        self.digest.update(batches);
+        self.segment.bytes += batches.len() as u64;
+        self.segment.end_offset = end_offset;
         Ok(())
     }
 
-    fn create(&self, base_offset: i64) -> Result<OpenSegment, Failure> {
-        create_folder(&self.folder.partition(self.run, self.at))?;
-        let path = self.folder.segment(self.run, self.at, base_offset);
-        let segment =
-            Segment { run: self.run, base_offset, end_offset: base_offset, bytes: 0, crc32c: 0 };
-        Ok(OpenSegment { file: create_file(&path)?, path, digest: new_digest(), segment })
+    pub(super) const fn is_full(&self) -> bool {
+        self.segment.bytes >= SEGMENT_BYTES
     }
 
-    /// Syncs the files and their names.
-    pub(super) fn finish(mut self) -> Result<Vec<Segment>, Failure> {
-        self.closed.extend(self.open.map(OpenSegment::close).transpose()?);
-        if !self.closed.is_empty() {
-            sync_folder(&self.folder.partition(self.run, self.at))?;
-        }
-        Ok(self.closed)
-    }
-}
-
-impl OpenSegment {
-    fn close(self) -> Result<Segment, Failure> {
+    /// Syncs the file and its name.
+    pub(super) fn close(self) -> Result<Segment, Failure> {
         self.file.sync_data().map_err(cannot("sync", &self.path))?;
+        sync_folder(&self.folder)?;
         Ok(Segment { crc32c: checksum(&self.digest), ..self.segment })
     }
 }

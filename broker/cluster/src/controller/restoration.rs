@@ -11,10 +11,12 @@ use thalweg_protocol::{
     TopicId, TopicName,
 };
 
+use super::cluster_settings::change_settings;
 use super::partition_draft::EPOCHS_SKIPPED;
 use super::plan::Plan;
 use super::registration::{RegisteredDirectory, Registration, register};
 use super::{OFFSETS_TOPIC, Refusal, Rules, TopicSettings, producer_ids};
+use crate::metadata::cluster_settings::SettingEdit;
 use crate::metadata::exported_access::ExportedAccess;
 use crate::metadata::image::{Configs, Factor, Image, Partition, Replica};
 use crate::metadata::record::{METADATA_VERSION, Record, TopicCreated};
@@ -41,6 +43,8 @@ pub struct RestoredCluster<'a> {
     pub directory: DirectoryId,
     pub topics: &'a [RestoredTopic],
     pub access: &'a ExportedAccess,
+    /// The settings that were set for the whole cluster, such as `balance`.
+    pub settings: &'a Configs,
     /// The highest producer id in the logs, or [`ProducerId::NONE`].
     pub producer_max: ProducerId,
 }
@@ -98,7 +102,8 @@ pub fn plan_restoration(
     restored: &RestoredCluster<'_>,
     now: TimestampMs,
 ) -> Result<Vec<Record>, Refusal> {
-    let RestoredCluster { cluster, broker, directory, topics, access, producer_max } = *restored;
+    let RestoredCluster { cluster, broker, directory, topics, access, settings, producer_max } =
+        *restored;
     let registration = Registration {
         cluster,
         broker,
@@ -118,5 +123,8 @@ pub fn plan_restoration(
     let replica = Replica { broker, directory };
     plan.add(topics.iter().map(|topic| topic.record(&replica)).collect())?;
     plan.add(access.records.clone())?;
+    let edit = |(name, value)| SettingEdit { broker: BrokerId::NONE, name, value: Some(value) };
+    let edits: Vec<_> = settings.clone().into_iter().map(edit).collect();
+    plan.add(change_settings(plan.image(), &edits)?)?;
     Ok(plan.into_records())
 }

@@ -60,3 +60,28 @@ fn other_users_back_up_only_what_they_may_read() {
         secured.run_as("billing", "backup create c --without-users --output json").good().json();
     assert_eq!((&created["topics"], created["users"].is_null()), (&1.into(), true));
 }
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn user_with_fewer_rights_drops_no_group_and_no_setting() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    secured.run("produce orders").good();
+    secured.add("billing", "--read orders");
+    for group in ["billing", "auditors"] {
+        secured.run(&format!("consume orders --group {group}")).good();
+    }
+    let create = "backup create backup --without-users --output json";
+    assert_eq!(secured.run(create).good().json()["groups"], 2);
+    secured.run_as("billing", create).failed(1, &["would lose 1 group", "auditors", "--prune"]);
+    let pruned = secured.run_as("billing", &format!("{create} --prune")).good().json();
+    assert_eq!(pruned["groups"], 1);
+    // A deleted group leaves without a question, as does a group that has expired.
+    secured.run("group delete billing --yes").good();
+    assert_eq!(secured.run_as("billing", create).good().json()["groups"], 0);
+
+    secured.run("cluster set balance=heal").good();
+    secured.run(create).good();
+    secured.run("user grant billing --read orders --group *").good();
+    secured.run_as("billing", create).failed(1, &["would lose the cluster's settings"]);
+}

@@ -24,4 +24,5 @@ fn golden_backup_is_restored() {
     };
     assert_eq!(read(&[]), "1 two\n2 three\n");
     assert_eq!(read(&["--group", "readers"]), "2 three\n");
+    assert!(broker.run(&["cluster", "set"]).good().stdout.contains("90s"));
 }

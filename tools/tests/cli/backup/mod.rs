@@ -4,6 +4,7 @@
 mod access;
 mod format;
 mod refusals;
+mod resuming;
 mod round_trip;
 
 use std::path::{Path, PathBuf};

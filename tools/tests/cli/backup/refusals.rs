@@ -68,13 +68,16 @@ fn interrupted_run_leaves_the_former_backup() {
     let manifest = site.path("backup/manifest.json");
     // Each run is taken back to the moment before its manifest was renamed.
     fs::remove_file(&manifest).unwrap();
+    fs::write(site.path("backup/journal-000000"), "").unwrap();
     site.run(RESTORE).failed(1, &["was interrupted"]);
     site.run("backup create backup").good();
     let former = fs::read(&manifest).unwrap();
     site.produce("events", "three\n");
     site.run("backup create backup").good();
     fs::remove_file(&manifest).unwrap();
-    site.run("backup create backup").failed(1, &["has lost its manifest.json"]);
+    for command in ["backup create backup", "backup verify backup"] {
+        site.run(command).failed(1, &["has lost its manifest.json"]);
+    }
     fs::write(&manifest, former).unwrap();
     fs::write(&site.segments()[1], "torn").unwrap();
 
@@ -91,7 +94,7 @@ fn interrupted_restore_starts_no_broker() {
     fs::remove_dir_all(site.path("copy/metadata")).unwrap();
     let mut serve = thalweg();
     serve.args(["serve", "--listen", "127.0.0.1:0", "--http", "off", "--data-dir"]);
-    run(serve.arg(site.path("copy")), b"").failed(1, &["there is no metadata"]);
+    run(serve.arg(site.path("copy")), b"").failed(1, &["there is no metadata", "backup restore"]);
     site.run(RESTORE).failed(1, &["was interrupted, empty it"]);
 }
 
@@ -105,7 +108,8 @@ fn wrong_folders_and_topics_change_nothing() {
     for (line, cause) in [
         ("backup restore backup --data-dir notes", "notes is not empty"),
         ("backup restore backup --data-dir data", "data is not empty"),
-        ("backup restore backup --data-dir backup", "backup is not empty"),
+        ("backup restore backup --data-dir backup", "is part of the backup"),
+        ("backup restore backup --data-dir backup/run-000001/copy", "is part of the backup"),
         ("backup restore backup --data-dir notes/manifest.json", "cannot use"),
         ("backup restore data --data-dir copy", "has no manifest.json"),
         ("backup verify missing", "cannot read the folder missing"),

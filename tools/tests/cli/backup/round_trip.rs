@@ -115,6 +115,44 @@ fn later_run_adds_new_records_and_drops_deleted_ones() {
 
 #[test]
 #[ignore = "slow: runs real processes"]
+fn small_files_are_merged_unless_one_is_damaged() {
+    let site = Site::backed_up();
+    let update = |runs| {
+        for _ in 0..runs {
+            site.produce("events", "more\n");
+            site.run("backup create backup").good();
+        }
+    };
+    update(7);
+    assert_eq!(site.segments().len(), 8);
+    update(1);
+    assert_eq!(site.segments().len(), 2);
+    assert_eq!(records(&site.restored("merged"), "events"), records(&site.broker, "events"));
+
+    update(7);
+    let last = std::fs::OpenOptions::new().write(true).open(site.segments().last().unwrap());
+    last.unwrap().write_all_at(b"damaged", 30).unwrap();
+    let warning = site.run("backup create backup").good().stderr;
+    assert!(warning.contains("events:0: a file of the backup is missing or damaged"), "{warning}");
+    assert_eq!(records(&site.restored("repaired"), "events"), records(&site.broker, "events"));
+}
+
+#[test]
+fn restored_cluster_has_the_settings_of_the_cluster() {
+    let site = Site::start();
+    site.run(
+        "cluster set balance=off heal_after_ms=90s replica_catch_up_bytes_per_second_max=1000001",
+    )
+    .good();
+    site.run("backup create backup").good();
+    let warning = site.run("backup restore backup --data-dir copy").good().stderr;
+    assert!(warning.contains("balance=off"), "{warning}");
+    let settings = |it: &Broker| it.run(&["cluster", "set", "--output", "json"]).good().json();
+    assert_eq!(settings(&Broker::start(&site.path("copy"))), settings(&site.broker));
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
 fn key_stays_deleted_after_its_tombstone_has_expired() {
     // The topic is compacted during the first and the second run, or only between them.
     for policy in ["compact", "delete"] {

@@ -24,6 +24,7 @@ fn restore(producer_max: i64, now: TimestampMs) -> Image {
         directory: directory(4),
         topics: &[topic],
         access: &ExportedAccess::default(),
+        settings: &entries(&[("heal_after_ms", "2min")]),
         producer_max: ProducerId::new(producer_max),
     };
     let mut plan = Plan::on(&Image::default());
@@ -44,6 +45,7 @@ fn restored_topic_takes_writes_and_keeps_its_settings() {
     let partition = &topic.partitions[0];
     assert_eq!((partition.leader, image.sole_controller()), (id(4), id(4)));
     assert!(partition.leader_epoch.get() > 2_000_000);
+    assert_eq!(image.settings().heal_after().as_secs(), 120);
 }
 
 #[test]

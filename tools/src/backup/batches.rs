@@ -1,0 +1,78 @@
+//! Checks that the batches of a fetch continue the copy of a partition.
+
+use bytes::Bytes;
+use thalweg_client::Offset;
+use thalweg_protocol::batch::{BatchReader, offsets_only};
+
+use super::manifest::Partition;
+use super::segment::check_batch;
+
+/// Cuts an empty first batch so that it begins at `offset`. Compaction merges empty batches, so the first batch may cover
+/// offsets that are already copied.
+pub(super) fn cut_below(offset: Offset, batches: Bytes) -> Bytes {
+    let Some(Ok(first)) = BatchReader::new(batches.clone()).next() else { return batches };
+    let header = &first.header;
+    let is_inside = header.base_offset < offset && offset < header.next_offset();
+    if !is_inside || header.record_count > 0 || first.verify_checksum().is_err() {
+        return batches;
+    }
+    let delta = i32::try_from(header.last_offset().since(offset)).unwrap_or(i32::MAX);
+    let (_, cut) = offsets_only(offset, delta, header.leader_epoch, header.attributes);
+    [&cut[..], &batches[header.total_bytes()..]].concat().into()
+}
+
+/// The batches of one fetch.
+pub(super) struct Added {
+    pub(super) base_offset: i64,
+    /// Whether compaction has removed records from them.
+    pub(super) is_compacted: bool,
+    pub(super) has_lost_range: bool,
+}
+
+/// Checks that whole batches continue `copy`, and moves its end behind them.
+pub(super) fn advance(copy: &mut Partition, batches: &Bytes) -> Result<Added, String> {
+    let mut added = Added { base_offset: copy.log_end, is_compacted: false, has_lost_range: false };
+    let mut reader = BatchReader::new(batches.clone());
+    for batch in &mut reader {
+        let batch =
+            batch.map_err(|error| format!("the batch at offset {}: {error}", copy.log_end))?;
+        let header = &batch.header;
+        let mut offset = copy.log_end;
+        // The log start may lie inside the first batch.
+        if offset == copy.log_start && offset < header.next_offset().get() {
+            offset = offset.min(header.base_offset.get());
+            added.base_offset = offset;
+        }
+        copy.log_end = check_batch(&batch, offset)?;
+        copy.last_epoch = header.leader_epoch.get();
+        copy.leader_epoch = copy.leader_epoch.max(copy.last_epoch);
+        added.has_lost_range |= header.attributes.is_lost();
+        added.is_compacted |=
+            header.record_count <= header.last_offset_delta && !header.attributes.is_lost();
+    }
+    if !reader.rest().is_empty() {
+        return Err(format!("the batch at offset {} is incomplete", copy.log_end));
+    }
+    Ok(added)
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_client::LeaderEpoch;
+    use thalweg_protocol::batch::Attributes;
+
+    use super::*;
+
+    fn empty(base: i64, delta: i32) -> [u8; thalweg_protocol::batch::HEADER_BYTES] {
+        offsets_only(Offset::new(base), delta, LeaderEpoch::FIRST, Attributes::default()).1
+    }
+
+    #[test]
+    fn empty_batch_that_overlaps_the_copy_is_cut() {
+        let mut copy = Partition { log_end: 2, ..Partition::empty(0, 0) };
+        let batches = cut_below(Offset::new(2), [empty(0, 4), empty(5, 0)].concat().into());
+        assert_eq!(batches, [empty(2, 2), empty(5, 0)].concat());
+        let added = advance(&mut copy, &batches).unwrap();
+        assert_eq!((added.base_offset, copy.log_end, added.is_compacted), (2, 6, true));
+    }
+}
