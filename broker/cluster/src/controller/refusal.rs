@@ -285,7 +285,9 @@ pub enum Refusal {
         "the request has {count} changes of users, ACLs and quotas: send at most {max} at once"
     )]
     TooManyEdits { count: usize, max: usize },
-    #[error("the request has {count} ACL filters without a user: send at most {max} at once")]
+    #[error(
+        "the request has {count} ACL filters, which would search too many ACLs: send at most {max} at once"
+    )]
     TooManySearches { count: usize, max: usize },
     #[error(
         "the request would remove more than {max} ACLs: remove them in steps, with `thalweg acl remove` and narrower filters"
