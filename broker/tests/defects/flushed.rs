@@ -31,6 +31,7 @@ const NOW: TimestampMs = TimestampMs::new(1_000_000);
 /// Partitions with background threads. Dropping it syncs everything and ends the threads.
 pub struct Flushed {
     pub disk: SimDisk,
+    pub clock: Arc<dyn Clock>,
     pub partitions: Vec<Arc<Partition>>,
     pub directory: Arc<Directory>,
     flusher: Option<FlusherWorker>,
@@ -64,7 +65,14 @@ impl Flushed {
             partition
         });
         let partitions = led.collect();
-        Self { disk, partitions, directory, flusher: Some(worker), preparer: Some(preparing) }
+        Self {
+            disk,
+            clock,
+            partitions,
+            directory,
+            flusher: Some(worker),
+            preparer: Some(preparing),
+        }
     }
 }
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use thalweg_broker::partition::{
-    Accepted, Directory, Fetched, Partition, PartitionError, ReadFrom, ReadRequest,
+    Accepted, Directory, Fetched, Leadership, Partition, PartitionError, ReadFrom, ReadRequest,
 };
 use thalweg_harness::Gate;
-use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 
 pub use crate::flushed::EPOCH;
 use crate::flushed::{Flushed, append};
@@ -16,7 +16,7 @@ pub struct OnePartition {
     pub directory: Arc<Directory>,
     /// Opened before the flusher is stopped.
     gate: Gate,
-    _flushed: Flushed,
+    flushed: Flushed,
 }
 
 impl OnePartition {
@@ -27,12 +27,23 @@ impl OnePartition {
         gate.close();
         let partition = Arc::clone(&flushed.partitions[0]);
         let directory = Arc::clone(&flushed.directory);
-        Self { partition, directory, gate, _flushed: flushed }
+        Self { partition, directory, gate, flushed }
     }
 
     /// Unblocks syncs.
     pub fn let_sync(&self) {
         self.gate.open();
+    }
+
+    /// Leads in the next epoch, which it returns, with an in-sync follower that never fetches.
+    pub fn lead_with_silent_follower(&self) -> LeaderEpoch {
+        let epoch = LeaderEpoch::new(EPOCH.get() + 1);
+        let replicas = vec![BrokerId::new(1), BrokerId::new(2)];
+        let sole = Leadership::sole(replicas[0], epoch);
+        let partition_epoch = sole.partition_epoch + 1;
+        let leadership = Leadership { partition_epoch, isr: replicas.clone(), replicas, ..sole };
+        self.partition.lead(&leadership, self.flushed.clock.now()).unwrap();
+        epoch
     }
 
     /// Appends a record of this producer with `acks=all`.

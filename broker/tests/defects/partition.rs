@@ -76,13 +76,16 @@ fn nothing_above_the_high_watermark_is_deleted() {
     fn scenario() -> Verdict {
         let one = OnePartition::unsynced();
         let commit = one.append(0, EPOCH).unwrap().commit;
-        let deleted = one.partition.delete_below(Some(Offset::new(1)));
-        let is_refused = matches!(deleted, Err(PartitionError::OutOfRange { .. }));
-        demand(is_refused, format!("deleted records above the high watermark: {deleted:?}"))?;
         one.let_sync();
         commit.unwrap().blocking_recv().unwrap();
         let deleted = one.partition.delete_below(Some(Offset::new(1)));
-        demand(deleted.is_ok(), format!("{deleted:?}"))
+        demand(deleted.is_ok(), format!("{deleted:?}"))?;
+        // A blocked sync would hold the high watermark, too, but a wrong deletion would wait for that sync.
+        let epoch = one.lead_with_silent_follower();
+        one.append(1, epoch).unwrap();
+        let deleted = one.partition.delete_below(Some(Offset::new(2)));
+        let is_refused = matches!(deleted, Err(PartitionError::OutOfRange { .. }));
+        demand(is_refused, format!("deleted records above the high watermark: {deleted:?}"))
     }
     assert_caught(Defect::DeleteAboveHighWatermark, scenario);
 }
