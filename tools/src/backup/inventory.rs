@@ -81,8 +81,8 @@ async fn describe_settings(admin: &Admin) -> Result<Option<BTreeMap<String, Stri
         settings => settings?,
     };
     settings
-        .retain(|it| !it.is_default && !ClusterSettings::KAFKA_NAMES.contains(&it.name.as_str()));
-    Ok(Some(settings.into_iter().filter_map(|it| Some((it.name, it.value?))).collect()))
+        .retain(|it| !it.is_default && !ClusterSettings::KAFKA_NAMES.contains(&it.key.as_str()));
+    Ok(Some(settings.into_iter().filter_map(|it| Some((it.key, it.value?))).collect()))
 }
 
 async fn describe_groups(admin: &Admin) -> Result<Vec<DescribedGroup>, Failure> {
