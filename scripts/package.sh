@@ -82,6 +82,7 @@ make_debian_package() {
     local root=$work/debian control
     stage "$root/usr" /usr vendor-completions
     put "$root/etc/thalweg/broker.toml" <packaging/broker.toml
+    put "$root/etc/needrestart/conf.d/thalweg.conf" <packaging/debian/needrestart.conf
     control=$(<packaging/debian/control)
     control=${control/@VERSION@/"$version"}
     control=${control/@ARCHITECTURE@/"$architecture"}
