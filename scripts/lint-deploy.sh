@@ -23,7 +23,7 @@ check() {
     fi
 }
 
-check deploy/helm/thalweg kubernetes-helm helm lint --strict deploy/helm/thalweg
-check deploy/compose/compose.yaml docker-compose docker-compose --file deploy/compose/compose.yaml config --quiet
-check .github/workflows actionlint actionlint
+check deploy/helm/thalweg kubernetes-helm=4.2.0 helm lint --strict deploy/helm/thalweg
+check deploy/compose/compose.yaml docker-compose=5.5.1 docker-compose --file deploy/compose/compose.yaml config --quiet
+check .github/workflows actionlint=1.7.12 actionlint
 exit "$status"
