@@ -1,6 +1,6 @@
 # The manual is docs/operating/kubernetes.md.
 
-# The number of brokers. Lower it only with `helm upgrade`, which drains the brokers that leave.
+# The number of brokers. Change it only with `helm upgrade`. Every upgrade drains and removes the brokers beyond it.
 replicas: 3
 
 image:
@@ -15,7 +15,8 @@ image:
 # Any settings of config/broker.toml, nested or with dots, such as `log.format: json`. They replace those of the chart.
 settings: {}
 
-# The id that `thalweg cluster status` shows. Set it once the cluster exists: brokers with empty volumes then never form another.
+# The id that `thalweg cluster status` shows. Set it once the cluster exists: two or more brokers with empty volumes then
+# never form another cluster.
 clusterId: ""
 
 # The Secret whose key `secret` holds the secret that all brokers share. Empty: the chart generates it.

@@ -7,6 +7,12 @@
 {{- end -}}
 {{- end -}}
 
+{{- range $key, $_ := $settings -}}
+{{- if hasSuffix "_password" $key -}}
+{{- fail (printf "settings.%s would show a password in the pod's arguments: mount a Secret with extraVolumes, and set %s_file" $key $key) -}}
+{{- end -}}
+{{- end -}}
+
 {{- if eq (get $settings "tls.mode") "mutual" -}}
 {{- fail "settings.tls.mode cannot be mutual: the check before a stop and the drain have no client certificate. Use auth.enabled, and settings.tls.client_ca_file for logins with certificates" -}}
 {{- end -}}

@@ -27,5 +27,9 @@ metadata:
 spec:
   selector:
     {{- include "thalweg.brokerLabels" . | nindent 4 }}
+    {{- if eq (int .Values.replicas) 1 }}
+    # A single broker has no --join, so a pod that `kubectl scale` adds forms another cluster. No record may go there.
+    statefulset.kubernetes.io/pod-name: {{ include "thalweg.name" . }}-0
+    {{- end }}
   ports:
     - { name: clients, port: 9092, targetPort: clients }

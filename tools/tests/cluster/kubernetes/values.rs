@@ -19,6 +19,7 @@ fn values_that_do_not_fit_are_refused() {
         (json!({ "replicas": 0 }), "replicas"),
         (json!({ "settings": { "node_id": 1 } }), "settings.node_id cannot be changed"),
         (json!({ "settings": { "tls": { "mode": "mutual" } } }), "no client certificate"),
+        (json!({ "settings": { "tls.key_password": "x" } }), "set tls.key_password_file"),
         (json!({ "settings": { "access.mode": "enforce" } }), "needs auth.enabled"),
         (json!({ "external": { "enabled": true, "domain": "a.example" } }), "allowWithoutLogin"),
         (external(json!({ "enabled": true })), "needs external.domain"),
@@ -78,4 +79,12 @@ fn selectors_find_the_brokers_and_nothing_else() {
     let ports = items(&service["spec"]["ports"]);
     assert!(ports.iter().any(|port| port["name"] == monitor["endpoints"][0]["port"]));
     assert_eq!(service["metadata"]["labels"][text(&monitor["jobLabel"])], "thalweg");
+}
+
+#[test]
+#[ignore = "needs Helm"]
+fn clients_of_a_single_broker_reach_no_other_pod() {
+    let release = Release::render(&json!({ "replicas": 1 }));
+    let service = release.all("Service").find(|it| it["metadata"]["name"] == "thalweg").unwrap();
+    assert_eq!(service["spec"]["selector"]["statefulset.kubernetes.io/pod-name"], "thalweg-0");
 }
