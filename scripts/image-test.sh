@@ -37,6 +37,10 @@ inspect() {
     "$engine" inspect --type container --format "$1" "$name"
 }
 
+count_in_log() {
+    "$engine" logs "$name" 2>&1 | grep -c "$1"
+}
+
 # Podman schedules health checks only under systemd.
 is_healthy() {
     [ "${engine##*/}" != podman ] || "$engine" healthcheck run "$name" >/dev/null 2>&1 || true
@@ -73,7 +77,7 @@ expect "kcat produces and consumes without a setting" first "$(consume 9092)"
 expect "the user is not root" 65532:65532 "$(inspect '{{.Config.User}}')"
 expect "commands run inside the container" first "$("$engine" exec "$name" thalweg consume events)"
 "$engine" stop --time 60 "$name" >/dev/null
-expect "process 1 stops in order" "0 1" "$(inspect '{{.State.ExitCode}}') $("$engine" logs "$name" 2>&1 | grep -c 'stopped clean')"
+expect "process 1 stops in order" "0 1" "$(inspect '{{.State.ExitCode}}') $(count_in_log 'stopped clean')"
 
 "$engine" network create "$name" >/dev/null
 confined=(--read-only --cap-drop ALL --security-opt no-new-privileges --volume "$name:/var/lib/thalweg")
@@ -87,6 +91,13 @@ expect "another container produces" "first second" "$(consume 19092)"
 "$engine" kill "$name" >/dev/null
 start "${confined[@]}" "${elsewhere[@]}" "$image"
 expect "a new container finds the records of a killed container" "first second" "$(consume 19092)"
+
+expect "a volume gives no warning" 0 "$(count_in_log 'on no volume')"
+start --env KAFKA_LOG_DIRS=/tmp/kraft-combined-logs "$image"
+expect "a data folder outside of the volume gives a warning" 1 "$(count_in_log 'on no volume')"
+
+start --memory 256m "$image"
+expect "the budgets follow the memory limit" 1 "$(count_in_log 'limit=256MiB requests=32MiB')"
 
 start "$image" serve --secure
 "$engine" exec "$name" thalweg topic create secret >/dev/null || fail "the admin cannot log in"

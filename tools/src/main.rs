@@ -27,6 +27,7 @@ mod group;
 mod log;
 mod logging;
 mod man;
+mod mounts;
 mod private_file;
 mod produce;
 mod reader;

@@ -149,6 +149,9 @@ impl ServeArgs {
         let secure = self.secure_folder()?;
         let join = add_one::command(&config, &listen, secure.as_ref().map(Folder::path));
         let security = secure.map(|folder| secure::introduce(&folder, &config, &listen));
+        if self.container {
+            container::check_volumes(&config);
+        }
         let clients = self.container.then(|| container::introduce(&config, &listen));
         let data_dirs = config.data_dirs;
         let (id, cluster) = broker.cluster().unzip();

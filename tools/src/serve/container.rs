@@ -14,6 +14,8 @@ use std::net::SocketAddr;
 
 use thalweg_broker::config::{Address, BrokerConfig};
 
+use crate::mounts;
+
 const INTERNAL_PORT: u16 = 29092;
 const PUBLISHED_PORT: u16 = 9092;
 
@@ -37,6 +39,20 @@ pub(super) fn listeners(host_name: &str, published: &Address) -> String {
     format!(
         "0.0.0.0:{INTERNAL_PORT}?advertised={internal},0.0.0.0:{PUBLISHED_PORT}?advertised={published}"
     )
+}
+
+/// Warns of data folders that end with the container. Compose files for Kafka often name a folder in `/tmp`.
+pub(super) fn check_volumes(config: &BrokerConfig) {
+    for folder in &config.data_dirs {
+        let file_system = mounts::file_system(folder).unwrap_or_default();
+        if file_system.contains("overlay") || file_system == "tmpfs" {
+            tracing::warn!(
+                folder = %folder.display(),
+                file_system,
+                "the data is on no volume, and is deleted with the container: mount a volume at this folder"
+            );
+        }
+    }
 }
 
 /// A line of the announcement with the advertised addresses. The broker cannot see on which port it is published, and a client

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use super::super::plan::Durability;
+use crate::mounts;
 
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Machine {
@@ -33,7 +34,7 @@ impl Machine {
             cpu: value(&read("/proc/cpuinfo"), "model name").unwrap_or_default(),
             cores: std::thread::available_parallelism().map_or(1, Into::into),
             memory_bytes: bytes_of(&read("/proc/meminfo"), "MemTotal").unwrap_or(0),
-            file_system: file_system(&read("/proc/self/mounts"), &at).unwrap_or_default(),
+            file_system: mounts::file_system(&at).unwrap_or_default(),
             folder: at,
             fsync: match durability {
                 Some(Durability::Synced) => "fdatasync of a group before its answers",
@@ -68,28 +69,9 @@ fn bytes_of(meminfo: &str, name: &str) -> Option<u64> {
     Some(kilobytes * 1_024)
 }
 
-/// The type of the innermost mount that contains `folder`.
-fn file_system(mounts: &str, folder: &Path) -> Option<String> {
-    let fields = |line: &str| {
-        let mut fields = line.split_whitespace().skip(1);
-        Some((PathBuf::from(fields.next()?), fields.next()?.to_owned()))
-    };
-    let around = mounts.lines().filter_map(fields).filter(|(point, _)| folder.starts_with(point));
-    // A later mount on the same point hides the earlier one; `max_by_key` returns the last maximum.
-    around.max_by_key(|(point, _)| point.components().count()).map(|(_, kind)| kind)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn innermost_mount_is_found() {
-        let mounts =
-            "/dev/vda / ext4 rw 0 0\ntmpfs /tmp tmpfs rw 0 0\n/dev/vdb /tmp/data xfs rw 0 0\n";
-        let at = |folder: &str| file_system(mounts, Path::new(folder)).unwrap();
-        assert_eq!([at("/srv"), at("/tmp/x"), at("/tmp/data/a")], ["ext4", "tmpfs", "xfs"]);
-    }
 
     #[test]
     fn proc_files_are_parsed() {
