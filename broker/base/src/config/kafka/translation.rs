@@ -102,7 +102,8 @@ impl Translation<'_> {
             && self.own("data_dirs").is_none()
         {
             let warning = "log.dirs is not set, so the data is in Thalweg's default folder and not in that of \
-                Kafka or its image: in a container, set KAFKA_LOG_DIRS to the folder of a volume";
+                Kafka or its image: in a container, mount the volume at /var/lib/thalweg, or set KAFKA_LOG_DIRS \
+                to the folder at which it is mounted";
             self.collected.warnings.push(warning.to_owned());
         }
     }
