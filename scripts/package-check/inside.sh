@@ -23,7 +23,7 @@ step "the package installs, and starts nothing"
 dpkg --install ./*.deb
 [ "$(state ActiveState) $(state UnitFileState)" = "inactive disabled" ]
 systemd-analyze verify thalweg.service
-man --where thalweg topic create
+man --where thalweg-topic-create
 
 step "the demo runs"
 thalweg demo
@@ -53,6 +53,8 @@ echo 'nonsense = 1' >>/etc/thalweg/broker.toml
 if systemctl restart thalweg; then false; fi
 await ActiveState failed
 sed -i /nonsense/d /etc/thalweg/broker.toml
+# This also resets the count of starts, of which systemd allows five in ten seconds.
+systemctl reset-failed thalweg
 systemctl start thalweg
 
 step "a removal stops the broker cleanly, and keeps the settings"
@@ -73,9 +75,10 @@ systemctl daemon-reload
 systemctl enable --now thalweg
 has_record
 
-step "the service reads key files, and writes an audit log"
-thalweg security init keys --hosts localhost --install-dir /etc/thalweg >/dev/null
-install --owner thalweg --mode 600 keys/localhost/* /etc/thalweg
+step "the service resolves a name, reads key files, and writes an audit log"
+echo '127.0.0.1 broker.example' >>/etc/hosts
+thalweg security init keys --hosts broker.example --install-dir /etc/thalweg >/dev/null
+install --owner thalweg --mode 600 keys/broker.example/* /etc/thalweg
 printf '%s\n' 'data_dirs = ["/var/lib/thalweg"]' 'audit.file = "/var/log/thalweg/audit.jsonl"' >>/etc/thalweg/broker.toml
 systemctl restart thalweg
 has_record
