@@ -87,10 +87,10 @@ fn uncommented_sample_equals_the_defaults() {
             "metrics",
             "topic_defaults",
         ];
-        let others =
-            ["address", "advertised", "protocol", "host", "port", "entries", "warnings", "release"];
-        let of_listeners = ["security", "logins"];
-        if others.contains(&name) || of_listeners.contains(&name) {
+        let no_settings = ["entries", "warnings", "release", "memory_limit"];
+        let of_listeners =
+            ["address", "advertised", "protocol", "host", "port", "security", "logins"];
+        if no_settings.contains(&name) || of_listeners.contains(&name) {
             continue;
         }
         let line =
