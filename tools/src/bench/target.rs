@@ -131,11 +131,13 @@ impl Target {
             let read = Counters::read(http).await?;
             counters = Some(counters.unwrap_or_default().plus(read));
         }
+        let of_metrics = counters.map(|counters| counters.cpu_seconds);
         let cpu_seconds = if self.embedded.is_empty() {
-            counters.map(|counters| counters.cpu_seconds)
+            of_metrics
         } else {
             let each = self.embedded.iter().map(|broker| process_cpu(broker.pid));
-            each.map(|time| time.map(|time| time.as_secs_f64())).sum()
+            // macOS has no `/proc`.
+            each.sum::<Option<Duration>>().map(|time| time.as_secs_f64()).or(of_metrics)
         };
         Ok(Usage {
             cpu_seconds,
