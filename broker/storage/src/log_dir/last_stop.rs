@@ -89,6 +89,11 @@ mod tests {
         let (fs, directory) = (OsFileSystem, DirectoryId::from_bytes([1; 16]));
         drop(fs.lock(&original.path().join(LOCK_FILE)).unwrap());
         trust_page_cache(&fs, original.path(), directory);
+        // The fallback for other systems than Linux takes every kill for a power failure.
+        if !cfg!(target_os = "linux") || std::env::var_os("STORAGE_FALLBACKS").is_some() {
+            assert_eq!(find_last_stop(&fs, original.path(), directory, false), LastStop::Unclean);
+            return;
+        }
         for file in [LOCK_FILE, FILE] {
             std::fs::copy(original.path().join(file), copy.path().join(file)).unwrap();
         }
@@ -96,11 +101,7 @@ mod tests {
             let _lock = fs.lock(&dir.join(LOCK_FILE)).unwrap();
             find_last_stop(&fs, dir, directory, false)
         };
-        // The fallback for other systems than Linux takes every kill for a power failure.
-        let has_id = fs.page_cache_id(&original.path().join(LOCK_FILE)).is_some();
-        let is_linux = cfg!(target_os = "linux") && std::env::var_os("STORAGE_FALLBACKS").is_none();
-        assert_eq!(has_id, is_linux);
-        assert_eq!(last_stop(original.path()) == LastStop::Killed, has_id);
+        assert_eq!(last_stop(original.path()), LastStop::Killed);
         assert_eq!(last_stop(copy.path()), LastStop::Unclean);
     }
 }
