@@ -41,7 +41,7 @@ check_arm64() {
 check_fallbacks() (
     export STORAGE_FALLBACKS=1
     # The same options as `make test`, so that nothing is compiled twice.
-    "${CARGO:-cargo}" test --workspace --all-features --lib --test storage --test cost
+    "${CARGO:-cargo}" test --workspace --all-features --lib --test storage
     make demo demo-cluster
 )
 

@@ -19,4 +19,6 @@ fi
 # Zig supplies musl and its start-up code. A position-independent binary is loaded at a random address.
 scripts/cross/cargo.sh "$triple" rustc --profile "$profile" --package thalweg --bin thalweg -- \
     -C link-self-contained=no -C link-arg=-pie -C strip=symbols >&2
-echo "$PWD/target/cross/$triple/$output/thalweg"
+binary=$PWD/target/cross/$triple/$output/thalweg
+if [ "$(uname -sm)" = "Linux ${triple%%-*}" ]; then "$binary" --version >&2; fi
+echo "$binary"
