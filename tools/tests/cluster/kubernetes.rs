@@ -132,6 +132,11 @@ fn secured_cluster_keeps_its_records() {
             say("all pods are lost at once");
             kubernetes.pods.clear();
             kubernetes.start_missing().await;
+            // The certificate has no addresses, so the brokers must call each other by their names.
+            for running in kubernetes.pods.values() {
+                let log = running.pod.log("container");
+                assert!(!log.contains("refused this side's certificate"), "{log}");
+            }
             load.goes_on().await;
 
             say("a pod has lost its volume");

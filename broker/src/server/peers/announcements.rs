@@ -19,7 +19,8 @@ use thalweg_protocol::{BrokerId, ErrorCode};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::greeting::call_once;
-use super::links::{PeerLinks, at};
+use super::links::PeerLinks;
+use super::open::Candidate;
 use super::resolver::resolve;
 use crate::cluster::{
     Broker, CallHandler, ClusterCall, ClusterReply, Endpoint, Failure, OPERATIONS_SINCE,
@@ -97,7 +98,7 @@ impl Announcer {
         let calls = resolved.unwrap_or_default().into_iter().map(|socket| async move {
             let (broker, endpoints) = (self.broker, self.endpoints.clone());
             let call = ClusterCall::Announce { broker, endpoints };
-            let candidates = [at(&Address::new(socket.ip().to_string(), socket.port()))];
+            let candidates = [Candidate::resolved(&address.host, socket)];
             let peer = socket.to_string();
             match call_once(&peer, &candidates, Purpose::Joining, call, credentials, deadline).await
             {
