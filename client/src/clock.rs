@@ -39,7 +39,7 @@ mod tests {
     #[expect(clippy::disallowed_methods, reason = "the exact clock is the reference")]
     fn wall_clock_is_exact_to_milliseconds() {
         let exact = || {
-            let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
+            let since = SystemTime::now().duration_since(UNIX_EPOCH);
             i64::try_from(since.unwrap().as_millis()).unwrap()
         };
         // Right after a pause of the machine, the coarse clock is late until its next tick. A slow
