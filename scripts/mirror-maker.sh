@@ -59,9 +59,10 @@ follow_page() {
     produce "$kafka_address" 2 50
     consume "$kafka_address" billing 50 >/dev/null
     await_step 4 '^billing +orders +0 +150 +150 +0 ' '^audit +orders +0 +70 +150 +80 '
-    await_step 5 '^billing +orders +0 +110 +110 +0 ' '^audit +orders +0 +[0-9]+ +110 '
+    await_step 5 '^orders:0:150$' '"partition":0,"topic":"orders"}] \{"offset":149}$'
+    await_step 6 '^billing +orders +0 +110 +110 +0 ' '^audit +orders +0 +[0-9]+ +110 '
     stop_mirror_maker
-    await_step 6 '^altered topic orders$'
+    await_step 7 '^altered topic orders$'
 
     produce "$thalweg_address" 3 10
     diff <(seq -f 3.%g 0 9) <(consume "$thalweg_address" billing 10) ||
@@ -70,7 +71,7 @@ follow_page() {
         fail "the copies differ from the records"
     first=$(consume "$thalweg_address" audit 1)
     [[ $first = 1.* && ${first#1.} -le 70 ]] || fail "the group audit continues with \"$first\", and not with 1.70 or earlier"
-    echo "  step 7: billing continues exactly; audit, which was behind, reads $((70 - ${first#1.})) of its 30 records again"
+    echo "  step 8: billing continues exactly; audit, which was behind, reads $((70 - ${first#1.})) of its 30 records again"
 }
 
 migration() { KAFKA_LOG_LEVEL=error kafka scripts/mirror-maker/Migration.java "$1" "$kafka_address" "$thalweg_address"; }

@@ -52,9 +52,10 @@ public final class Migration {
         "from-kafka-3", "message.format.version=2.8-IV1 message.downconversion.enable=false message.timestamp.difference.max.ms=86400000"));
     /** Sets every setting of Kafka's list to its default. */
     static final String ALL_SETTINGS = "all-settings";
-    /** Is created while MirrorMaker runs. */
-    static final String LATE = "late";
-    static final String GROUP = "readers";
+    /** Is created while MirrorMaker runs. By default MirrorMaker leaves out a topic with this name. */
+    static final String LATE = "late.replica";
+    /** By default MirrorMaker leaves out a group with this name. */
+    static final String GROUP = "connect-readers";
     static final int PARTITIONS = 2;
     static final int RECORDS = 200;
     static final Duration PATIENCE = Duration.ofMinutes(2);

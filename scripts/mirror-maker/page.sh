@@ -6,7 +6,7 @@
 prepare_steps() {
     local script
     mkdir "$work/bin" "$work/path"
-    for script in connect-mirror-maker kafka-consumer-groups kafka-topics; do
+    for script in connect-mirror-maker kafka-consumer-groups kafka-get-offsets kafka-topics; do
         ln -s "$PWD/scripts/mirror-maker/kafka-script.sh" "$work/bin/$script.sh"
     done
     ln -s "$(realpath "$thalweg")" "$work/path/thalweg"
@@ -18,7 +18,7 @@ commands_of_step() {
     awk -v wanted="$1." '
         /^#/ { in_steps = ($0 == "### Steps") }
         /^[0-9]+\. / { step = $1 }
-        /^ *```/ { in_block = !in_block; next }
+        /^ *```/ { in_block = ($1 == "```sh"); next }
         in_steps && in_block && step == wanted
     ' docs/from-kafka.md | with_addresses
 }
