@@ -4,6 +4,7 @@
 #   scripts/bench-starts.sh                     everything
 #   scripts/bench-starts.sh idle many restart   only these parts; `cluster` has three brokers
 #   PARTITIONS=1000 GB=1 scripts/bench-starts.sh     less of everything
+#   THALWEG=/usr/bin/thalweg scripts/bench-starts.sh idle     this binary instead, such as the packaged binary
 #
 # Times run from the start of the process until /readyz says yes, asked every few milliseconds. A kill is SIGKILL; the page
 # cache survives it, so what is read at the next start comes from memory. Takes GB x 1.2 of disk in target/bench-starts.
@@ -13,11 +14,11 @@ cd "$(dirname "$0")/.."
 partitions=${PARTITIONS:-10000}
 gigabytes=${GB:-5}
 topic_partitions=$((partitions < 1000 ? partitions : 1000))
-thalweg=target/release/thalweg
+thalweg=${THALWEG:-target/release/thalweg}
 port=$((20000 + RANDOM % 20000)) http=$((40000 + RANDOM % 20000))
 pid=
 
-[ -n "${NO_BUILD:-}" ] || cargo build --quiet --release --package thalweg
+[ -n "${NO_BUILD:-}${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
 mkdir -p target/bench-starts
 work=$(mktemp -d "$PWD/target/bench-starts/run-XXXXXX")
 source scripts/bench-starts/cluster.sh
