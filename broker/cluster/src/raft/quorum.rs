@@ -168,6 +168,10 @@ impl Quorum {
     async fn change_all(&self, wanted: BTreeSet<VoterId>) -> Result<(), QuorumError> {
         let Some(node) = self.node() else { return Err(MetadataLogError::NotLeader.into()) };
         let known = node.voters();
+        // A leader that has removed itself steps down only at its next tick. Raft would accept another change, and then fail.
+        if !known.all().contains(&node.voter) {
+            return Err(MetadataLogError::NotLeader.into());
+        }
         for voter in wanted.iter().filter(|it| !known.all().contains(it)) {
             if !known.learners.contains(voter) {
                 let added = node.raft.add_learner(*voter, EmptyNode {}, false).await;
