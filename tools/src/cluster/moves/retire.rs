@@ -88,7 +88,8 @@ async fn start_drains(admin: &Admin, brokers: &[BrokerId]) -> Result<(), Failure
     }
     let running = admin.describe_moves().await?.drains;
     let mut started = Vec::new();
-    for &broker in brokers {
+    // The newest brokers are the least likely to be voters, whose drain changes the quorum even if it is cancelled.
+    for &broker in brokers.iter().rev() {
         if let Err(refusal) = admin.drain_broker(broker).await {
             for broker in started {
                 admin.cancel_drain(broker).await?;
