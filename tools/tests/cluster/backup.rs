@@ -107,6 +107,8 @@ fn check_offsets(manifest: &Value, copy: &Broker) {
 
 /// Checks that the topics return to their replication factor when two brokers join.
 async fn grows(copy: &Broker, folder: &Path) {
+    // The copy has the settings of the original, whose balancer is off.
+    copy.run(&["cluster", "set", "balance=on"]).good();
     let join = format!("join={}", copy.address);
     let _joined = ["a", "b"].map(|name| Broker::start_set(&folder.join(name), &[&join], &[]));
     let client = Client::builder().bootstrap(&copy.address).build().unwrap();
