@@ -17,7 +17,7 @@ use super::messages::{
 };
 use super::node_state::NodeState;
 use super::snapshot_pieces::{IncomingSnapshot, PieceError, SNAPSHOT_BYTES_MAX};
-use super::types::Types;
+use super::types::{Types, failure};
 use crate::metadata::voters::VoterId;
 
 /// The messages that may wait for the node, which stands still while its disk hangs. Further ones are refused. Fewer than a
@@ -113,10 +113,9 @@ impl Inbox {
 
     /// The state of the node, unless a term after `term` is known.
     fn state_in(&self, term: u64) -> Option<&NodeState> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow();
+        let known = self.raft.metrics().borrow().vote.leader_id.term;
         // A node that has failed must not keep this broker from copying the metadata.
-        let is_current = metrics.running_state.is_ok() && metrics.vote.leader_id.term <= term;
+        let is_current = failure(&self.raft).is_none() && known <= term;
         self.state.as_deref().filter(|_| is_current)
     }
 

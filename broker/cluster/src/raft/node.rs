@@ -16,7 +16,7 @@ use super::log_store::RaftLog;
 use super::network::{Network, VoterLink};
 use super::node_state::NodeState;
 use super::state_machine::{CommittedEntries, CopyWrites};
-use super::types::{StorageError, Types, Vote, voters};
+use super::types::{StorageError, Types, Vote, failure, voters};
 use crate::metadata::voters::{VoterId, Voters};
 
 /// The interval of the leader's messages to the other voters, and of checks whether it still leads.
@@ -86,10 +86,12 @@ impl Node {
         self.leads() && self.state.leadership().is_followed(self.voter, &voters, now)
     }
 
-    /// Whether this node may lead. One that may not still votes and stores entries, but sends no heartbeats, so that the others
-    /// elect another leader.
+    /// Whether this node may lead. A node that may not sends no heartbeats, so that the others elect another leader. It still
+    /// votes and stores entries, unless Raft has failed.
     pub(super) fn may_lead(&self) -> bool {
-        !self.copy_writes.is_full() && self.state.leadership().may_lead()
+        failure(&self.raft).is_none()
+            && !self.copy_writes.is_full()
+            && self.state.leadership().may_lead()
     }
 
     /// Waits for `work`, unless this node stops leading or loses its majority.

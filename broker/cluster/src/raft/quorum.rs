@@ -21,7 +21,7 @@ use super::log_store::RaftLog;
 use super::network::VoterLink;
 use super::node::{HEARTBEAT, Node};
 use super::state_machine::CommittedEntries;
-use super::types::{Applied, Change};
+use super::types::{Applied, Change, failure};
 use crate::log::file_log::FileMetadataLog;
 use crate::log::metadata_log::{MetadataLog, MetadataLogError, Proposal};
 use crate::metadata::entry_id::{LastEntry, Term};
@@ -169,7 +169,7 @@ impl Quorum {
         let Some(node) = self.node() else { return Err(MetadataLogError::NotLeader.into()) };
         let known = node.voters();
         // A leader that has removed itself steps down only at its next tick. Raft would accept another change, and then fail.
-        if !known.all().contains(&node.voter) {
+        if !known.all().contains(&node.voter) && !planted(Defect::LeaverChangesVoters) {
             return Err(MetadataLogError::NotLeader.into());
         }
         for voter in wanted.iter().filter(|it| !known.all().contains(it)) {
@@ -320,9 +320,7 @@ impl Quorum {
 
     /// The reason for which the node has stopped, if it has.
     pub(super) fn failure(&self) -> Option<String> {
-        let node = self.node()?;
-        let failed = node.raft.metrics().borrow().running_state.clone();
-        failed.err().map(|fatal| fatal.to_string())
+        failure(&self.node()?.raft).map(|fatal| fatal.to_string())
     }
 
     /// Stops the node, so that the others elect another leader.

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use bytes::Bytes;
-use openraft::{CommittedLeaderId, EmptyNode, Membership};
+use openraft::error::Fatal;
+use openraft::{CommittedLeaderId, EmptyNode, Membership, Raft};
 
 use super::runtime::PatientRuntime;
 use crate::metadata::entry_id::{EntryId, MetadataIndex, Term};
@@ -24,6 +25,15 @@ impl openraft::RaftTypeConfig for Types {
     type SnapshotData = Bytes;
     type AsyncRuntime = PatientRuntime;
     type Responder = openraft::impls::OneshotResponder<Self>;
+}
+
+/// The reason for which Raft's task has ended, if it has. A panic leaves the last metrics as they were, and only closes their
+/// channel.
+pub(super) fn failure(raft: &Raft<Types>) -> Option<Fatal<VoterId>> {
+    let metrics = raft.metrics();
+    let has_ended = metrics.has_changed().is_err();
+    let reported = metrics.borrow().running_state.clone().err();
+    reported.or(has_ended.then_some(Fatal::Panicked))
 }
 
 /// A proposed change: the content of a metadata entry after its index and term, which are known once Raft appends it.

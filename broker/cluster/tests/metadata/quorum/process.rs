@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use openraft::storage::RaftLogStorage;
 use thalweg_base::{Clock, Monotonic, Readiness};
 use thalweg_cluster::{
@@ -39,8 +40,10 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// So few that a voter that was away often needs a snapshot.
 const ENTRIES_KEPT: u64 = 4;
 
+/// Work that a test does inside the process of a broker.
+pub type Job = Box<dyn FnOnce(Quorum) -> BoxFuture<'static, ()> + Send>;
+
 /// Everything that outlives the process of a broker.
-#[derive(Debug)]
 pub struct Machine {
     pub broker: BrokerId,
     pub disk: Mutex<SimDisk>,
@@ -49,8 +52,8 @@ pub struct Machine {
     /// Planted on that thread, too.
     pub defect: Option<Defect>,
     pub observer: Arc<Observer>,
-    /// Makes the voter step down for an hour.
-    pub step_down: Notify,
+    pub job: Mutex<Option<Job>>,
+    pub has_job: Notify,
 }
 
 impl Machine {
@@ -236,8 +239,9 @@ impl Process {
         let (asked, voter) = (Arc::clone(machine), quorum.clone());
         tokio::spawn(async move {
             loop {
-                asked.step_down.notified().await;
-                voter.step_down(Duration::from_hours(1));
+                asked.has_job.notified().await;
+                let job = asked.job.lock().unwrap().take().unwrap();
+                job(voter.clone()).await;
             }
         });
         let service = ControllerService::new(ControllerServiceOptions {

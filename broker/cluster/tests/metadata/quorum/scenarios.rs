@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thalweg_cluster::{
     ClusterCall, ClusterReply, ControllerRequest, Heartbeat, METADATA_VERSION, MetadataLog,
-    RequestId,
+    MetadataLogError, Quorum, RequestId,
 };
 use thalweg_protocol::{BrokerEpoch, BrokerId, Retry};
 use thalweg_storage::defects::{Defect, plant};
@@ -128,6 +128,41 @@ fn voter_without_its_log_does_not_vote() {
         world.pass(A_WHILE)
     };
     check(scenario, Defect::BlankVoterVotes, "another image");
+}
+
+/// The controller leaves the voters, and asks at once to be a voter again, until that fails with `expected`. Returns the world
+/// and the former controller.
+fn leave_and_return(expected: &str) -> (World, BrokerId) {
+    let mut outcomes = Vec::new();
+    // If the threads that write the logs are slow, the controller may change or step down meanwhile.
+    for seed in 1..=20 {
+        let mut world = World::new(seed);
+        world.converge().unwrap();
+        let (controller, all) = (world.image().controller(), world.image().voters().all());
+        let staying = all.iter().copied().filter(|it| it.broker != controller).collect();
+        let changes = async move |quorum: Quorum| {
+            quorum.change_voters(staying).await.ok()?;
+            Some(quorum.change_voters(all.into_iter().collect()).await.unwrap_err().to_string())
+        };
+        match world.with_quorum(controller, changes).unwrap() {
+            Some(error) if error.contains(expected) => return (world, controller),
+            outcome => outcomes.push(outcome),
+        }
+    }
+    panic!("the second change never failed with {expected:?}: {outcomes:?}");
+}
+
+#[test]
+fn controller_that_left_the_voters_changes_them_no_more() {
+    let (mut world, _) = leave_and_return(&MetadataLogError::NotLeader.to_string());
+    world.converge().unwrap();
+}
+
+#[test]
+fn controller_whose_raft_has_panicked_is_replaced() {
+    let _planted = plant(Defect::LeaverChangesVoters);
+    let (mut world, controller) = leave_and_return("panicked");
+    world.until_served(&others(controller)).unwrap();
 }
 
 /// A broker dies while its registration is being committed, and the next start registers at once.

@@ -4,17 +4,18 @@ use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_cluster::{BrokerLink, ClusterCall, ClusterReply, Image};
+use futures_util::FutureExt;
+use thalweg_cluster::{BrokerLink, ClusterCall, ClusterReply, Image, Quorum};
 use thalweg_protocol::BrokerId;
 use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::sim::{Crash, SimDisk};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, oneshot};
 use turmoil::{Builder, Sim};
 
 use super::Totals;
 use super::network::{BROKERS, Links, host};
 use super::observed::Observer;
-use super::process::{self, Machine, blank_disk};
+use super::process::{self, Job, Machine, blank_disk};
 use super::sync_delays::SyncDelays;
 use crate::histories::Verdict;
 
@@ -53,8 +54,9 @@ impl World {
         let observer = Arc::<Observer>::default();
         let machines = BROKERS.map(|broker| {
             let (disk, thread) = (Mutex::new(blank_disk(seed)), Mutex::default());
-            let (observer, step_down) = (Arc::clone(&observer), Notify::new());
-            let machine = Arc::new(Machine { broker, disk, thread, defect, observer, step_down });
+            let (observer, job, has_job) = (Arc::clone(&observer), Mutex::default(), Notify::new());
+            let machine =
+                Arc::new(Machine { broker, disk, thread, defect, observer, job, has_job });
             let started = Arc::clone(&machine);
             sim.host(host(broker), move || process::run(Arc::clone(&started)));
             machine
@@ -207,8 +209,21 @@ impl World {
 
     /// Makes a voter step down for an hour.
     pub fn step_down(&mut self, broker: BrokerId) -> Verdict {
-        self.machine(broker).step_down.notify_one();
-        self.pass(TICK)
+        self.with_quorum(broker, async |quorum| quorum.step_down(Duration::from_hours(1)))
+    }
+
+    /// Runs `work` in the process of a broker, and lets time pass until it has ended.
+    pub fn with_quorum<T: Send + 'static, F: Future<Output = T> + Send + 'static>(
+        &mut self,
+        broker: BrokerId,
+        work: impl FnOnce(Quorum) -> F + Send + 'static,
+    ) -> Result<T, String> {
+        let (sender, result) = oneshot::channel();
+        let job: Job = Box::new(|quorum| work(quorum).map(|it| drop(sender.send(it))).boxed());
+        *self.machine(broker).job.lock().unwrap() = Some(job);
+        self.machine(broker).has_job.notify_one();
+        self.until("the job has ended", |_| !result.is_empty())?;
+        Ok(result.now_or_never().unwrap().unwrap())
     }
 
     /// Keeps a voter from getting support for its elections, or ends that.
