@@ -54,10 +54,6 @@ use clap::Parser;
 use crate::cli::Cli;
 use crate::console::Console;
 
-/// Buffers are often freed on another thread than the one that allocated them; this allocator is the fastest at that.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
-
 fn main() -> ExitCode {
     cli::answer_shell();
     let cli = Cli::parse();

@@ -8,6 +8,11 @@ pub(crate) use linux::{cores, disable_timer_slack, pin_to, preallocate, sync_fil
 pub(crate) use other::{cores, disable_timer_slack, pin_to, preallocate, sync_file_system};
 use rustix::process::{Rlimit, Signal};
 
+/// Buffers are often freed on another thread than the thread that allocated them; this allocator is the fastest at that.
+#[cfg(target_os = "linux")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 /// The highest soft limit of open files that every release of macOS accepts and honours.
 const OPEN_MAX: u64 = 10_240;
 
