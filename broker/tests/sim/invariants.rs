@@ -35,7 +35,7 @@ use crate::machine::{Machine, broker_of, index_of};
 use crate::messages::Address;
 use crate::moves::FoundFolders;
 use crate::observed_log::{LeaderState, ObservedLog};
-use crate::records::Record;
+use crate::records::{Record, records_of};
 use crate::topic::is_synced;
 
 /// The violated invariant as text.
@@ -75,11 +75,20 @@ impl Invariants {
         let acknowledged =
             process.replicas.as_mut().map(|replicas| replicas.serving.take_acknowledged());
         if let Some(replicas) = &process.replicas {
-            self.observed
-                .retain(|(broker, at), _| *broker != index || replicas.table.get(*at).is_ok());
+            let is_gone = |(broker, at): &(usize, TopicPartition), _: &mut ObservedLog| {
+                *broker == index && replicas.table.get(*at).is_err()
+            };
+            for ((_, at), observed) in self.observed.extract_if(.., is_gone) {
+                // A leader may commit records and give up its replica in one step.
+                let theirs = acknowledged.iter().flatten().filter(|it| it.at == at);
+                let end = theirs.map(|it| end_of(&it.batch, it.base_offset)).max().unwrap_or(0);
+                let records = &observed.records[..end.min(observed.records.len())];
+                self.expected.entry(at).or_default().commit(records)?;
+            }
             for partition in replicas.table.online() {
                 let image = process.core.image();
-                self.check_replica(index, process.address, &partition, &image)
+                let is_applied = replicas.has_applied(&image);
+                self.check_replica(index, process.address, &partition, (&image, is_applied))
                     .and_then(|()| {
                         self.check_replaced(index, process, &partition, (now, time_of_process))
                     })
@@ -164,7 +173,7 @@ impl Invariants {
         index: usize,
         address: Address,
         partition: &Arc<Partition>,
-        image: &Image,
+        (image, is_applied): (&Image, bool),
     ) -> CheckResult {
         let at = partition.at();
         let expected = self.expected.entry(at).or_default();
@@ -211,12 +220,13 @@ impl Invariants {
             )
         })?;
         observed.check_gaps(&expected.committed)?;
+        // A leader keeps the former minimum until it has applied the image.
+        let had_min_isr = !is_applied && observed.leader_state.is_some_and(|it| it.has_min_isr);
+        let minimum = image.topic(at.topic).map_or(usize::MAX, |it| it.insync_replicas_min());
         let leader_state = entry.map(|entry| LeaderState {
             epoch: entry.leader_epoch,
             high_watermark,
-            has_min_isr: image
-                .topic(at.topic)
-                .is_some_and(|topic| entry.isr.len() >= topic.insync_replicas_min()),
+            has_min_isr: had_min_isr || entry.isr.len() >= minimum,
         });
         if let Some(leader_state) = &leader_state {
             let leader = *expected.leaders.entry(leader_state.epoch).or_insert(address);
@@ -361,6 +371,11 @@ impl Invariants {
                 })
             })
     }
+}
+
+/// The offset after a produced batch; 0 if its acknowledgement names no offset.
+fn end_of(batch: &bytes::Bytes, base_offset: Offset) -> usize {
+    usize::try_from(base_offset.get()).map_or(0, |base| base + records_of(batch).count())
 }
 
 /// Checks that a replica that could be elected knows the last batch of each producer; as the leader it would otherwise refuse

@@ -11,6 +11,8 @@
 //! | was added again after a recovery | stays: the partition never had its records |
 //! | still has a replica here, which was rebuilt | stays for the operator |
 //! | otherwise | is deleted |
+//!
+//! Only one folder of a partition can be set aside. While that folder stays, a later folder keeps its name, unused.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -46,11 +46,13 @@ impl Process {
         }
     }
 
-    /// Sends calls to the broker that was named as the controller from now on, or else to the next one.
+    /// Sends calls to the broker that was named as the controller from now on, or else to the next voter, as real links do.
+    /// Brokers without a vote could name a dead controller to each other forever.
     pub(super) fn look_for_controller(&mut self, named: Option<BrokerId>, brokers: usize) {
         let asked = index_of(self.controller_id);
-        let mut others = (1..=brokers).map(|distance| broker_of((asked + distance) % brokers));
-        let next = others.find(|other| *other != self.broker);
+        let all = (1..=brokers).map(|distance| broker_of((asked + distance) % brokers));
+        let (others, image) = (all.filter(|other| *other != self.broker), self.core.image());
+        let next = others.min_by_key(|other| image.voters().of(*other).is_none());
         self.controller_id = named.or(next).unwrap_or(self.broker);
         self.end_calls(Ending::Disconnected);
     }

@@ -147,7 +147,7 @@ impl Replicas {
 
     /// Applies the image if it is new, or again if an earlier attempt left work pending.
     pub fn apply(&mut self, image: &Arc<Image>, now: Monotonic) -> Vec<ControllerRequest> {
-        let is_newer = self.applied != Some(image.index());
+        let is_newer = !self.has_applied(image);
         let is_retried = self.assignment.is_pending() && self.retry_at <= now;
         if !is_newer && !is_retried {
             return Vec::new();
@@ -166,6 +166,10 @@ impl Replicas {
         requests
     }
 
+    pub fn has_applied(&self, image: &Image) -> bool {
+        self.applied == Some(image.index())
+    }
+
     /// Called when every log that the first image assigns to this broker is open and its directory is committed.
     pub fn opened(&mut self) {
         if self.reports.is_none() {
@@ -177,7 +181,7 @@ impl Replicas {
     /// The reports that the controller needs before it unfences this broker; `None` until all logs are open and follow the
     /// image.
     pub fn reports(&self, image: &Image) -> Option<&LogReports> {
-        self.reports.as_ref().filter(|_| self.applied == Some(image.index()))
+        self.reports.as_ref().filter(|_| self.has_applied(image))
     }
 
     /// Whether the log of one of these partitions is open.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use thalweg_broker::cluster::{BalanceReport, Image, MoveAction, Rules};
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
-use thalweg_storage::FolderState;
+use thalweg_storage::FolderName;
 
 use super::folders::list_folders;
 use super::operations::{THROTTLE, change_setting, order};
@@ -80,16 +80,17 @@ impl World {
     }
 
     /// Checks that no broker has a folder of a partition that was moved away. It may keep a stray folder after an unclean election
-    /// or a recovery, and that of a deleted topic until it restarts.
+    /// or a recovery, and that of a deleted topic until it restarts. A later folder of that partition waits behind the stray folder.
     fn check_folders(&self, image: &Image) -> CheckResult {
         for machine in self.members() {
             let broker = broker_of(machine.index);
-            for folder in list_folders(machine) {
+            let folders = list_folders(machine);
+            for folder in &folders {
                 let entry = image.partition(folder.partition);
                 let may_be_needed = image.recovery() > 0
                     || entry.is_none_or(|it| it.unclean_epoch != LeaderEpoch::UNCHECKED);
                 let may_stay = entry.is_some_and(|it| it.replica(broker).is_some())
-                    || folder.state == FolderState::Stray && may_be_needed;
+                    || may_be_needed && folders.contains(&FolderName::stray(folder.partition));
                 ensure(may_stay, || format!("broker {broker} still has the folder {folder}"))?;
             }
         }
