@@ -26,7 +26,7 @@ impl Image {
                 (self.topic(at.topic), before.partition(at), self.partition(at))
             {
                 check_change(topic, old, new)?;
-                check_move(topic, old, new)?;
+                check_move(before.topic(at.topic).unwrap_or(topic), topic, old, new)?;
             }
         }
         if cfg!(debug_assertions) && self.partition_count != before.partition_count {
@@ -58,8 +58,14 @@ fn check_change(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), V
     Ok(())
 }
 
-/// Checks that a move has removed replicas only while the partition could spare them.
-fn check_move(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), Violation> {
+/// Checks that a move has removed replicas only while the partition could spare them. The request that finishes the move
+/// may also raise the minimum of the `former` topic.
+fn check_move(
+    former: &Topic,
+    topic: &Topic,
+    old: &Partition,
+    new: &Partition,
+) -> Result<(), Violation> {
     let name = &topic.name;
     if old.moving.is_none() {
         return Ok(());
@@ -69,7 +75,8 @@ fn check_move(topic: &Topic, old: &Partition, new: &Partition) -> Result<(), Vio
         invariant!(has_new_epoch, "the removal of a replica begins an epoch", name, old, new);
     }
     if new.moving.is_none() {
-        let needed = topic.insync_replicas_min().min(old.isr.len()).min(new.replicas.len());
+        let minimum = topic.insync_replicas_min().min(former.insync_replicas_min());
+        let needed = minimum.min(old.isr.len()).min(new.replicas.len());
         let is_available = new.leader != BrokerId::NONE && new.isr.len() >= needed;
         invariant!(is_available, "a move finishes with a leader and its minimum", name, old, new);
     }

@@ -93,6 +93,19 @@ fn higher_factor_starts_moves_and_delays_the_minimum() {
 }
 
 #[test]
+fn one_request_finishes_a_move_and_raises_the_minimum() {
+    let mut cluster = Cluster::with_lists(&[&[2, 3, 4]], &[(MINIMUM, "2")]);
+    cluster.fence(4);
+    cluster.move_to(0, &[5, 4]);
+    cluster.assign(5, &[0]);
+    cluster.propose(&[2, 3, 5], &[]).unwrap();
+    let configs = vec![(MINIMUM.to_owned(), Some("3".to_owned()).into())];
+    cluster.alter_at_once(TopicChange { replication_factor: Some(3), configs, ..unchanged() });
+    assert_eq!(cluster.brokers_of(0), [5, 4, 2]);
+    cluster.check_factor(3, 3);
+}
+
+#[test]
 fn cancelled_moves_restore_the_factor() {
     let mut cluster = Cluster::with_lists(&[&[2]], &[]);
     cluster.change_factor(Some(3)).unwrap();
