@@ -45,7 +45,7 @@ pub struct AfterRestart {
     blocked: usize,
 }
 
-/// A partition that has no leader until the logs of its recovering replicas are compared.
+/// A partition that has no leader until the logs of its recovering or unclean replicas are compared.
 struct Waiting<'a> {
     entry: &'a PartitionEntry,
     replica: Arc<Partition>,
@@ -120,7 +120,11 @@ impl AfterRestart {
     }
 
     fn waiting<'a>(&self, image: &'a Image) -> Vec<Waiting<'a>> {
-        let waiting = image.partitions().filter(|(_, entry)| entry.awaits_comparison());
+        // A replica whose directory was committed late is missing from the report that has unfenced this broker.
+        let is_unclean = |entry: &PartitionEntry| {
+            entry.leader == BrokerId::NONE && entry.unclean.contains(&self.table.me())
+        };
+        let waiting = image.partitions().filter(|(_, it)| it.awaits_comparison() || is_unclean(it));
         let waiting = waiting.filter_map(|(topic, entry)| {
             entry.replica(self.table.me())?;
             let replica = self.table.get(TopicPartition::new(topic.id, entry.index)).ok()?;

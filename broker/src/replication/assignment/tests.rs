@@ -9,14 +9,14 @@ use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{CheckedBatch, LogDirOptions, OpenFiles, Owner};
 
 use super::*;
-use crate::base::ManualClock;
+use crate::base::{ManualClock, Monotonic};
 use crate::cluster::{
     BrokerRemoved, ControllerResponse, METADATA_VERSION, Move, MoveReason, NewTopic,
     Partition as PartitionEntry, PartitionChanged, Record, RegisteredDirectory, Registration,
     RemovedBroker, Replica as ReplicaEntry, Rules, Term, TopicChange, TopicSelector,
 };
 use crate::partition::{Accepted, NoPeers, Outcome, SteppedDirectory};
-use crate::replication::LogReports;
+use crate::replication::{AfterRestart, LogReports};
 
 const ME: BrokerId = BrokerId::new(1);
 const OTHER: BrokerId = BrokerId::new(2);
@@ -529,4 +529,21 @@ fn elections_are_counted_by_kind() {
         world.apply();
         assert_eq!((counted(&world, "clean"), counted(&world, "unclean")), expected);
     }
+}
+
+/// The broker was unfenced after a recovery before this log was open, so that its report lacked the log.
+#[test]
+fn unclean_replica_is_reported_late() {
+    let (mut world, at) = World::with_events();
+    let mut entry = PartitionEntry::clone(world.image.partition(at).unwrap());
+    (entry.leader, entry.isr, entry.unclean) = (BrokerId::NONE, Vec::new(), vec![ME]);
+    world.change(at, entry);
+    world.apply();
+    let epoch = world.image.broker(ME).unwrap().epoch;
+    let table = Arc::clone(&world.assignment().options.table);
+    let mut reporter = AfterRestart::new(epoch, table, Arc::clone(&world.image), Monotonic::ZERO);
+    for request in reporter.due(&world.image, Monotonic::ZERO) {
+        world.submit(&request);
+    }
+    assert_eq!(world.image.partition(at).unwrap().leader, ME);
 }
