@@ -263,8 +263,10 @@ impl Invariants {
                 let mut none = ObservedLog::default();
                 let observed = self.observed.get_mut(&(index, *at)).unwrap_or(&mut none);
                 observed.compare(&expected.committed);
-                // This broker may not know yet that the topic is `replicated`.
-                let counted_end = if expected.may_lose { usize::MAX } else { observed.counted_end };
+                // This broker may not know yet that the topic is `replicated`. After a recovery, the controller awaits a sync.
+                let is_recovered = entry.awaits_sync && self.image.recovery() > 0;
+                let may_be_unsynced = expected.may_lose || is_recovered;
+                let counted_end = if may_be_unsynced { usize::MAX } else { observed.counted_end };
                 let matching = observed.matching.min(counted_end);
                 ensure(matching >= expected.committed.len(), || {
                     format!(

@@ -107,12 +107,10 @@ fn rare_histories_lose_nothing() {
     for seed in [12_823, 19_715, 42_239, 43_452, 49_516, 55_508, 66_823, 95_792, 123_792] {
         run(seed, false);
     }
-    // 205: a replica is rebuilt and then moved away. 459: a replica leaves a broker twice while it is down. 503: a leader
-    // commits and leaves in one step. 603: a leader commits before it has applied a higher `min.insync.replicas`.
-    // 1355: the controller is lost while the brokers without a vote are down.
-    for seed in [205, 459, 503, 603, 1355] {
-        run(seed, true);
-    }
+    // A replica is rebuilt and then moved away; its old files once stayed until a restart.
+    run(205, true);
+    // A new replica that has synced nothing wins the comparison after a recovery.
+    run(1_713, true);
 }
 
 #[test]

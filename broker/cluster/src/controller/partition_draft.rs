@@ -193,6 +193,9 @@ impl<'a> PartitionDraft<'a> {
     /// A new topic's replicas are in sync before their directories are known. The copy may lack the directories
     /// although their folders contain records by now. A replica that was about to be copied again is not in sync, and
     /// is not included.
+    ///
+    /// The winner may have been out of sync, and may have committed records only in memory. Until it reports its sync, a
+    /// power failure must therefore lead to another comparison.
     pub(super) fn recover(&mut self, lost: BrokerId) {
         let replicas = self.new.replicas.iter();
         let may_have_records = |replica: &&Replica| {
@@ -212,6 +215,7 @@ impl<'a> PartitionDraft<'a> {
             recovering: Vec::new(),
             unclean: compared,
             unclean_ends: Vec::new(),
+            awaits_sync: true,
             ..self.new.clone()
         };
     }

@@ -111,8 +111,9 @@ fields! {
         pub unclean_ends: Vec<ReplicaEnd> = since 2 else Vec::new(),
         /// The last epoch whose leader may have lacked committed records, or [`LeaderEpoch::UNCHECKED`].
         pub unclean_epoch: LeaderEpoch = since 2 else LeaderEpoch::UNCHECKED,
-        /// Whether electable replicas may have unsynced committed records, because the topic was `replicated` before. Until
-        /// the leader reports that they have synced them, an unclean stop has the same effect as in a `replicated` topic.
+        /// Whether electable replicas may have unsynced committed records, because the topic was `replicated` before, or
+        /// the cluster was recovered. Until the leader reports that they have synced them, an unclean stop has the same effect
+        /// as in a `replicated` topic.
         pub awaits_sync: bool = since 2 else false,
         pub moving: Option<Move> = since 4 else None,
         /// Whether an operator has chosen the replicas. The balancer then moves them only to heal or to drain.

@@ -21,7 +21,7 @@ pub struct Leadership {
     /// Nothing is committed while fewer replicas are in sync.
     pub insync_replicas_min: usize,
     /// Whether the controller waits for the report that all electable replicas have synced the records that were committed
-    /// before the topic became `synced`.
+    /// before the topic became `synced`, or before the cluster was recovered.
     pub awaits_sync: bool,
 }
 

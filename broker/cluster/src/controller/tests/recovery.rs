@@ -33,6 +33,23 @@ fn furthest_of_the_other_replicas_leads() {
     assert_eq!(partition.unclean_epoch, partition.leader_epoch);
 }
 
+/// The winner may have been out of sync, with committed records that the loser has on its disk.
+#[test]
+fn winner_that_loses_power_is_compared_again() {
+    let mut cluster = Cluster::with_partition(&[]);
+    cluster.recover(2);
+    cluster.register(registration(2));
+    cluster.unfence(2, &[report(0, 90)]);
+    cluster.unfence(3, &[report(0, 100)]);
+    cluster.check(3, &[3], &[]);
+    let mut restarted = registration(3);
+    restarted.directories[0].is_intact = false;
+    cluster.register(restarted);
+    cluster.unfence(3, &[report(0, 0)]);
+    cluster.unfence(2, &[report(0, 90)]);
+    cluster.check(2, &[2], &[]);
+}
+
 #[test]
 fn only_replica_on_former_controller_is_offline() {
     let mut cluster = Cluster::of(1);
