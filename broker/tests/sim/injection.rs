@@ -7,7 +7,7 @@ use thalweg_storage::fs::sim::Crash;
 
 use crate::broker::Process;
 use crate::faults::Fault;
-use crate::machine::{Armed, DiskSpeed, Machine};
+use crate::machine::{Armed, DiskSpeed, Machine, broker_of};
 use crate::messages::Node;
 use crate::network::{CONNECTION_TIMEOUT, Conditions};
 use crate::operator::Repair;
@@ -67,6 +67,10 @@ impl World {
 
     pub fn count_fault(&mut self, fault: Fault, index: usize) {
         self.is_disturbed |= fault.disturbs();
+        // Each fault of a leader may cost its producer another timeout.
+        let image = self.invariants.image();
+        self.stalls
+            .retain(|at, _| image.partition(*at).is_none_or(|it| it.leader != broker_of(index)));
         let process = self.machines[index].process.as_ref();
         let replicas = process.and_then(|process| process.replicas.as_ref());
         let in_flight = replicas.map_or(0, |replicas| replicas.serving.in_flight());

@@ -419,7 +419,10 @@ impl World {
             return Ok(());
         }
         let replicas = self.machines[index].process.as_ref().and_then(|it| it.replicas.as_ref());
-        let lagging = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
+        let mut lagging = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
+        // A new replica may join the ISR with nearly the whole lag that is allowed.
+        let image = self.invariants.image();
+        lagging.retain(|(at, broker)| image.partition(*at).is_none_or(|it| !it.is_added(*broker)));
         ensure(self.is_disturbed || lagging.is_empty(), || {
             format!("removed from the ISR as lagging, although no fault has happened: {lagging:?}")
         })?;

@@ -410,9 +410,9 @@ impl Process {
             return replicas.serving.run(now, context);
         }
         replicas.sync(now, context.disk, context.rng);
-        let requests = replicas.apply(image, now);
-        let assigns = |it: &Purpose| *it == Purpose::AssignDirectories;
-        if !self.submissions.is_under_way(assigns) {
+        let is_assigning = self.submissions.is_under_way(|it| *it == Purpose::AssignDirectories);
+        let requests = replicas.apply(image, is_assigning, now);
+        if !is_assigning {
             match requests.first() {
                 Some(request) => {
                     self.submissions.submit(Purpose::AssignDirectories, request, image, now);

@@ -92,6 +92,8 @@ pub struct Replicas {
     written: Vec<(Monotonic, WrittenSync)>,
     applied: Option<MetadataIndex>,
     retry_at: Monotonic,
+    /// Whether an image that was applied during a request to assign directories requires another request.
+    assigns_again: bool,
     /// `None` until all logs are open.
     reports: Option<LogReports>,
     next_tick: Monotonic,
@@ -139,6 +141,7 @@ impl Replicas {
             written: Vec::new(),
             applied: None,
             retry_at: Monotonic::ZERO,
+            assigns_again: false,
             reports: None,
             next_tick: Monotonic::ZERO,
             next_checkpoint: Monotonic::ZERO,
@@ -146,16 +149,22 @@ impl Replicas {
     }
 
     /// Applies the image if it is new, or again if an earlier attempt left work pending.
-    pub fn apply(&mut self, image: &Arc<Image>, now: Monotonic) -> Vec<ControllerRequest> {
+    pub fn apply(
+        &mut self,
+        image: &Arc<Image>,
+        is_assigning: bool,
+        now: Monotonic,
+    ) -> Vec<ControllerRequest> {
         let is_newer = !self.has_applied(image);
         let is_retried = self.assignment.is_pending() && self.retry_at <= now;
-        if !is_newer && !is_retried {
+        if !is_newer && !is_retried && (is_assigning || !self.assigns_again) {
             return Vec::new();
         }
         self.applied = Some(image.index());
         self.retry_at = now.plus(RETRY);
         self.fetchers.rate.adopt(image, self.me.broker);
         let requests = self.assignment.apply(image);
+        self.assigns_again = is_assigning && !requests.is_empty();
         // Repairs in place are not simulated: a damaged log is copied anew.
         for damaged in self.table.online().iter().filter(|it| it.is_damaged()) {
             damaged.request_copy();
