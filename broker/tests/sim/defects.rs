@@ -56,7 +56,7 @@ const DRIVER_DEFECTS: [Shown<DriverDefect>; 12] = [
     (DriverDefect::AcknowledgeOnResigning, None, Some(3)),
     (DriverDefect::AcknowledgeTooFew, None, Some(3)),
     (DriverDefect::HidePowerLoss, None, Some(8)),
-    (DriverDefect::HideLostRecords, None, Some(0)),
+    (DriverDefect::HideLostRecords, Some(Theme::DamagedDisks), Some(3)),
     (DriverDefect::TrustOldDisk, None, Some(129)),
     (DriverDefect::TakeStaleForRefused, Some(Theme::Joining), Some(20)),
     (DriverDefect::AnswerUnconfirmed, Some(Theme::Controllers), Some(2)),
