@@ -17,6 +17,9 @@ use crate::world::World;
 /// Longer than any timer of the balancer.
 const QUIET: Duration = BALANCER.report_age_max.saturating_add(Duration::from_secs(1));
 
+/// The simulated time after which no history stays throttled.
+const THROTTLED_MAX: Duration = Duration::from_mins(4);
+
 impl World {
     /// Ends the operations. From now on the operator only restores the default settings, and removes brokers.
     pub fn end_operations(&mut self) {
@@ -28,6 +31,10 @@ impl World {
     /// Switches the balancer on and the throttle off once the operations have ended, and unpins a partition now and then.
     pub fn restore_settings(&mut self) -> CheckResult {
         if self.moves.as_ref().is_none_or(|it| !it.has_ended) {
+            // Some faults wait until all replicas are in sync, which a low throttle delays by minutes.
+            if self.now > THROTTLED_MAX {
+                self.request(&change_setting(THROTTLE, None))?;
+            }
             return Ok(());
         }
         for name in ["balance", THROTTLE] {
