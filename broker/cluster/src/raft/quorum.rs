@@ -169,7 +169,11 @@ impl Quorum {
         let Some(node) = self.node() else { return Err(MetadataLogError::NotLeader.into()) };
         let known = node.voters();
         // A leader that has removed itself steps down only at its next tick. Raft would accept another change, and then fail.
-        if !known.all().contains(&node.voter) && !planted(Defect::LeaverChangesVoters) {
+        let mut has_left = !known.all().contains(&node.voter);
+        if planted(Defect::LeaverChangesVoters) {
+            has_left = false;
+        }
+        if has_left {
             return Err(MetadataLogError::NotLeader.into());
         }
         for voter in wanted.iter().filter(|it| !known.all().contains(it)) {
