@@ -13,6 +13,7 @@ async fn replicas_of_a_removed_broker_are_copied() {
     let refusal = within(client.admin().remove_broker(removed, true)).await.unwrap_err();
     assert!(refusal.to_string().contains("broker 3 is live, at 127.0.0.1:"), "{refusal}");
 
+    partition_until(&client, &topic, "in sync", |it| it.isr.len() == 2).await;
     cluster.abandon_broker(3);
     let removal = within(client.admin().remove_broker(removed, false)).await.unwrap();
     assert!(removal.removed && removal.replaced > 0, "{removal:?}");

@@ -68,9 +68,8 @@ impl World {
     pub fn count_fault(&mut self, fault: Fault, index: usize) {
         self.is_disturbed |= fault.disturbs();
         // Each fault of a leader may cost its producer another timeout.
-        let image = self.invariants.image();
-        self.stalls
-            .retain(|at, _| image.partition(*at).is_none_or(|it| it.leader != broker_of(index)));
+        let (image, hit) = (self.invariants.image(), fault.disturbs().then(|| broker_of(index)));
+        self.stalls.retain(|at, _| image.partition(*at).is_none_or(|it| Some(it.leader) != hit));
         let process = self.machines[index].process.as_ref();
         let replicas = process.and_then(|process| process.replicas.as_ref());
         let in_flight = replicas.map_or(0, |replicas| replicas.serving.in_flight());

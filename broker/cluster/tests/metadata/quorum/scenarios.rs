@@ -142,7 +142,7 @@ fn leave_and_return(expected: &str) -> (World, BrokerId) {
         let staying = all.iter().copied().filter(|it| it.broker != controller).collect();
         let changes = async move |quorum: Quorum| {
             quorum.change_voters(staying).await.ok()?;
-            Some(quorum.change_voters(all.into_iter().collect()).await.unwrap_err().to_string())
+            Some(quorum.change_voters(all.into_iter().collect()).await.err()?.to_string())
         };
         match world.with_quorum(controller, changes).unwrap() {
             Some(error) if error.contains(expected) => return (world, controller),
