@@ -41,7 +41,7 @@ fields! {
         /// The partition epoch that the leader knows.
         pub partition_epoch: PartitionEpoch,
         /// The new ISR, including the leader. The current one, without removals, reports that all electable replicas have
-        /// synced the records that were committed before the topic became `synced`.
+        /// synced the records that were committed before the topic became `synced`, or before a recovery.
         pub members: Vec<IsrMember>,
         /// Replicas that are removed from the ISR or from the eligible ones, with the reason.
         pub removed: Vec<(BrokerId, RemovalReason)>,

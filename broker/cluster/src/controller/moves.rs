@@ -21,6 +21,7 @@ use thalweg_storage::defects::{Defect, planted};
 
 use super::election;
 use super::partition_draft::PartitionDraft;
+use super::topic_settings::DURABILITY;
 use crate::metadata::image::{Image, Partition, Topic};
 use crate::metadata::moves::{Move, MoveReason};
 
@@ -41,6 +42,8 @@ pub enum MoveWait {
         has: usize,
         needed: usize,
     },
+    /// The replicas that remain may have committed records only in memory.
+    Unsynced,
 }
 
 impl fmt::Display for MoveWait {
@@ -54,6 +57,9 @@ impl fmt::Display for MoveWait {
             Self::TooFewInSync { has, needed } => {
                 write!(f, "only {has} of {needed} replicas that remain are in sync and healthy")
             }
+            Self::Unsynced => {
+                f.write_str("the replicas that remain have not synced their logs yet")
+            }
         }
     }
 }
@@ -63,7 +69,7 @@ impl fmt::Display for MoveWait {
 /// 1. The partition has a leader, so the members of the ISR have all committed records.
 /// 2. Each new replica is in the ISR and healthy.
 /// 3. If a leaving replica may be elected, enough of the remaining replicas are in the ISR and healthy: `min.insync.replicas`,
-///    and as many as are in sync without the move.
+///    and as many as are in sync without the move. In a `synced` topic, the leader has also reported their syncs.
 pub fn check_finish(image: &Image, topic: &Topic, partition: &Partition) -> Result<(), MoveWait> {
     let Some(Move { from, to, .. }) = &partition.moving else { return Ok(()) };
     if partition.leader == BrokerId::NONE {
@@ -88,8 +94,15 @@ pub fn check_finish(image: &Image, topic: &Topic, partition: &Partition) -> Resu
     let has = partition.isr.iter().filter(|one| to.contains(one) && is_healthy(**one)).count();
     let without_move = partition.isr.iter().filter(|one| from.contains(one)).count();
     let needed = without_move.max(topic.insync_replicas_min()).min(to.len());
-    if has < needed && partition.leaving().any(|broker| partition.is_listed(broker)) {
+    if !partition.leaving().any(|broker| partition.is_listed(broker)) {
+        return Ok(());
+    }
+    if has < needed {
         return Err(MoveWait::TooFewInSync { has, needed });
+    }
+    // A topic with several replicas stores its durability.
+    if partition.awaits_sync && topic.configs.get(DURABILITY).is_some_and(|it| it == "synced") {
+        return Err(MoveWait::Unsynced);
     }
     Ok(())
 }

@@ -101,8 +101,8 @@ fields! {
         /// Eligible leader replicas: they left the ISR when it fell below `min.insync.replicas`, and lack no committed
         /// record. One of them is elected if no in-sync replica is alive.
         pub eligible: Vec<BrokerId> = since 2 else Vec::new(),
-        /// Replicas of a `replicated` topic that lost their eligibility through an unclean stop: they may lack
-        /// committed records. One of them is elected only if no replica is eligible any more.
+        /// Replicas of a `replicated` topic that lost their eligibility through an unclean stop, and of any topic after a
+        /// recovery: they may lack committed records. One of them is elected only if no replica is eligible any more.
         pub unclean: Vec<BrokerId> = since 2 else Vec::new(),
         /// Replicas that were electable when their brokers started, and have neither led nor joined the ISR since. Their
         /// disks may have lost records, so they lead only after a comparison. While there is a leader, all are eligible.

@@ -46,8 +46,23 @@ fn winner_that_loses_power_is_compared_again() {
     restarted.directories[0].is_intact = false;
     cluster.register(restarted);
     cluster.unfence(3, &[report(0, 0)]);
-    cluster.unfence(2, &[report(0, 90)]);
     cluster.check(2, &[2], &[]);
+}
+
+#[test]
+fn move_keeps_the_old_replica_until_the_winner_has_synced() {
+    let mut cluster = Cluster::with_lists(&[&[2]], &[]);
+    cluster.move_to(0, &[3]);
+    cluster.assign(3, &[0]);
+    cluster.recover(2);
+    cluster.register(registration(2));
+    cluster.unfence(2, &[report(0, 100)]);
+    cluster.unfence(3, &[report(0, 100)]);
+    cluster.check(3, &[3], &[]);
+    assert!(!cluster.finish_move(0));
+    cluster.propose(&[3], &[]).unwrap();
+    cluster.finish_move(0);
+    assert_eq!(cluster.brokers_of(0), [3]);
 }
 
 #[test]

@@ -13,8 +13,8 @@
 //! behind, and the follower has to sync the records below it. If it also had to sync what is committed meanwhile, it would
 //! never join under constant load.
 //!
-//! When the topic has changed from `replicated` to `synced`, the leader proposes the current ISR once all members have synced
-//! the records that were committed before.
+//! When the topic has changed from `replicated` to `synced`, or the cluster was recovered, the leader proposes the current ISR
+//! once all members have synced the records that were committed before.
 //!
 //! There is one proposal at a time. It is repeated until an image ends it.
 //!
