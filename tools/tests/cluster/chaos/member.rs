@@ -57,13 +57,15 @@ impl Member {
         commits.set_missed_tick_behavior(MissedTickBehavior::Delay);
         tokio::pin!(end);
         loop {
+            // Events come first. The client joins again by itself, and would then commit offsets of partitions that were lost.
             let event = tokio::select! {
+                biased;
+                event = self.consumer.next_event() => event.unwrap(),
                 () = &mut end => return,
                 _ = commits.tick() => {
                     self.commit().await;
                     continue;
                 }
-                event = self.consumer.next_event() => event.unwrap(),
             };
             match event {
                 Ok(Event::Record(record)) => self.add(&record),
