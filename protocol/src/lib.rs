@@ -19,6 +19,7 @@ pub mod kafka;
 pub mod murmur2;
 pub mod native;
 mod offset;
+mod transaction;
 
 pub use error_code::{ErrorCode, Retry};
 pub use id::{
@@ -26,3 +27,4 @@ pub use id::{
     PartitionIndex, ProducerEpoch, ProducerId, TopicId, TopicName, TopicNameError, TopicPartition,
 };
 pub use offset::{LeaderEpoch, Offset, Sequence, TimestampMs};
+pub use transaction::{AbortedTransaction, Isolation, ProducerPair, TransactionNumber};
