@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use thalweg_protocol::{
-    BrokerId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition,
+    BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId,
+    TopicPartition,
 };
 use thalweg_storage::EpochEnd;
 use thalweg_storage::defects::{Defect, plant};
@@ -50,6 +51,7 @@ fn diverged(durability: Durability) -> (Node, Node) {
 fn read(node: &Node, offset: i64) -> Result<usize, PartitionError> {
     let fetched = node.partition.fetch(&ReadRequest {
         from: ReadFrom::Leader,
+        isolation: Isolation::ReadUncommitted,
         leader_epoch: LeaderEpoch::UNCHECKED,
         last_epoch: LeaderEpoch::UNCHECKED,
         offset: Offset::new(offset),
@@ -290,7 +292,12 @@ fn latest_offset_is_unknown_until_the_epoch_start_is_committed() {
     leader.lead(2, &[1, 2]);
     former.follow(&leader, 2);
     let latest = || {
-        leader.partition.find_offset(OffsetQuery::Latest, ReadFrom::Leader, LeaderEpoch::UNCHECKED)
+        leader.partition.find_offset(
+            OffsetQuery::Latest,
+            ReadFrom::Leader,
+            Isolation::ReadUncommitted,
+            LeaderEpoch::UNCHECKED,
+        )
     };
     let known = || leader.partition.high_watermark_known().now_or_never().is_some();
     assert!(matches!(latest(), Err(PartitionError::HighWatermarkUnknown { .. })) && !known());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, Isolation, LeaderEpoch, Offset, TopicPartition};
 use tokio_util::sync::CancellationToken;
 
 use super::in_pool::ITEMS_AT_ONCE;
@@ -18,6 +18,7 @@ const EMPTIED_READS_MAX: usize = 1_000;
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) from: ReadFrom,
+    pub(crate) isolation: Isolation,
     /// The consumer's rack.
     pub(crate) rack: Option<String>,
     /// Whether the client accepts a gap in place of batches that compaction has emptied.
@@ -158,6 +159,7 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
         let at_least_one = is_served && request.at_least_one && attempt.bytes == 0;
         let wanted = ReadRequest {
             from: request.from,
+            isolation: request.isolation,
             leader_epoch: item.leader_epoch,
             last_epoch: item.last_epoch,
             offset: item.offset,

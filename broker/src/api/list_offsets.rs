@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_protocol::{Isolation, LeaderEpoch, TopicPartition};
 
 use super::call::NO_CLIENTS;
 use super::in_pool::answer_in_turns;
@@ -22,6 +22,7 @@ pub(crate) struct Item {
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) query: OffsetQuery,
     pub(crate) from: ReadFrom,
+    pub(crate) isolation: Isolation,
 }
 
 #[derive(Debug)]
@@ -90,6 +91,8 @@ impl Request {
 }
 
 fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
-    let Item { query, from, leader_epoch, .. } = *item;
-    Ok(table.ask(item.partition, |partition| partition.find_offset(query, from, leader_epoch))?)
+    let Item { query, from, isolation, leader_epoch, .. } = *item;
+    Ok(table.ask(item.partition, |partition| {
+        partition.find_offset(query, from, isolation, leader_epoch)
+    })?)
 }

@@ -36,11 +36,21 @@ pub(crate) enum Idempotence {
     Lenient,
 }
 
+/// The transaction to which the transactional batches of a request belong.
+#[derive(Debug)]
+pub(crate) struct Transaction {
+    /// The transactional id.
+    pub(crate) id: String,
+    /// Whether the request itself adds its partitions to the transaction. Otherwise the producer has done so before.
+    pub(crate) enlists: bool,
+}
+
 /// Batches to append, one for each partition.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) acks: Acks,
     pub(crate) idempotence: Idempotence,
+    pub(crate) transaction: Option<Transaction>,
     pub(crate) items: Vec<Item>,
 }
 
@@ -155,7 +165,7 @@ impl From<PartitionError> for NotAppended {
 
 impl Appending {
     fn new(request: Request, timeout: Duration) -> Self {
-        let Request { acks, idempotence, items } = request;
+        let Request { acks, idempotence, items, .. } = request;
         Self {
             acks,
             idempotence,

@@ -6,7 +6,7 @@ use thalweg_broker::partition::{
     Accepted, Directory, Fetched, Leadership, Partition, PartitionError, ReadFrom, ReadRequest,
 };
 use thalweg_harness::Gate;
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
+use thalweg_protocol::{BrokerId, Isolation, LeaderEpoch, Offset};
 
 pub use crate::flushed::EPOCH;
 use crate::flushed::{Flushed, append};
@@ -54,6 +54,7 @@ impl OnePartition {
     pub fn fetch(&self, epoch: LeaderEpoch) -> Result<Fetched, PartitionError> {
         self.partition.fetch(&ReadRequest {
             from: ReadFrom::Leader,
+            isolation: Isolation::ReadUncommitted,
             leader_epoch: epoch,
             last_epoch: LeaderEpoch::UNCHECKED,
             offset: Offset::ZERO,

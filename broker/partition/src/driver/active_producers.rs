@@ -1,6 +1,8 @@
 //! The idempotent producers that a replica remembers.
 
-use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_protocol::{
+    LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
+};
 
 use super::partition::Partition;
 use super::read::ReadFrom;
@@ -14,6 +16,10 @@ pub struct ActiveProducer {
     pub last_sequence: Sequence,
     /// The time of the append, by the broker's clock.
     pub last_append: TimestampMs,
+    /// The number of its last transaction that has ended here.
+    pub last_marker: Option<TransactionNumber>,
+    /// The first offset of its open transaction.
+    pub open_since: Option<Offset>,
 }
 
 impl Partition {
@@ -26,7 +32,14 @@ impl Partition {
         let active = |id| {
             let (epoch, batches) = known.batches(id)?;
             let last = batches.last()?;
-            Some(ActiveProducer { id, epoch, last_sequence: last.last, last_append: last.appended })
+            Some(ActiveProducer {
+                id,
+                epoch,
+                last_sequence: last.last,
+                last_append: last.appended,
+                last_marker: None,
+                open_since: None,
+            })
         };
         let mut producers: Vec<_> = known.ids().filter_map(active).collect();
         drop(log);

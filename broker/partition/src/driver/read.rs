@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thalweg_base::metrics::TopicMetrics;
 use thalweg_protocol::batch::BatchReader;
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{AbortedTransaction, BrokerId, Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{DirState, Read, ReadError, SegmentPin};
 
@@ -28,6 +28,7 @@ pub enum ReadFrom {
 #[derive(Clone, Copy, Debug)]
 pub struct ReadRequest {
     pub from: ReadFrom,
+    pub isolation: Isolation,
     /// The leader epoch that the reader knows, or -1.
     pub leader_epoch: LeaderEpoch,
     /// The epoch of the last record that the reader has, or -1.
@@ -45,6 +46,10 @@ pub struct ReadRequest {
 pub struct Fetched {
     /// Consumers read below it.
     pub high_watermark: Offset,
+    /// With [`Isolation::ReadCommitted`], consumers read below it.
+    pub last_stable_offset: Offset,
+    /// The aborted transactions that have records in the result, by first offset. Empty for [`Isolation::ReadUncommitted`].
+    pub aborted: Vec<AbortedTransaction>,
     /// The log start.
     pub log_start: Offset,
     /// The follower from which the consumer should read instead, as chosen by [`Partition::choose_read_replica`].
@@ -147,6 +152,8 @@ impl Partition {
         let traffic = Arc::clone(self.traffic.figures());
         Ok(Fetched {
             high_watermark,
+            last_stable_offset: high_watermark,
+            aborted: Vec::new(),
             log_start,
             preferred_replica: None,
             is_from_follower: false,
@@ -160,6 +167,7 @@ impl Partition {
         &self,
         query: OffsetQuery,
         from: ReadFrom,
+        _isolation: Isolation,
         leader_epoch: LeaderEpoch,
     ) -> Result<Found, PartitionError> {
         let current = self.check_serves(from, leader_epoch)?;

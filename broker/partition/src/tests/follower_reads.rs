@@ -1,7 +1,7 @@
 //! Consumers that read from a follower.
 
 use futures_util::FutureExt;
-use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
+use thalweg_protocol::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset};
 
 use super::node::Node;
 use super::{diverged, pair};
@@ -12,6 +12,7 @@ const NOT_LEADER: Result<bool, ErrorCode> = Err(ErrorCode::NotLeader);
 fn request(offset: i64) -> ReadRequest {
     ReadRequest {
         from: ReadFrom::InSyncReplica,
+        isolation: Isolation::ReadUncommitted,
         leader_epoch: LeaderEpoch::UNCHECKED,
         last_epoch: LeaderEpoch::UNCHECKED,
         offset: Offset::new(offset),

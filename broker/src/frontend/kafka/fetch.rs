@@ -7,7 +7,7 @@ use bytes::Bytes;
 use thalweg_protocol::kafka::fetch::{
     DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
 };
-use thalweg_protocol::{BrokerId, ErrorCode, Offset};
+use thalweg_protocol::{BrokerId, ErrorCode, Isolation, Offset};
 use thalweg_storage::MutexExt;
 use thalweg_storage::defects::{Defect, planted};
 
@@ -70,6 +70,7 @@ fn translate_begun(
     let from = read_from(message.replica_id.min(message.replica_state.replica_id));
     let request = Request {
         from,
+        isolation: Isolation::ReadUncommitted,
         rack: Some(message.rack_id).filter(|rack| !rack.is_empty()),
         accepts_gaps: true,
         at_least_one: true,

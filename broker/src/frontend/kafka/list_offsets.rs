@@ -3,7 +3,7 @@
 use thalweg_protocol::kafka::list_offsets::{
     ListOffsetsRequest, ListOffsetsResponse, ListedPartition, ListedTopic,
 };
-use thalweg_protocol::{TimestampMs, TopicId};
+use thalweg_protocol::{Isolation, TimestampMs, TopicId};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::cluster::read_from;
@@ -27,6 +27,7 @@ impl Translate for ListOffsetsRequest {
                 leader_epoch: partition.current_leader_epoch,
                 query: query(partition.timestamp),
                 from: read_from(self.replica_id),
+                isolation: Isolation::ReadUncommitted,
             }));
         }
         let respond = move |result: Result<Response, Failure>| {

@@ -71,7 +71,7 @@ impl Translate for ProduceRequest {
                 return context.respond(respond(Err(failure)));
             }
         };
-        let request = Request { acks, idempotence: Idempotence::Lenient, items };
+        let request = Request { acks, idempotence: Idempotence::Lenient, transaction: None, items };
         context.begin(request, respond).within(self.timeout_ms)
     }
 }

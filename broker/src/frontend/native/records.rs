@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::native::{self, EpochEnd, LeaderHint};
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 use super::by_topic::by_topic;
 use super::fields::{error, split};
@@ -39,7 +39,12 @@ impl Translate for native::ProduceRequest {
                 records: partition.records,
             }));
         }
-        let call = produce::Request { acks, idempotence: produce::Idempotence::Strict, items };
+        let call = produce::Request {
+            acks,
+            idempotence: produce::Idempotence::Strict,
+            transaction: None,
+            items,
+        };
         let encoder = context.encoder(Effect::Change, produced);
         Decoded::Request(Exchange::Produce(Typed::new(call, encoder)))
     }
@@ -87,6 +92,7 @@ impl Translate for native::FetchRequest {
         }
         let call = fetch::Request {
             from: ReadFrom::Leader,
+            isolation: Isolation::ReadUncommitted,
             rack: self.rack,
             accepts_gaps: false,
             at_least_one: true,
@@ -169,6 +175,7 @@ impl Translate for native::ListOffsetsRequest {
                 leader_epoch: partition.leader_epoch,
                 query: query(partition.query),
                 from: ReadFrom::Leader,
+                isolation: Isolation::ReadUncommitted,
             }));
         }
         context.read(list_offsets::Request { items }, listed)

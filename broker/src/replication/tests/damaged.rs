@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use fastrand::Rng;
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::{BadRange, Read};
 
 use super::broker::{Broker, both_in_sync, partition};
@@ -107,6 +107,7 @@ fn readers_wait_until_records_are_known_to_be_lost() {
     let offset = Offset::new(2);
     let request = ReadRequest {
         from: ReadFrom::Leader,
+        isolation: Isolation::ReadUncommitted,
         leader_epoch,
         last_epoch,
         offset,

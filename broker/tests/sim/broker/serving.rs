@@ -11,7 +11,7 @@ use thalweg_broker::replication::{
     FetchId, LeaderSessions, OpenFetch, Reads, ReplicaFetch, Started,
 };
 use thalweg_protocol::batch::Scratch;
-use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::CheckedBatch;
 use tokio::sync::oneshot::error::TryRecvError;
 
@@ -116,6 +116,7 @@ impl Serving {
             ClientRequest::Consume { at, epoch, last_epoch, offset, near } => {
                 let request = ReadRequest {
                     from: near.map_or(ReadFrom::Leader, |_| ReadFrom::InSyncReplica),
+                    isolation: Isolation::ReadUncommitted,
                     leader_epoch: epoch,
                     last_epoch,
                     offset,
