@@ -245,6 +245,8 @@ metrics! {
         "Batches acknowledged as their producer asked.";
     DUPLICATE_BATCHES = Counter, "thalweg_duplicate_batches_total", Count, ["topic"],
         "Repeated batches, which were not stored again.";
+    ABORTED_ORPHANS = Counter, "thalweg_aborted_orphans_total", Count, ["topic"],
+        "Open transactions that a leader has aborted because no coordinator knew them.";
     FETCHED_BYTES = Counter, "thalweg_fetched_bytes_total", Bytes, ["topic"],
         "Bytes of batches sent to readers.";
     FETCHED_RECORDS = Counter, "thalweg_fetched_records_total", Count, ["topic"],
@@ -257,6 +259,8 @@ metrics! {
     // partitions
     LOG_START = Gauge, "thalweg_partition_log_start_offset", Count, ["topic", "partition"],
         "The first offset that can be read.";
+    LAST_STABLE = Gauge, "thalweg_partition_last_stable_offset", Count, ["topic", "partition"],
+        "Consumers with read_committed read below this offset. An open transaction holds it below the high watermark.";
     HIGH_WATERMARK = Gauge, "thalweg_partition_high_watermark_offset", Count, ["topic", "partition"],
         "Consumers read below this offset.";
     LOG_END = Gauge, "thalweg_partition_log_end_offset", Count, ["topic", "partition"],

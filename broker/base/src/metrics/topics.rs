@@ -16,20 +16,21 @@ use super::registry::{Registry, amount};
 /// Stands for all topics beyond the maximum. It is not a valid topic name.
 const OTHER: &str = "(other)";
 
-const OF_TOPIC: [&Metric; 9] = [
+const OF_TOPIC: [&Metric; 10] = [
     names::PRODUCED_BYTES,
     names::PRODUCED_RECORDS,
     names::PRODUCED_BATCHES,
     names::ACKNOWLEDGED_BATCHES,
     names::DUPLICATE_BATCHES,
+    names::ABORTED_ORPHANS,
     names::FETCHED_BYTES,
     names::FETCHED_RECORDS,
     names::COLD_FETCHED_BYTES,
     names::FOLLOWER_FETCHED_BYTES,
 ];
 
-const OF_PARTITION: [&Metric; 4] =
-    [names::LOG_START, names::HIGH_WATERMARK, names::LOG_END, names::LOG_BYTES];
+const OF_PARTITION: [&Metric; 5] =
+    [names::LOG_START, names::LAST_STABLE, names::HIGH_WATERMARK, names::LOG_END, names::LOG_BYTES];
 
 #[derive(Debug)]
 pub struct TopicMetrics {
@@ -41,6 +42,8 @@ pub struct TopicMetrics {
     pub acknowledged_batches: Counter,
     /// Repeated batches, which are not stored again.
     pub duplicate_batches: Counter,
+    /// Open transactions that were aborted because no coordinator knew them.
+    pub aborted_orphans: Counter,
     pub fetched_bytes: Counter,
     pub fetched_records: Counter,
     /// The part of `fetched_bytes` that was read from disk.
@@ -58,6 +61,7 @@ impl TopicMetrics {
             produced_batches: counter(names::PRODUCED_BATCHES),
             acknowledged_batches: counter(names::ACKNOWLEDGED_BATCHES),
             duplicate_batches: counter(names::DUPLICATE_BATCHES),
+            aborted_orphans: counter(names::ABORTED_ORPHANS),
             fetched_bytes: counter(names::FETCHED_BYTES),
             fetched_records: counter(names::FETCHED_RECORDS),
             cold_fetched_bytes: counter(names::COLD_FETCHED_BYTES),
@@ -211,6 +215,7 @@ pub struct PartitionMetrics {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionFigures {
     pub log_start: Offset,
+    pub last_stable_offset: Offset,
     pub high_watermark: Offset,
     pub log_end: Offset,
     pub log_bytes: u64,
@@ -218,9 +223,13 @@ pub struct PartitionFigures {
 
 impl PartitionMetrics {
     pub fn show(&self, figures: &PartitionFigures) {
-        let Some([log_start, high_watermark, log_end, log_bytes]) = &self.gauges else { return };
+        let Some([log_start, last_stable, high_watermark, log_end, log_bytes]) = &self.gauges
+        else {
+            return;
+        };
         let offset = |offset: Offset| amount(u64::try_from(offset.get()).unwrap_or_default());
         log_start.set(offset(figures.log_start));
+        last_stable.set(offset(figures.last_stable_offset));
         high_watermark.set(offset(figures.high_watermark));
         log_end.set(offset(figures.log_end));
         log_bytes.set(amount(figures.log_bytes));

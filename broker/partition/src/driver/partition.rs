@@ -383,7 +383,13 @@ impl Partition {
     /// Updates the metrics; returns the size of the log.
     pub fn show(&self) -> u64 {
         let Description { log_start, high_watermark, log_end, bytes: log_bytes } = self.describe();
-        self.figures.show(&PartitionFigures { log_start, high_watermark, log_end, log_bytes });
+        self.figures.show(&PartitionFigures {
+            log_start,
+            last_stable_offset: high_watermark,
+            high_watermark,
+            log_end,
+            log_bytes,
+        });
         log_bytes
     }
 

@@ -137,6 +137,7 @@ fn topics_beyond_maximum_share_series() {
 
 const FIGURES: PartitionFigures = PartitionFigures {
     log_start: Offset::new(5),
+    last_stable_offset: Offset::new(6),
     high_watermark: Offset::new(8),
     log_end: Offset::new(1 << 53),
     log_bytes: 4_096,
@@ -152,6 +153,7 @@ fn partitions_beyond_maximum_have_no_series() {
     let text = metrics.render();
     let labels = "{topic=\"events\",partition=\"0\"}";
     has(&text, &format!("thalweg_partition_log_start_offset{labels} 5"));
+    has(&text, &format!("thalweg_partition_last_stable_offset{labels} 6"));
     has(&text, &format!("thalweg_partition_high_watermark_offset{labels} 8"));
     has(&text, &format!("thalweg_partition_log_end_offset{labels} 9007199254740992"));
     has(&text, &format!("thalweg_partition_log_bytes{labels} 4096"));
