@@ -12,6 +12,7 @@ use super::listener::{Address, Listener, Voter};
 use super::security::{AccessConfig, AuditConfig, OidcConfig, TlsConfig};
 use super::setting::{Allowed, Key, Raw, Section, Value, settings};
 use super::topic_entries::TopicOverrides;
+use super::transactions::TransactionsConfig;
 use crate::{ByteSize, Millis};
 
 /// The number of the broker that forms a cluster, if none is configured.
@@ -121,6 +122,8 @@ settings! {
         storage: StorageConfig,
         /// Consumer groups and their committed offsets.
         groups: GroupsConfig,
+        /// Transactions and the ids of their producers.
+        transactions: TransactionsConfig,
         /// Log level and format.
         log: LogConfig,
         /// Limits on the number of metric series.
@@ -271,6 +274,7 @@ pub(super) fn keys() -> Vec<Key> {
     keys.extend(Limits::keys());
     keys.extend(StorageConfig::keys());
     keys.extend(GroupsConfig::keys());
+    keys.extend(TransactionsConfig::keys());
     keys.extend(LogConfig::keys());
     keys.extend(MetricsConfig::keys());
     keys

@@ -26,6 +26,7 @@ mod topic_entries;
 mod topic_kafka;
 mod topic_resolution;
 mod topic_values;
+mod transactions;
 mod validate;
 
 pub use balance::Balance;
@@ -47,3 +48,4 @@ pub use topic_entries::{ListEdit, TopicOverrides};
 pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,
 };
+pub use transactions::TransactionsConfig;

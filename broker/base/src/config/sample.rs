@@ -28,6 +28,7 @@ const SECTIONS: &[(&str, &str)] = &[
     ("limits", "Limits that protect the broker from its clients."),
     ("storage", "Disks, files, and the threads that maintain them."),
     ("groups", "Consumer groups and their committed offsets."),
+    ("transactions", "Transactions and the ids of their producers."),
     ("log", "Log level and format."),
     ("metrics", "Limits on the number of metric series."),
 ];

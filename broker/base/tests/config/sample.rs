@@ -83,6 +83,7 @@ fn uncommented_sample_equals_the_defaults() {
             "limits",
             "storage",
             "groups",
+            "transactions",
             "log",
             "metrics",
             "topic_defaults",

@@ -60,6 +60,8 @@ pub(super) const COUNTERPARTS: &[Counterpart] = &[
     ("offsets.topic.num.partitions", "groups.offsets_partitions", Same),
     ("offsets.retention.minutes", "groups.offsets_retention_ms", Minutes),
     ("offsets.retention.check.interval.ms", "groups.cleanup_interval_ms", Limit),
+    ("transaction.max.timeout.ms", "transactions.timeout_ms_max", Limit),
+    ("transactional.id.expiration.ms", "transactions.id_expiration_ms", Limit),
     ("log.retention.ms", "topic_defaults.retention.ms", Signed),
     ("log.retention.minutes", "topic_defaults.retention.ms", Minutes),
     ("log.retention.hours", "topic_defaults.retention.ms", Hours),

@@ -1,0 +1,21 @@
+//! Settings for transactions.
+
+use super::setting::{Allowed, settings};
+use crate::Millis;
+
+settings! {
+    /// Transactions and the ids of their producers.
+    pub struct TransactionsConfig in "transactions" {
+        /// The longest timeout that a producer may choose for its transactions. An open transaction holds back the readers
+        /// of its partitions for at most this long.
+        timeout_ms_max: Millis = Millis::hours(1), Allowed::Time(Millis::new(1), Millis::hours(24 * 24));
+        /// How long a transactional id is kept after its last transaction.
+        id_expiration_ms: Millis = Millis::hours(7 * 24), Allowed::Time(Millis::new(1), Millis::hours(24 * 365));
+        /// Transactional ids that one broker coordinates. Beyond it, a new id replaces an id that has been idle for an hour.
+        ids_max: u32 = 200_000, Allowed::Count(1, 10_000_000);
+        /// Partitions and groups of one transaction.
+        participants_max: u32 = 10_000, Allowed::Count(1, 40_000);
+        /// How often the broker looks for orphans, which are open transactions that no coordinator knows, and aborts them.
+        orphan_check_interval_ms: Millis = Millis::minutes(1), Allowed::Time(Millis::new(10), Millis::hours(24));
+    }
+}
