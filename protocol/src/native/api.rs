@@ -8,7 +8,7 @@ macro_rules! apis {
     ($($(#[$meta:meta])* $name:ident($request:ident) = $number:literal, $text:literal, $min:literal..=$max:literal;)*) => {
         /// A kind of request, by its number on the wire.
         ///
-        /// Numbers 38 and 39 are kept for groups, 45 to 49 for replication, 51 to 59 for Raft.
+        /// Numbers 38 and 39 are kept for groups, 46 to 49 for replication, 51 to 59 for Raft.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Api {
             $($(#[$meta])* $name,)*
@@ -136,6 +136,8 @@ apis! {
     Probe(ProbeRequest) = 43, "probe", 0..=0;
     /// Copies committed records from one follower to another.
     ReplicaRead(ReplicaReadRequest) = 44, "replica_read", 0..=0;
+    /// Permits, markers and orphans of transactions, between brokers.
+    ShardCall(ShardCallRequest) = 45, "shard_call", 0..=0;
     /// Lists or chooses the brokers that keep the metadata.
     Voters(VotersRequest) = 50, "voters", 0..=0;
     /// Lists users, ACLs and quotas.
@@ -173,6 +175,7 @@ impl Api {
                 | Self::ReplicaSynced
                 | Self::ClusterCall
                 | Self::Probe
+                | Self::ShardCall
         )
     }
 }

@@ -48,6 +48,7 @@ mod replica_fetch;
 mod replica_read;
 mod replica_synced;
 mod security_status;
+mod shard_call;
 mod stray_replicas;
 mod upgrade_cluster;
 mod voters;
@@ -155,6 +156,7 @@ pub use replica_synced::{
 pub use security_status::{
     ListenerSecurity, SecurityStatusRequest, SecurityStatusResponse, SeenClient, SeenDenial,
 };
+pub use shard_call::{ShardCallRequest, ShardCallResponse};
 pub use stray_replicas::{StrayId, StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
 pub use upgrade_cluster::{UpgradeClusterRequest, UpgradeClusterResponse};
 pub use voters::{DescribedVoter, VotersRequest, VotersResponse};

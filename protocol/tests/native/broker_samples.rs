@@ -133,6 +133,13 @@ pub(crate) fn cluster_call() -> (ClusterCallRequest, ClusterCallResponse) {
     )
 }
 
+pub(crate) fn shard_call() -> (ShardCallRequest, ShardCallResponse) {
+    (
+        ShardCallRequest { body: Bytes::from_static(&[1, 0, 0, 0, 2]) },
+        ShardCallResponse { body: Bytes::from_static(&[1, 9]) },
+    )
+}
+
 pub(crate) fn probe() -> (ProbeRequest, ProbeResponse) {
     (ProbeRequest {}, ProbeResponse { incarnation: 0x1122_3344_5566_7788 })
 }

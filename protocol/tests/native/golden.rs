@@ -162,6 +162,7 @@ fn messages_between_brokers_match_vectors() {
     check(broker_samples::replica_fetch(batch_in("replica_fetch_response", 84)));
     check(broker_samples::replica_synced());
     check(broker_samples::replica_read());
+    check(broker_samples::shard_call());
     check(broker_samples::cluster_call());
     check(broker_samples::probe());
 }

@@ -425,6 +425,8 @@ messages! {
     ReplicaSyncedResponse {}
     ReplicaReadRequest { broker, broker_epoch, topic, partition, leader_epoch, from, bytes_max }
     ReplicaReadResponse { records }
+    ShardCallRequest { body }
+    ShardCallResponse { body }
     ClusterCallRequest { body }
     ClusterCallResponse { body }
     ProbeRequest {}

@@ -8,5 +8,5 @@ mod session;
 
 pub(crate) use calls::{CallServer, CallerSession};
 pub(crate) use replicas::{FollowerSession, ReplicaServer};
-pub(crate) use request::EncodedCall;
+pub(crate) use request::{EncodedCall, EncodedShardCall};
 pub(crate) use session::Session;

@@ -32,6 +32,24 @@ impl Call for EncodedCall {
     }
 }
 
+/// An encoded call for `coordinator`. The response is the encoded reply.
+#[derive(Debug)]
+pub(crate) struct EncodedShardCall(pub(crate) Bytes);
+
+impl Call for EncodedShardCall {
+    type Response = Bytes;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
+        Err(refusal("shard_call"))
+    }
+
+    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
+        drop(self.0);
+        refuse("shard_call")
+    }
+}
+
 impl Call for ReplicaFetch {
     type Response = ReplicaFetched;
     const WAIT: Wait<Self> = Wait::Ordinary;

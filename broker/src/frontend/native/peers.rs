@@ -5,13 +5,21 @@ use thalweg_storage::Read;
 
 use super::replicas::{from_fetched, to_fetch, to_read, to_synced};
 use super::request::{Decoded, RequestContext, Translate};
-use crate::api::peers::EncodedCall;
+use crate::api::peers::{EncodedCall, EncodedShardCall};
 use crate::frontend::Reply;
 
 impl Translate for native::ClusterCallRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.change(EncodedCall(self.body), |body| {
             Reply::new(Vec::new(), native::ClusterCallResponse { body })
+        })
+    }
+}
+
+impl Translate for native::ShardCallRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
+        context.change(EncodedShardCall(self.body), |body| {
+            Reply::new(Vec::new(), native::ShardCallResponse { body })
         })
     }
 }

@@ -240,6 +240,7 @@ fn between_brokers() -> Vec<Row> {
     let rows = [
         native(&[], |_| n::ProbeRequest {}),
         native(&[], |_| n::ClusterCallRequest { body: Bytes::new() }),
+        native(&[], |_| n::ShardCallRequest { body: Bytes::new() }),
         native(&[], move |_| n::ReplicaSyncedRequest { broker, broker_epoch, topics: Vec::new() }),
         native(&[], move |_| n::ReplicaFetchRequest {
             broker,
