@@ -213,7 +213,7 @@ impl fmt::Display for Evidence {
 }
 
 /// Seconds since the start of the history.
-struct Time(Duration);
+pub(super) struct Time(pub(super) Duration);
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

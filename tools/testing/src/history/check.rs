@@ -34,7 +34,7 @@ pub fn check_strictly(history: &[Operation]) -> Vec<Violation> {
     violations
 }
 
-fn by_partition(history: &[Operation]) -> BTreeMap<TopicPartition, Vec<&Operation>> {
+pub(super) fn by_partition(history: &[Operation]) -> BTreeMap<TopicPartition, Vec<&Operation>> {
     let mut partitions: BTreeMap<TopicPartition, Vec<&Operation>> = BTreeMap::new();
     for operation in history {
         partitions.entry(operation.partition).or_default().push(operation);
@@ -42,7 +42,7 @@ fn by_partition(history: &[Operation]) -> BTreeMap<TopicPartition, Vec<&Operatio
     partitions
 }
 
-fn check_partition(operations: &[&Operation]) -> (Log, Vec<Evidence>) {
+pub(super) fn check_partition(operations: &[&Operation]) -> (Log, Vec<Evidence>) {
     let mut found = Vec::new();
     let log = Log::seen_by_all(operations, &mut found);
     let acknowledged = records::check(operations, &log, &mut found);

@@ -12,6 +12,7 @@ use thalweg_client::{
 use tokio::time::{Instant, timeout};
 
 use super::operation::{Action, Operation, Outcome, Reader, RecordId, TopicPartition};
+use super::transactions::{CommitRequest, Input, Transaction};
 
 /// The longest wait for the next record of a log, generous enough for a very busy machine.
 const READ_WAIT_MAX: Duration = Duration::from_mins(4);
@@ -23,6 +24,7 @@ pub struct Journal {
     topics: Arc<[&'static str]>,
     identify: fn(&ConsumedRecord) -> RecordId,
     operations: Arc<Mutex<Vec<Operation>>>,
+    transactions: Arc<Mutex<Vec<Transaction>>>,
     readers: Arc<AtomicU32>,
     /// Errors that clients must not get.
     troubles: Arc<Mutex<Vec<String>>>,
@@ -36,6 +38,7 @@ impl Journal {
             topics: topics.into(),
             identify: |record| RecordId::of(record.value.as_deref()),
             operations: Arc::default(),
+            transactions: Arc::default(),
             readers: Arc::default(),
             troubles: Arc::default(),
         }
@@ -50,7 +53,8 @@ impl Journal {
     /// A copy of the history, to which operations are added separately.
     #[must_use]
     pub fn fork(&self) -> Self {
-        Self { operations: Arc::new(Mutex::new(self.judge(<[_]>::to_vec))), ..self.clone() }
+        let operations = Arc::new(Mutex::new(self.judge(<[_]>::to_vec)));
+        Self { operations, transactions: Arc::new(Mutex::new(self.transactions())), ..self.clone() }
     }
 
     /// The time since the start of the history.
@@ -81,6 +85,16 @@ impl Journal {
         let partition = TopicPartition { topic, partition: partition.unwrap_or(-1) };
         let (journal, start) = (self.clone(), self.now());
         Sending { journal, partition, record, start, outcome: Outcome::Unknown }
+    }
+
+    /// Call this before the first record of a transaction is sent.
+    pub fn begin_transaction(&self) -> OpenTransaction {
+        OpenTransaction { journal: self.clone(), transaction: Transaction::default() }
+    }
+
+    /// A copy of the transactions that have ended so far.
+    pub fn transactions(&self) -> Vec<Transaction> {
+        lock(&self.transactions).clone()
     }
 
     /// Adds a record that a reader has got.
@@ -180,6 +194,61 @@ impl Drop for Sending {
     fn drop(&mut self) {
         let send = Action::Send { record: self.record, outcome: self.outcome };
         self.journal.add(self.partition, self.start, send);
+    }
+}
+
+/// A transaction that has not ended. If it is dropped, it enters the history as aborted, or with an unknown result if its
+/// commit was requested.
+#[derive(Debug)]
+pub struct OpenTransaction {
+    journal: Journal,
+    transaction: Transaction,
+}
+
+impl OpenTransaction {
+    /// Like [`Journal::send`], for a record of this transaction.
+    pub fn send(
+        &mut self,
+        topic: &'static str,
+        partition: Option<i32>,
+        record: RecordId,
+    ) -> Sending {
+        self.transaction.written.push(record);
+        self.journal.send(topic, partition, record)
+    }
+
+    /// Notes that the transaction has processed this record, and commits the offset after it.
+    pub fn consumed(&mut self, group: &'static str, record: &ConsumedRecord) {
+        let Transaction { read, inputs, .. } = &mut self.transaction;
+        read.push((self.journal.identify)(record));
+        let partition = self.journal.partition(&record.topic, record.partition);
+        let offset = record.offset.get();
+        // The offsets between two records of one reader belong to markers and aborted records.
+        let last = inputs.iter_mut().rfind(|it| (it.group, it.partition) == (group, partition));
+        match last.filter(|input| input.offsets.end <= offset) {
+            Some(input) => input.offsets.end = offset + 1,
+            None => inputs.push(Input { group, partition, offsets: offset..offset + 1 }),
+        }
+    }
+
+    /// Call this before the commit is sent.
+    pub fn request_commit(&mut self) {
+        let request = CommitRequest { start: self.journal.now(), outcome: Outcome::Unknown };
+        self.transaction.commit.get_or_insert(request);
+    }
+
+    /// Adds the transaction to the history. Panics if it has committed without [`Self::request_commit`].
+    pub fn end(mut self, outcome: Outcome<()>) {
+        match &mut self.transaction.commit {
+            Some(commit) => commit.outcome = outcome,
+            None => assert_ne!(outcome, Outcome::Ok(()), "call request_commit before the commit"),
+        }
+    }
+}
+
+impl Drop for OpenTransaction {
+    fn drop(&mut self) {
+        lock(&self.journal.transactions).push(std::mem::take(&mut self.transaction));
     }
 }
 

@@ -29,7 +29,8 @@
 //! them read from each replica: then the checker also finds replicas that differ.
 //!
 //! A [`Journal`] records the operations of running clients. [`check_strictly`] has more rules for logs from which nothing is
-//! removed, and [`coverage()`] tells which records a group has read more than once.
+//! removed, and [`coverage()`] tells which records a group has read more than once. [`check_transactions`] also finds reads of
+//! aborted or open transactions, torn and lost transactions, and output that does not match the committed input offsets.
 //!
 //! Each operation is looked at a fixed number of times, so that millions of them take seconds.
 
@@ -46,10 +47,12 @@ mod records;
 mod strict;
 #[cfg(test)]
 mod tests;
+mod transactions;
 
 pub use anomaly::{Anomaly, Evidence};
 pub use check::{check, check_strictly};
 pub use coverage::{Coverage, Overlap, coverage};
-pub use journal::{Journal, Sending};
+pub use journal::{Journal, OpenTransaction, Sending};
 pub use operation::{Action, Operation, Outcome, Reader, RecordId, TopicPartition};
 pub use strict::{Violation, ViolationKind, assert_none};
+pub use transactions::{CommitRequest, Input, Transaction, TransactionAnomaly, check_transactions};
