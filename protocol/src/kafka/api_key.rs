@@ -90,6 +90,11 @@ apis! {
     DeleteRecords(delete_records::DeleteRecordsRequest) = 21, 0..=2, 0..=2, 2;
     InitProducerId(init_producer_id::InitProducerIdRequest) = 22, 0..=5, 0..=5, 2;
     OffsetForLeaderEpoch(offset_for_leader_epoch::OffsetForLeaderEpochRequest) = 23, 2..=4, 2..=4, 4;
+    AddPartitionsToTxn(add_partitions_to_txn::AddPartitionsToTxnRequest) = 24, 0..=3, 0..=3, 3;
+    AddOffsetsToTxn(add_offsets_to_txn::AddOffsetsToTxnRequest) = 25, 0..=4, 0..=4, 3;
+    EndTxn(end_txn::EndTxnRequest) = 26, 0..=5, 0..=5, 3;
+    WriteTxnMarkers(write_txn_markers::WriteTxnMarkersRequest) = 27, 1..=1, 1..=1, 1;
+    TxnOffsetCommit(txn_offset_commit::TxnOffsetCommitRequest) = 28, 0..=5, 0..=5, 3;
     DescribeAcls(describe_acls::DescribeAclsRequest) = 29, 1..=3, 1..=3, 2;
     CreateAcls(create_acls::CreateAclsRequest) = 30, 1..=3, 1..=3, 2;
     DeleteAcls(delete_acls::DeleteAclsRequest) = 31, 1..=3, 1..=3, 2;
@@ -113,6 +118,8 @@ apis! {
     DescribeCluster(describe_cluster::DescribeClusterRequest) = 60, 0..=2, 0..=2, 0;
     DescribeProducers(describe_producers::DescribeProducersRequest) = 61, 0..=0, 0..=0, 0;
     UnregisterBroker(unregister_broker::UnregisterBrokerRequest) = 64, 0..=0, 0..=0, 0;
+    DescribeTransactions(describe_transactions::DescribeTransactionsRequest) = 65, 0..=0, 0..=0, 0;
+    ListTransactions(list_transactions::ListTransactionsRequest) = 66, 0..=2, 0..=2, 0;
     ConsumerGroupHeartbeat(consumer_group_heartbeat::ConsumerGroupHeartbeatRequest) = 68, 0..=1, 0..=1, 0;
     ConsumerGroupDescribe(consumer_group_describe::ConsumerGroupDescribeRequest) = 69, 0..=1, 0..=1, 0;
     ListConfigResources(list_config_resources::ListConfigResourcesRequest) = 74, 0..=1, 0..=1, 0;

@@ -17,6 +17,8 @@
 //! assert_eq!(decoded, Ok((42, response)));
 //! ```
 
+pub mod add_offsets_to_txn;
+pub mod add_partitions_to_txn;
 pub mod alter_client_quotas;
 pub mod alter_configs;
 pub mod alter_partition_reassignments;
@@ -41,8 +43,10 @@ pub mod describe_log_dirs;
 pub mod describe_producers;
 pub mod describe_quorum;
 pub mod describe_topic_partitions;
+pub mod describe_transactions;
 pub mod describe_user_scram_credentials;
 pub mod elect_leaders;
+pub mod end_txn;
 mod error_code;
 pub mod fetch;
 pub mod find_coordinator;
@@ -57,6 +61,7 @@ pub mod list_config_resources;
 pub mod list_groups;
 pub mod list_offsets;
 pub mod list_partition_reassignments;
+pub mod list_transactions;
 mod message;
 pub mod metadata;
 pub mod offset_commit;
@@ -68,9 +73,11 @@ pub mod sasl_authenticate;
 pub mod sasl_handshake;
 mod schema;
 pub mod sync_group;
+pub mod txn_offset_commit;
 pub mod unregister_broker;
 pub mod update_features;
 mod wire;
+pub mod write_txn_markers;
 
 pub use api_key::ApiKey;
 pub use error_code::ErrorCode;

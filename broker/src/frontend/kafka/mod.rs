@@ -37,6 +37,7 @@ mod old_produce;
 mod produce;
 mod request;
 mod session;
+mod transactions;
 
 pub(crate) use codec::Codec;
 pub(crate) use first_request::first_client_id;

@@ -1,0 +1,3 @@
+//! Transactions: the requests of producers, and those of tools.
+
+mod producer;
