@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs Kafka and Thalweg in turn on the same workloads, with one broker and with three, and prints both side by side.
 #
-#   scripts/bench-peers.sh                   the same client drives both: librdkafka, in one row Kafka's Java client
+#   scripts/bench-peers.sh                   the same client drives both: librdkafka, in some rows Kafka's Java client
 #   CLIENTS=own scripts/bench-peers.sh       Kafka's Java client drives Kafka, `thalweg bench` drives Thalweg
 #   TLS=1 scripts/bench-peers.sh             librdkafka's rows with TLS, also between brokers; needs OpenSSL's headers
 #   ROWS='flushed' scripts/bench-peers.sh    the rows whose names match
@@ -33,7 +33,7 @@ round_ms=${ROUND_MS:-2500}
 records=${RECORDS:-1500000}
 
 # client | kind | name | record bytes | records, or records a second | batch bytes | flushed? | partitions
-# Rows with the client `own` run only with CLIENTS=own.
+# Rows with the client `own` run only with CLIENTS=own. In rows that are flushed by `ours`, Kafka keeps its default.
 one_broker=(
     "c|produce|produce 1 KiB, batches of 256 KB|1024|$records|262144|no|4"
     "c|produce|produce 1 KiB, batches of 16 KB|1024|$((records / 2))|16384|no|4"
@@ -48,6 +48,8 @@ one_broker=(
     "c|read|one record at a time, until its consumer has it|1024|0|0|no|1"
     "own|rate|1 KiB at a fixed rate|1024|20000|0|no|1"
     "c|rate|1 KiB at a fixed rate over 1,000 partitions|1024|2500|0|no|1000"
+    "c|transact|transactions of ten records|100|10|0|ours|2"
+    "java|transact|transactions of ten records, Java|100|10|0|ours|2"
 )
 three_brokers=(
     "c|produce|three brokers: produce 1 KiB, batches of 1 MB|1024|$((records / 3))|1000000|no|4"
@@ -55,6 +57,8 @@ three_brokers=(
     "c|produce|three brokers: produce 1 KiB, batches of 1 MB, flushed|1024|$((records / 3))|1000000|yes|4"
     "c|rate|three brokers: 1 KiB at a fixed rate|1024|5000|0|no|1"
     "c|rate|three brokers: 1 KiB at a fixed rate, flushed|1024|5000|0|yes|1"
+    "c|transact|three brokers: transactions of ten records|100|10|0|ours|2"
+    "java|transact|three brokers: transactions of ten records, Java|100|10|0|ours|2"
 )
 
 # compare <brokers> <rows>...: measures the rows that are asked for.
@@ -66,6 +70,7 @@ compare() {
         IFS='|' read -r client kind name size count batch flushed partitions <<<"$row"
         [[ $name =~ ${ROWS:-.} ]] || continue
         case $clients/$client in same/own | own/java) continue ;; esac
+        [[ $clients = same || $kind != transact ]] || continue
         [[ -z ${TLS:-} || $client = c ]] || continue
         if [ ${#kafka_pids[@]} = 0 ]; then
             start_kafka "$brokers"

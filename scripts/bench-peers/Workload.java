@@ -1,6 +1,6 @@
 // One workload for Kafka, with its own Java client, as a single line of figures of the measured part alone:
 //
-//   java -cp <classes and Kafka's jars> Workload produce|consume|ack|read|rate <settings, as name=value>
+//   java -cp <classes and Kafka's jars> Workload produce|consume|ack|read|rate|transact <settings, as name=value>
 //
 // clients.sh describes the line. The topic is made before and deleted after. This JVM is new in each round, so every
 // workload first runs a warm-up that is longer than the measured part. Not Kafka's own perf tests: they make random bytes
@@ -57,6 +57,7 @@ public class Workload {
                     case "consume" -> workload.consume();
                     case "ack", "read" -> workload.oneAtATime(args[0].equals("read"));
                     case "rate" -> workload.atRate();
+                    case "transact" -> workload.transactions();
                     default -> throw new IllegalArgumentException(args[0]);
                 }
             } finally {
@@ -166,6 +167,33 @@ public class Workload {
             producer.flush();
             System.out.println(spent.figures(achieved, all - warm) + " " + percentiles(nanos, count.get()));
         }
+    }
+
+    /** Begins the next transaction when the commit of the previous transaction is acknowledged. */
+    private void transactions() {
+        long[] nanos = new long[1_000_000];
+        int count = 0;
+        try (var producer = producer(Map.of("transactional.id", TOPIC))) {
+            producer.initTransactions();
+            for (long started = System.nanoTime(); System.nanoTime() - started < warmUpNanos;) {
+                transact(producer);
+            }
+            Spent spent = new Spent();
+            for (long began; (began = System.nanoTime()) - spent.started < measuredNanos && count < nanos.length;) {
+                transact(producer);
+                nanos[count++] = System.nanoTime() - began;
+            }
+            System.out.println(spent.figures(spent.rate(count), count) + " " + percentiles(nanos, count));
+        }
+    }
+
+    private void transact(KafkaProducer<byte[], byte[]> producer) {
+        long records = number("records");
+        producer.beginTransaction();
+        for (int sent = 0; sent < records; sent++) {
+            producer.send(new ProducerRecord<>(TOPIC, sent % partitions, null, value));
+        }
+        producer.commitTransaction();
     }
 
     /** Stops after the records or after the time, and returns the number of records that were sent. */

@@ -3,6 +3,8 @@
 # Each creates the topic, warms itself up, measures, deletes the topic, and prints one line about the measured part:
 #
 #   <records a second> <records> <brokers' CPU seconds> <client's CPU seconds> [<p50> <p99> <p99.9 in microseconds>]
+#
+# The workload `transact` counts transactions instead of records.
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of bench-peers.sh share its variables
 
@@ -22,9 +24,9 @@ build_clients() {
 
 # drive kafka|thalweg
 drive() {
-    local address=$kafka_address pids=${kafka_pids[*]} settings
-    [ "$1" = kafka ] || address=$thalweg_address pids=${thalweg_pids[*]}
-    settings=("$kind" "size=$size" "records=$count" "rate=$count" "batch=$batch" "flushed=$flushed"
+    local address=$kafka_address pids=${kafka_pids[*]} flushes=${flushed/ours/no} settings
+    [ "$1" = kafka ] || address=$thalweg_address pids=${thalweg_pids[*]} flushes=${flushed/ours/yes}
+    settings=("$kind" "size=$size" "records=$count" "rate=$count" "batch=$batch" "flushed=$flushes"
         "partitions=$partitions" "millis=$round_ms" "address=$address" "pids=$pids")
     case $clients/$1/$client in
         own/thalweg/*) thalweg_client ;;

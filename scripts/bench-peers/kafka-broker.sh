@@ -6,11 +6,11 @@ kafka_options=(-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:In
 kafka_settings=(message.max.bytes=8388608 log.segment.delete.delay.ms=100 log.initial.task.delay.ms=100)
 kafka_protocol=PLAINTEXT kafka_client_settings=()
 
-# A port on which nobody listens.
+# A port on which nobody listens. Linux gives higher ports to outgoing connections, which could take it during a restart.
 free_port() {
     local port
     while :; do
-        port=$((20000 + RANDOM % 20000))
+        port=$((20000 + RANDOM % 12000))
         (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null || { echo "$port"; return; }
     done
 }
@@ -20,12 +20,12 @@ start_kafka() {
     local brokers=$1 number controller
     controller=$(free_port) kafka_address=
     for number in $(seq "$brokers"); do
-        start_kafka_broker "$number" "$controller"
+        start_kafka_broker "$number" "$controller" "$brokers"
     done
     await_kafka "$brokers"
 }
 
-# start_kafka_broker <number> <port of the controller>
+# start_kafka_broker <number> <port of the controller> <brokers>
 start_kafka_broker() {
     local address settings=$work/kafka-$1.properties
     address=127.0.0.1:$(free_port)
@@ -38,8 +38,8 @@ advertised.listeners=$kafka_protocol://$address
 controller.listener.names=CONTROLLER
 log.dirs=$work/kafka-$1
 offsets.topic.replication.factor=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
+transaction.state.log.replication.factor=$3
+transaction.state.log.min.isr=$(($3 < 2 ? 1 : 2))
 group.initial.rebalance.delay.ms=0
 $(printf '%s\n' "${kafka_settings[@]}")
 END

@@ -2,15 +2,17 @@
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of bench-peers.sh share its variables
 
-throughput_rows='' latency_rows='' remarks=''
+throughput_rows='' latency_rows='' transaction_rows='' remarks=''
 
 # figure <decimals> kafka|thalweg <expression of awk over a round's line>
 figure() { printf "%.$1f" "$(median "$2" "$3")"; }
 
+# ratio <expression of awk over a round's line>: of Thalweg to Kafka.
+ratio() { printf %.2f "$(calculate "$(median thalweg "$1") / $(median kafka "$1")")"; }
+
 add_throughput_row() {
-    local speed="\$1 * $size / 1e6" cpu="\$3 / (\$2 * $size / 1e9)" ratio
-    ratio=$(printf %.2f "$(calculate "$(median thalweg "$speed") / $(median kafka "$speed")")")
-    throughput_rows+="| $name | $(figure 0 kafka "$speed") | $(figure 0 thalweg "$speed") | $ratio"
+    local speed="\$1 * $size / 1e6" cpu="\$3 / (\$2 * $size / 1e9)"
+    throughput_rows+="| $name | $(figure 0 kafka "$speed") | $(figure 0 thalweg "$speed") | $(ratio "$speed")"
     throughput_rows+=" | $(figure 2 kafka "$cpu") | $(figure 2 thalweg "$cpu") | $warm_ups |"$'\n'
 }
 
@@ -27,11 +29,17 @@ add_latency_row() {
     latency_rows+=" | $(figure 0 "$1" "\$3 / \$2 * 1e6") | $warm_ups |"$'\n'
 }
 
+add_transaction_row() {
+    transaction_rows+="| $name | $(figure 0 kafka "\$1") | $(figure 0 thalweg "\$1") | $(ratio "\$1")"
+    transaction_rows+=" | $(figure 0 kafka "\$5") | $(figure 0 thalweg "\$5") | $warm_ups |"$'\n'
+}
+
 # Rewrites the file after each row, so that a run that fails later leaves its results.
 add_row() {
     local side
     case $kind in
         produce | consume) add_throughput_row ;;
+        transact) add_transaction_row ;;
         *) for side in kafka thalweg; do add_latency_row "$side"; done ;;
     esac
     for side in kafka thalweg; do
@@ -53,6 +61,11 @@ write_tables() {
         echo "| workload | broker | offered, records/s | achieved, records/s | p50, µs | p99, µs | p99.9, µs | CPU, µs a record | warm-up rounds |"
         echo "|---|---|--:|--:|--:|--:|--:|--:|--:|"
         echo "$latency_rows"
+    fi
+    if [ -n "$transaction_rows" ]; then
+        echo "| workload | Kafka, a second | Thalweg, a second | Thalweg / Kafka | Kafka's p50, µs | Thalweg's p50, µs | warm-up rounds |"
+        echo "|---|--:|--:|--:|--:|--:|--:|"
+        echo "$transaction_rows"
     fi
     [ -z "$remarks" ] || echo "$remarks"
     echo "Kafka $kafka_version and $("$thalweg" --version) on $(nproc) cores, kernel $(uname -r); $driven."

@@ -1,6 +1,6 @@
 // One workload for a broker that speaks Kafka's protocol, with librdkafka, as a single line of figures of the measured part:
 //
-//   workload produce|consume|ack|read|rate <settings, as name=value>
+//   workload produce|consume|ack|read|rate|transact <settings, as name=value>
 //
 // clients.sh describes the line. The topic is created before and deleted after, with a replica on each broker. Each workload
 // first warms up the client and its connections.
@@ -300,6 +300,37 @@ static void run_one_at_a_time(int reads) {
     rd_kafka_destroy(reader);
 }
 
+static void require(rd_kafka_error_t *error) {
+    if (error)
+        fail("transaction: %s", rd_kafka_error_string(error));
+}
+
+static void transact(rd_kafka_t *producer, long records) {
+    require(rd_kafka_begin_transaction(producer));
+    for (long sent = 0; sent < records; sent++)
+        produce(producer, sent % partitions, 0);
+    require(rd_kafka_commit_transaction(producer, 60000));
+}
+
+// Begins the next transaction when the commit of the previous transaction is acknowledged.
+static void run_transactions(void) {
+    long records = number("records"), began;
+    rd_kafka_t *producer = client(RD_KAFKA_PRODUCER, "transactional.id", TOPIC, NULL);
+    require(rd_kafka_init_transactions(producer, 60000));
+    // The first transaction waits for the connections; the warm-up begins after it.
+    transact(producer, records);
+    for (long started = now(); now() - started < warm_up_nanos;)
+        transact(producer, records);
+    struct usage before = usage();
+    while ((began = now()) - before.started < measured_nanos) {
+        transact(producer, records);
+        latencies[latency_count++] = now() - began;
+    }
+    print_work(before, rate_since(before, latency_count), latency_count);
+    print_latencies();
+    rd_kafka_destroy(producer);
+}
+
 static volatile int polling = 1;
 
 static void *poll_deliveries(void *producer) {
@@ -400,7 +431,7 @@ static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
 
 int main(int count, char **args) {
     if (count < 2)
-        fail("usage: workload produce|consume|ack|read|rate NAME=VALUE...");
+        fail("usage: workload produce|consume|ack|read|rate|transact NAME=VALUE...");
     settings = args + 2;
     partitions = (int)number("partitions");
     size = number("size");
@@ -428,6 +459,8 @@ int main(int count, char **args) {
         run_one_at_a_time(1);
     else if (!strcmp(args[1], "rate"))
         run_at_rate();
+    else if (!strcmp(args[1], "transact"))
+        run_transactions();
     else
         fail("unknown workload: %s", args[1]);
     putchar('\n');
