@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite mirror-maker
+.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -158,5 +158,11 @@ kafka-tools: ## Kafka's own command-line tools against a broker of ours; needs J
 kafka-suite: ## librdkafka's own tests against brokers of ours; needs a C++ compiler: make kafka-suite TESTS='0030 0081'
 	@TESTS="$(TESTS)" scripts/kafka-suite.sh
 
+franz-go: ## franz-go's own tests of transactions against three brokers of ours; needs Go
+	@scripts/kafka-suite/franz-go.sh
+
 mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
 	@scripts/mirror-maker.sh
+
+exactly-once: ## Streams, Connect, Flink and our example copy records through kills; needs Java and Maven: make exactly-once KILLS=3
+	@KILLS=$(KILLS) scripts/exactly-once.sh

@@ -8,16 +8,20 @@ fetch_kafka() {
     done
     kafka_version=${KAFKA_VERSION:-$(sed -n 's|.*<kafka.version>\(.*\)</kafka.version>.*|\1|p' "$pom")}
     kafka_jars=$PWD/target/dump-tool/kafka-$kafka_version
-    cmp -s "$pom" "$kafka_jars/.complete" && return 0
-    mkdir -p "$kafka_jars"
     # Kafka 3 brings a logger that would compete with slf4j-simple.
-    if ! mvn --quiet --batch-mode --file "$pom" "-Dkafka.version=$kafka_version" \
-        dependency:copy-dependencies -DincludeScope=runtime -DexcludeArtifactIds=slf4j-reload4j \
-        "-DoutputDirectory=$kafka_jars" >"$kafka_jars/maven.txt" 2>&1; then
-        missing="nothing fetched: Maven failed, see $kafka_jars/maven.txt"
+    fetch_jars "$pom" "$kafka_jars" "-Dkafka.version=$kafka_version" -DexcludeArtifactIds=slf4j-reload4j
+}
+
+# fetch_jars <pom> <folder> <options of Maven>...: does nothing if the folder has the dependencies of this pom already.
+fetch_jars() {
+    cmp -s "$1" "$2/.complete" && return 0
+    mkdir -p "$2"
+    if ! mvn --quiet --batch-mode --file "$1" "${@:3}" dependency:copy-dependencies -DincludeScope=runtime \
+        "-DoutputDirectory=$2" >"$2/maven.txt" 2>&1; then
+        missing="nothing fetched: Maven failed, see $2/maven.txt"
         return 1
     fi
-    cp "$pom" "$kafka_jars/.complete"
+    cp "$1" "$2/.complete"
 }
 
 # kafka <class or source file> <arguments>: warnings of Kafka's classes go to standard error.

@@ -29,6 +29,11 @@
       <artifactId>connect-mirror</artifactId>
       <version>${kafka.version}</version>
     </dependency>
+    <dependency><!-- Kafka Streams, for `make exactly-once` -->
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-streams</artifactId>
+      <version>${kafka.version}</version>
+    </dependency>
     <dependency><!-- so that warnings of Kafka's classes are seen, and count as complaints -->
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
