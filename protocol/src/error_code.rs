@@ -228,6 +228,28 @@ codes! {
     InvalidCredential = 146, Never, "invalid credential";
     /// The cluster has as many users, ACLs or quotas as its limits allow.
     AccessLimit = 147, Never, "too many users, ACLs or quotas";
+
+    // Transactions
+    /// The producer id and epoch are not the current ones of the transactional id: a newer producer
+    /// has started, or the transaction has timed out.
+    ProducerFenced = 150, Never, "producer fenced";
+    /// The coordinator does not know the transactional id, or the id has another producer id.
+    UnknownTransactionalId = 151, Never, "unknown transactional id";
+    /// The request does not fit the state of the transaction, such as a commit after an abort.
+    InvalidTransactionState = 152, Never, "invalid transaction state";
+    /// The write does not belong to the open transaction, which must be aborted.
+    TransactionAbortable = 153, Never, "transaction must be aborted";
+    /// The markers of the previous transaction are not written yet.
+    ConcurrentTransactions = 154, Later, "previous transaction has not ended";
+    /// The coordinator of the transactional id has not confirmed the transaction; nothing was
+    /// written.
+    CoordinatorNotAvailable = 155, Later, "coordinator not available";
+    /// The timeout of transactions is out of range.
+    InvalidTransactionTimeout = 156, Never, "invalid transaction timeout";
+    /// A transaction that has not ended may change the committed offset.
+    UnstableOffsets = 157, Later, "unstable offsets";
+    /// The coordinator keeps as many transactional ids as it may, and all of them are in use.
+    TooManyTransactionalIds = 158, Later, "too many transactional ids";
 }
 
 impl ErrorCode {
