@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_protocol::batch::Scratch;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
-use thalweg_storage::{AppendError, CheckedBatch, Repetition};
+use thalweg_storage::{AppendOutcome, CheckedBatch, Repetition};
 
 use super::superseded::{may_have_other_leader, refuse_doubted};
 use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
@@ -155,9 +155,10 @@ impl From<Failure> for NotAppended {
 impl From<PartitionError> for NotAppended {
     fn from(error: PartitionError) -> Self {
         match error {
-            PartitionError::Append { error: AppendError::Uncompared(repetition), .. } => {
-                Self::Repeated(repetition)
-            }
+            PartitionError::Deferred {
+                outcome: AppendOutcome::NeedsComparison(repetition),
+                ..
+            } => Self::Repeated(repetition),
             error => Self::Refused(error.into()),
         }
     }

@@ -216,7 +216,7 @@ impl Scribe {
             return self.replicate(log, draft, epoch, now);
         }
         let batch = CheckedBatch::new(draft.header, draft.bytes.clone());
-        let appended = log.append(&batch, epoch, now)?;
+        let appended = log.append(&batch, epoch, now)?.appended().expect("each batch is sent once");
         assert!(!appended.duplicate, "each batch is sent once");
         let stored =
             BatchHeader { base_offset: appended.base_offset, leader_epoch: epoch, ..draft.header };

@@ -51,9 +51,9 @@ pub use error::{LogError, ReadError};
 pub use index::dropped_entries;
 pub use locks::{MutexExt, RwLockExt};
 pub use log::{
-    ActivePolicy, AppendError, Appended, CheckedBatch, CompactionOptions, DeletedSegments,
-    ExpiryReason, Log, LogOptions, Repetition, RetentionLimits, RetentionState, SegmentAge,
-    Truncation, expired, truncate_logs,
+    ActivePolicy, AppendError, AppendOutcome, Appended, CheckedBatch, CompactionOptions,
+    DeletedSegments, ExpiryReason, Log, LogOptions, Repetition, RetentionLimits, RetentionState,
+    SegmentAge, Truncation, expired, truncate_logs,
 };
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LastStop, LogDir, LogDirOptions,

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use thalweg_protocol::batch::{BatchError, BatchHeader, BatchLimits, Scratch, check_produced};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{CheckedBatch, Continuation, MutexExt};
+use thalweg_storage::{AppendOutcome, CheckedBatch, Continuation, MutexExt};
 
 use super::decompressor::SMALL_BYTES_MAX;
 use super::partition::Partition;
@@ -140,9 +140,12 @@ impl Partition {
             self.check_in_sync()?;
         }
         let open = self.open(&mut log)?;
-        let appended = open
+        let outcome = open
             .append(batch, epoch, now)
             .map_err(|error| PartitionError::Append { name: self.to_string(), error })?;
+        let AppendOutcome::Appended(appended) = outcome else {
+            return Err(PartitionError::Deferred { name: self.to_string(), outcome });
+        };
         let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
         log.check()?;
         let end = appended.last_offset.next();

@@ -17,6 +17,7 @@ use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, TimestampType, stamped_
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 
 use super::append_error::AppendError;
+use super::append_outcome::{AppendOutcome, Appended};
 use super::checked_batch::{CheckedBatch, producer_batch};
 use super::log::Log;
 use super::options::LogOptions;
@@ -28,33 +29,17 @@ use crate::read::is_as_written;
 use crate::segment::{LocatedBatch, total_bytes};
 use crate::state::EpochTable;
 
-/// The offsets and the time that a batch got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Appended {
-    /// The offset of the first record; [`Offset::NONE`] for a duplicate whose original offset is no longer known.
-    pub base_offset: Offset,
-    /// The offset of the last record. For a duplicate whose original offset is no longer known, an upper bound.
-    pub last_offset: Offset,
-    /// The timestamp given to the records in a topic with `LogAppendTime`.
-    pub log_append_time: Option<TimestampMs>,
-    /// The batch is a duplicate, and the offsets are those of the original. It must be acknowledged like the original:
-    /// once the high watermark has passed it.
-    pub duplicate: bool,
-}
-
 impl Log {
     /// Appends a producer's batch under the leader epoch `epoch`. `now` is the broker's clock.
-    ///
-    /// After [`AppendError::Uncompared`], compare the records without the lock of the log, and append the batch again.
     pub fn append(
         &mut self,
         batch: &CheckedBatch,
         epoch: LeaderEpoch,
         now: TimestampMs,
-    ) -> Result<Appended, AppendError> {
+    ) -> Result<AppendOutcome, AppendError> {
         self.check_writable()?;
-        if let Some(duplicate) = self.check_sequence(batch, now)? {
-            return Ok(duplicate);
+        if let Some(outcome) = self.check_sequence(batch, now)? {
+            return Ok(outcome);
         }
         let base_offset = self.log_end();
         let mut header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
@@ -70,12 +55,12 @@ impl Log {
         };
         self.write(&[&head, batch.bytes().get(HEADER_BYTES..).unwrap_or_default()])?;
         self.publish(&header, now);
-        Ok(Appended {
+        Ok(AppendOutcome::Appended(Appended {
             base_offset,
             last_offset: header.last_offset(),
             log_append_time: stamp.then_some(now),
             duplicate: false,
-        })
+        }))
     }
 
     /// Fails while the directory accepts no writes.
@@ -83,32 +68,32 @@ impl Log {
         Ok(self.shared.dir.before_write()?)
     }
 
-    /// Returns the original if the batch is a duplicate.
+    /// Returns the outcome if the batch must not be written now.
     fn check_sequence(
         &self,
         batch: &CheckedBatch,
         now: TimestampMs,
-    ) -> Result<Option<Appended>, AppendError> {
+    ) -> Result<Option<AppendOutcome>, AppendError> {
         let Some(sequences) = batch.producer() else { return Ok(None) };
         let stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
-        Ok(match self.producers.check(&sequences, &self.producer_limits(), now)? {
-            SequenceCheck::New => None,
-            SequenceCheck::Duplicate(original) => {
-                self.check_repeated(batch, &original)?;
-                Some(Appended {
+        Ok(Some(match self.producers.check(&sequences, &self.producer_limits(), now)? {
+            SequenceCheck::New => return Ok(None),
+            SequenceCheck::Duplicate(original) => match self.check_repeated(batch, &original)? {
+                Some(repetition) => AppendOutcome::NeedsComparison(Box::new(repetition)),
+                None => AppendOutcome::Appended(Appended {
                     base_offset: original.base_offset,
                     last_offset: original.last_offset,
                     log_append_time: stamped.then_some(original.appended),
                     duplicate: true,
-                })
-            }
-            SequenceCheck::Forgotten { below } => Some(Appended {
+                }),
+            },
+            SequenceCheck::Forgotten { below } => AppendOutcome::Appended(Appended {
                 base_offset: Offset::NONE,
                 last_offset: below.plus(-1),
                 log_append_time: None,
                 duplicate: true,
             }),
-        })
+        }))
     }
 
     /// Checks that a batch with the sequence numbers of a stored one is the same, by its checksum. If that differs, the
@@ -120,7 +105,7 @@ impl Log {
         &self,
         batch: &CheckedBatch,
         original: &Duplicate,
-    ) -> Result<(), AppendError> {
+    ) -> Result<Option<Repetition>, AppendError> {
         let stored = match self.reader().batch_at(original.last_offset) {
             Err(ReadError::Io { path, source, .. }) => {
                 return Err(self.append_failed("read", path, &source));
@@ -128,15 +113,14 @@ impl Log {
             found => found.ok().flatten().filter(is_as_written),
         };
         let sent = producer_batch(batch.header());
-        let Some(stored) = stored.filter(|it| producer_batch(it) == sent) else { return Ok(()) };
+        let Some(stored) = stored.filter(|it| producer_batch(it) == sent) else { return Ok(None) };
         if planted(Defect::TrustRepeatedSequence) {
-            return Ok(());
+            return Ok(None);
         }
         if checksum_as(batch, &stored) == stored.crc || batch.original() == Some(stored) {
-            return Ok(());
+            return Ok(None);
         }
-        let repetition = Repetition::new(batch.clone(), stored, self.reader());
-        Err(AppendError::Uncompared(Box::new(repetition)))
+        Ok(Some(Repetition::new(batch.clone(), stored, self.reader())))
     }
 
     /// Rejects batches that the indexes cannot address, and batches of an older leader. `epochs` are those of the log

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use thalweg_protocol::batch::BatchError;
 use thalweg_protocol::{ErrorCode, Offset};
 
-use super::repetition::Repetition;
 use crate::log_dir::DirRefusal;
 use crate::producer::SequenceError;
 use crate::state::EpochError;
@@ -19,12 +18,6 @@ pub enum AppendError {
     /// The batch does not continue its producer's sequence.
     #[error(transparent)]
     Sequence(#[from] SequenceError),
-    /// A stored batch has the same sequences and another checksum, so the records have to be compared.
-    #[error(
-        "producer {}: sequence {} is already stored with another checksum, and was not compared yet; send the batch again",
-        .0.sent().header().producer, .0.sent().header().base_sequence
-    )]
-    Uncompared(Box<Repetition>),
     /// The batch has an older leader epoch than the log's last one.
     #[error(transparent)]
     Epoch(#[from] EpochError),
@@ -73,8 +66,6 @@ impl AppendError {
         match self {
             Self::Batch(error) => error.code(),
             Self::Sequence(error) => error.code(),
-            // Nothing was written, and every client tries again.
-            Self::Uncompared(_) => ErrorCode::LeaderNotAvailable,
             Self::Epoch(_) => ErrorCode::FencedLeaderEpoch,
             Self::TooLarge { .. } => ErrorCode::BatchTooLarge,
             Self::OutOfOrder { .. } | Self::OffsetsExhausted { .. } => ErrorCode::InvalidRequest,

@@ -3,6 +3,7 @@
 mod active_segment;
 mod append;
 mod append_error;
+mod append_outcome;
 mod append_replicated;
 mod checked_batch;
 mod compaction_options;
@@ -22,8 +23,8 @@ mod truncate;
 mod truncation_plan;
 
 pub(crate) use active_segment::ActiveSegment;
-pub use append::Appended;
 pub use append_error::AppendError;
+pub use append_outcome::{AppendOutcome, Appended};
 pub use checked_batch::CheckedBatch;
 pub(crate) use checked_batch::producer_batch;
 pub use compaction_options::CompactionOptions;

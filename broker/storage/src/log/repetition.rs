@@ -17,8 +17,4 @@ impl Repetition {
     pub(super) const fn new(sent: CheckedBatch, stored: BatchHeader, log: LogReader) -> Self {
         Self { sent, stored, log }
     }
-
-    pub const fn sent(&self) -> &CheckedBatch {
-        &self.sent
-    }
 }

@@ -80,7 +80,11 @@ impl Fixture {
     }
 
     fn append(&mut self, records: i32) -> Appended {
-        self.log().append(&batch(records, 100), LeaderEpoch::FIRST, NOW).unwrap()
+        self.log()
+            .append(&batch(records, 100), LeaderEpoch::FIRST, NOW)
+            .unwrap()
+            .appended()
+            .unwrap()
     }
 
     /// Kills the process and opens the log again with `recovery_point`.
@@ -493,7 +497,8 @@ fn log_append_time_updates_checksum() {
         LogOptions { timestamp_type: TimestampType::LogAppendTime, ..LogOptions::default() };
     let mut it = Fixture::with(options);
     let at = NOW.plus(77);
-    let appended = it.log().append(&batch(2, 10), LeaderEpoch::new(5), at).unwrap();
+    let appended =
+        it.log().append(&batch(2, 10), LeaderEpoch::new(5), at).unwrap().appended().unwrap();
     assert_eq!(appended.log_append_time, Some(at));
     let stored = Batch::decode(&it.read(0).unwrap()).unwrap();
     stored.verify_checksum().unwrap();
@@ -538,7 +543,7 @@ fn restart_restores_idempotent_producers() {
     it.log().append(&second, LeaderEpoch::FIRST, NOW).unwrap();
     it.reopen(0);
     for (batch, base) in [(&first, 0), (&second, 3)] {
-        let again = it.log().append(batch, LeaderEpoch::FIRST, NOW).unwrap();
+        let again = it.log().append(batch, LeaderEpoch::FIRST, NOW).unwrap().appended().unwrap();
         assert_eq!((again.duplicate, again.base_offset), (true, offset(base)));
     }
     let gap = sequenced(1, 10, producer, epoch, Sequence::new(6));
@@ -556,7 +561,7 @@ fn truncate_to_deleted_records(batches: usize) {
     }
     it.log().delete_below(offset(2)).unwrap();
     it.log().truncate(offset(2), NOW).unwrap();
-    let again = it.log().append(&batch(2), LeaderEpoch::FIRST, NOW).unwrap();
+    let again = it.log().append(&batch(2), LeaderEpoch::FIRST, NOW).unwrap().appended().unwrap();
     assert_eq!((again.duplicate, again.base_offset), (false, offset(2)));
 }
 

@@ -19,8 +19,8 @@ use thalweg_protocol::{
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_storage::{
-    AppendError, CheckedBatch, CheckpointedState, FileKind, FileName, Log, LogDir, LogDirOptions,
-    LogOptions, LogReader, OpenFiles, Owner, PartitionMetadata, ReadError,
+    AppendError, AppendOutcome, CheckedBatch, CheckpointedState, FileKind, FileName, Log, LogDir,
+    LogDirOptions, LogOptions, LogReader, OpenFiles, Owner, PartitionMetadata, ReadError,
 };
 
 /// A batch as the log must contain it.
@@ -195,7 +195,7 @@ impl Bench {
         let header = Batch::decode(&produced).unwrap().header;
         let (epoch, now) = (self.model.epoch, self.model.now);
         let batch = CheckedBatch::new(header, produced.clone());
-        let appended = self.log().append(&batch, epoch, now).unwrap();
+        let appended = self.log().append(&batch, epoch, now).unwrap().appended().unwrap();
         self.oversized += usize::from(produced.len() > self.segment_bytes());
         assert_eq!(appended.base_offset, self.model.log_end);
         assert!(!appended.duplicate);
@@ -236,7 +236,7 @@ impl Bench {
         let header = Batch::decode(&original.produced).unwrap().header;
         let again = CheckedBatch::new(header, original.produced.clone());
         let (epoch, now) = (self.model.epoch, self.model.now);
-        let appended = self.log().append(&again, epoch, now).unwrap();
+        let appended = self.log().append(&again, epoch, now).unwrap().appended().unwrap();
         assert!(appended.duplicate, "seed {}: {header:?}", self.seed);
         assert_eq!(appended.base_offset, original.base());
         assert_eq!(appended.last_offset, original.last());
@@ -249,7 +249,7 @@ impl Bench {
         let other =
             CheckedBatch::new(Batch::decode(&other.clone().into()).unwrap().header, other.into());
         let refused = match self.log().append(&other, epoch, now) {
-            Err(AppendError::Uncompared(repetition)) => repetition.compare().map(drop),
+            Ok(AppendOutcome::NeedsComparison(repetition)) => repetition.compare().map(drop),
             appended => appended.map(drop),
         };
         assert!(refused.is_err(), "seed {}: {refused:?}", self.seed);

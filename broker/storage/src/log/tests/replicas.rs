@@ -214,12 +214,13 @@ fn checksum_of_last_batch_detects_different_bytes() {
 /// Appends a batch, and compares it with a stored one if necessary.
 fn append_compared(it: &mut Fixture, batch: &CheckedBatch) -> Result<Appended, AppendError> {
     let epoch = LeaderEpoch::new(1);
-    match it.log().append(batch, epoch, NOW) {
-        Err(AppendError::Uncompared(repetition)) => {
-            it.log().append(&repetition.compare()?, epoch, NOW)
+    let outcome = match it.log().append(batch, epoch, NOW)? {
+        AppendOutcome::NeedsComparison(repetition) => {
+            it.log().append(&repetition.compare()?, epoch, NOW)?
         }
-        appended => appended,
-    }
+        outcome => outcome,
+    };
+    Ok(outcome.appended().unwrap())
 }
 
 /// Other producers write while the records are compared, and a new leader may have truncated the stored batch.
@@ -235,7 +236,7 @@ fn log_changes_while_repeated_batch_is_compared() {
     let repetition = |it: &mut Fixture| {
         let sent = encode(Compression::Gzip, b"once");
         match it.log().append(&sent, LeaderEpoch::FIRST, NOW) {
-            Err(AppendError::Uncompared(repetition)) => repetition,
+            Ok(AppendOutcome::NeedsComparison(repetition)) => repetition,
             other => panic!("{other:?}"),
         }
     };
@@ -244,7 +245,7 @@ fn log_changes_while_repeated_batch_is_compared() {
     let first = repetition(&mut it);
     it.append(2);
     let compared = first.compare().unwrap();
-    let appended = it.log().append(&compared, LeaderEpoch::FIRST, NOW).unwrap();
+    let appended = it.log().append(&compared, LeaderEpoch::FIRST, NOW).unwrap().appended().unwrap();
     assert!(appended.duplicate && appended.base_offset == Offset::ZERO, "{appended:?}");
 
     // Truncated before the comparison: the batch is new.
@@ -293,7 +294,8 @@ fn repeated_sequence_with_other_bytes_is_rejected() {
         it.log().append(&sent, LeaderEpoch::FIRST, NOW).unwrap();
         for life in ["the first", "the second"] {
             let later = NOW.plus(9);
-            let again = it.log().append(&sent, LeaderEpoch::new(1), later).unwrap();
+            let again =
+                it.log().append(&sent, LeaderEpoch::new(1), later).unwrap().appended().unwrap();
             assert!(again.duplicate, "{life} life");
             let other = append_compared(&mut it, &altered(&sent)).unwrap_err();
             assert!(

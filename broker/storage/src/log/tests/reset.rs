@@ -33,7 +33,7 @@ impl Fixture {
     pub(super) fn produce(&mut self, sequence: i32) -> Result<Appended, AppendError> {
         let (producer, epoch) = (ProducerId::new(9), ProducerEpoch::new(0));
         let batch = sequenced(3, 10, producer, epoch, Sequence::new(sequence));
-        self.log().append(&batch, LeaderEpoch::new(4), NOW)
+        Ok(self.log().append(&batch, LeaderEpoch::new(4), NOW)?.appended().unwrap())
     }
 
     /// Three synced segments of two batches each, with a recovery point at the end.

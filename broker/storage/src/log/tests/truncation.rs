@@ -114,7 +114,7 @@ fn snapshot_of_truncated_batches_stays_deleted() {
     let (epoch, one, other) = (ProducerEpoch::new(0), ProducerId::new(1), ProducerId::new(2));
     let append = |it: &mut Fixture, producer, sequence| {
         let batch = sequenced(3, 10, producer, epoch, Sequence::new(sequence));
-        it.log().append(&batch, LeaderEpoch::FIRST, NOW).unwrap()
+        it.log().append(&batch, LeaderEpoch::FIRST, NOW).unwrap().appended().unwrap()
     };
     append(&mut it, one, 0);
     it.reader().sync().unwrap();

@@ -48,6 +48,7 @@ impl World {
             self.model.open_append = Some(sent);
             return Ok(());
         };
+        let appended = appended.appended().ok_or("a new batch was not appended")?;
         ensure!(appended.base_offset.get() == base, "an append answered {appended:?}");
         if let Some(it) = sequenced {
             let mut writers = self.writers.iter_mut();

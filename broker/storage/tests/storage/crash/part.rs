@@ -9,8 +9,8 @@ use thalweg_protocol::{
     TopicPartition,
 };
 use thalweg_storage::{
-    Appended, CheckedBatch, Continuation, Log, LogReader, ProducerBatch, ProducerLimits,
-    SequenceCheck,
+    AppendOutcome, Appended, CheckedBatch, Continuation, Log, LogReader, ProducerBatch,
+    ProducerLimits, SequenceCheck,
 };
 
 use super::history::{History, Stored};
@@ -92,7 +92,7 @@ impl Part {
         let stored = Stored::new(sent.batch.bytes(), base, records, epoch, sent.sequenced);
         let result = self.log().append(&sent.batch, LeaderEpoch::new(epoch), TimestampMs::new(now));
         let appended = match result {
-            Ok(appended) => appended,
+            Ok(outcome) => outcome.appended().ok_or("a new batch was not appended")?,
             Err(error) => {
                 self.history.open_append = Some(stored);
                 return Ok(Attempt::Refused(error.to_string()));
@@ -139,7 +139,7 @@ impl Part {
         let epoch = LeaderEpoch::new(self.leader_epoch);
         let before = self.log().log_end();
         match self.log().append(&batch, epoch, TimestampMs::new(now)) {
-            Ok(appended) => ensure!(
+            Ok(AppendOutcome::Appended(appended)) => ensure!(
                 appended.duplicate
                     && appended.base_offset.get() == stored.base
                     && appended.last_offset.get() == stored.end() - 1
@@ -147,7 +147,7 @@ impl Part {
                 "a repeated batch at {} was answered {appended:?}",
                 stored.base
             ),
-            Err(error) => return Err(format!("a repeated batch was refused: {error}")),
+            other => return Err(format!("a repeated batch was answered {other:?}")),
         }
         Ok(true)
     }
