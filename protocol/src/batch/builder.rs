@@ -200,6 +200,30 @@ impl BatchBuilder {
         producer_epoch: ProducerEpoch,
         base_sequence: Sequence,
     ) -> Bytes {
+        self.build_with(Attributes::default(), producer, producer_epoch, base_sequence)
+    }
+
+    /// Like [`Self::build`], for a batch that belongs to a transaction.
+    ///
+    /// # Panics
+    /// If the current batch is empty: every batch has a record.
+    pub fn build_transactional(
+        &mut self,
+        producer: ProducerId,
+        producer_epoch: ProducerEpoch,
+        base_sequence: Sequence,
+    ) -> Bytes {
+        let attributes = Attributes::default().with_transactional();
+        self.build_with(attributes, producer, producer_epoch, base_sequence)
+    }
+
+    pub(super) fn build_with(
+        &mut self,
+        attributes: Attributes,
+        producer: ProducerId,
+        producer_epoch: ProducerEpoch,
+        base_sequence: Sequence,
+    ) -> Bytes {
         assert!(!self.is_empty(), "a batch has at least one record");
         let compressed = self.compressor.codec() != Compression::None && self.compress();
         let codec = if compressed { self.compressor.codec() } else { Compression::None };
@@ -212,7 +236,7 @@ impl BatchBuilder {
             leader_epoch: LeaderEpoch::UNCHECKED,
             magic: MAGIC,
             crc: 0,
-            attributes: Attributes::default().with_compression(codec),
+            attributes: attributes.with_compression(codec),
             last_offset_delta: self.record_count - 1,
             base_timestamp: self.base_timestamp,
             max_timestamp: self.max_timestamp,

@@ -48,10 +48,25 @@ pub fn check_produced(
     limits: &BatchLimits,
     scratch: &mut Scratch,
 ) -> Result<BatchHeader, BatchError> {
+    check_transactional(batch, limits, scratch).and_then(outside_transaction)
+}
+
+/// Like [`check_produced`], but also accepts a batch that belongs to a transaction. Control batches
+/// are refused all the same, because only brokers write them.
+pub fn check_transactional(
+    batch: &[u8],
+    limits: &BatchLimits,
+    scratch: &mut Scratch,
+) -> Result<BatchHeader, BatchError> {
     check_records_with(batch, limits, scratch, |header, _| header)
 }
 
-/// Like [`check_produced`], and calls `then` with the header and the uncompressed records.
+/// Refuses a batch that belongs to a transaction.
+pub(super) const fn outside_transaction(header: BatchHeader) -> Result<BatchHeader, BatchError> {
+    if header.attributes.is_transactional() { Err(BatchError::Transactional) } else { Ok(header) }
+}
+
+/// Like [`check_transactional`], and calls `then` with the header and the uncompressed records.
 pub(super) fn check_records_with<T>(
     batch: &[u8],
     limits: &BatchLimits,
@@ -101,9 +116,6 @@ fn check_header(header: &BatchHeader) -> Result<Compression, BatchError> {
     if attributes.is_control() {
         return Err(BatchError::Control);
     }
-    if attributes.is_transactional() {
-        return Err(BatchError::Transactional);
-    }
     if attributes.timestamp_type() == TimestampType::LogAppendTime {
         return Err(BatchError::TimestampType);
     }
@@ -123,12 +135,13 @@ fn check_header(header: &BatchHeader) -> Result<Compression, BatchError> {
 }
 
 /// Checks that a producer id comes with an epoch and a sequence. Without an id they mean nothing:
-/// some clients send 0, others -1.
+/// some clients send 0, others -1. A transaction needs an id.
 fn check_producer(header: &BatchHeader) -> Result<(), BatchError> {
     let producer = header.producer.get();
     let epoch = header.producer_epoch.get();
     let sequence = header.base_sequence.get();
-    if producer == -1 || (producer >= 0 && epoch >= 0 && sequence >= 0) {
+    let is_anonymous = producer == -1 && !header.attributes.is_transactional();
+    if is_anonymous || (producer >= 0 && epoch >= 0 && sequence >= 0) {
         return Ok(());
     }
     Err(BatchError::Producer { producer, epoch, sequence })

@@ -10,7 +10,8 @@ use super::attributes::Attributes;
 use super::builder::{BatchBuilder, NO_HEADERS};
 use super::compression::Compression;
 use super::error::BatchError;
-use super::header::{HEADER_BYTES, checksum, put};
+use super::header::HEADER_BYTES;
+use super::reader::Batch;
 use crate::{ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
 /// The version of keys and values that is written. Later versions may be longer and can be read,
@@ -31,7 +32,8 @@ pub enum Marker {
 pub struct ControlRecord {
     /// The outcome of the transaction.
     pub marker: Marker,
-    /// The epoch of the transaction coordinator.
+    /// Kafka's brokers write the epoch of the transaction coordinator here, Thalweg's the
+    /// [number of the transaction](crate::TransactionNumber). Clients ignore both.
     pub coordinator_epoch: i32,
 }
 
@@ -75,6 +77,16 @@ impl ControlRecord {
         Ok(Some(Self { marker, coordinator_epoch: i32::from_be_bytes(*epoch) }))
     }
 
+    /// The marker in `batch`; `None` for all other batches.
+    pub fn from_batch(batch: &Batch) -> Result<Option<Self>, BatchError> {
+        if !batch.header.attributes.is_control() {
+            return Ok(None);
+        }
+        let records = batch.records()?;
+        let Some(record) = records.iter().next().transpose()? else { return Ok(None) };
+        Self::decode(record.key, record.value)
+    }
+
     /// Builds a control batch with this record, with base offset 0 and leader epoch -1.
     pub fn to_batch(
         &self,
@@ -85,12 +97,8 @@ impl ControlRecord {
         let (key, value) = (self.encode_key(), self.encode_value());
         let mut builder = BatchBuilder::new(Compression::None, HEADER_BYTES);
         builder.try_append(timestamp, Some(&key), Some(&value), NO_HEADERS);
-        let mut batch = builder.build(producer, producer_epoch, Sequence::NONE).to_vec();
         let attributes = Attributes::default().with_transactional().with_control();
-        put(&mut batch, 21, attributes.get().to_be_bytes());
-        let crc = checksum(&batch);
-        put(&mut batch, 17, crc.to_be_bytes());
-        batch.into()
+        builder.build_with(attributes, producer, producer_epoch, Sequence::NONE)
     }
 }
 

@@ -69,8 +69,8 @@ pub enum BatchError {
     /// A producer sent a control batch.
     #[error("batch: control batches are written by brokers only")]
     Control,
-    /// The batch belongs to a transaction.
-    #[error("batch: transactions are not supported yet")]
+    /// The batch belongs to a transaction, but its request does not.
+    #[error("batch: it belongs to a transaction; send it with the producer's transactional id")]
     Transactional,
     /// A producer's batch has a base offset other than 0.
     #[error("batch: base offset is {found}, expected 0 from a producer")]

@@ -2,13 +2,15 @@
 //!
 //! Owns Kafka's batch format 2 with its five codecs: the header ([`BatchHeader`]), reading
 //! ([`BatchReader`], [`Records`]), building ([`BatchBuilder`], [`BatchRewriter`] for compaction, and
-//! [`Recompressor`]), the leader's checks ([`check_produced`]) and control records ([`control`]). Never
-//! does I/O. Reading a record neither copies nor allocates.
+//! [`Recompressor`]), the leader's checks ([`check_produced`]), control records ([`control`]) and
+//! skipping aborted transactions ([`AbortFilter`]). Never does I/O.
+//! Reading a record neither copies nor allocates.
 //!
 //! Invariants: invalid bytes cause neither panics nor allocations above the given limit; base
 //! offset and leader epoch are not under the checksum, so that a batch is checked once and then
 //! stored, replicated and sent unchanged.
 
+mod abort_filter;
 mod attributes;
 mod builder;
 mod check;
@@ -24,9 +26,10 @@ mod records;
 mod rewriter;
 mod scratch;
 
+pub use abort_filter::AbortFilter;
 pub use attributes::{Attributes, TimestampType, UnknownTimestampType};
 pub use builder::{BatchBuilder, NO_HEADERS, RecordHeader};
-pub use check::{BatchLimits, check_produced};
+pub use check::{BatchLimits, check_produced, check_transactional};
 pub use compression::{Compression, UnknownCompression};
 pub use error::{BatchError, RecordFault};
 pub use header::{

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::check::{BatchLimits, check_records_with};
+use super::check::{BatchLimits, check_records_with, outside_transaction};
 use super::codecs::BatchCompressor;
 use super::compression::Compression;
 use super::error::BatchError;
@@ -38,6 +38,16 @@ impl Recompressor {
     /// records in this codec. It must be within the limit for batches before and after that. If the
     /// codec cannot allocate memory, returns it as it is.
     pub fn recompress(
+        &mut self,
+        batch: &[u8],
+        limits: &BatchLimits,
+    ) -> Result<(BatchHeader, Bytes), BatchError> {
+        let (header, bytes) = self.recompress_transactional(batch, limits)?;
+        Ok((outside_transaction(header)?, bytes))
+    }
+
+    /// Like [`Self::recompress`], but also accepts a batch that belongs to a transaction.
+    pub fn recompress_transactional(
         &mut self,
         batch: &[u8],
         limits: &BatchLimits,
