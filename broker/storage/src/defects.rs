@@ -210,6 +210,16 @@ defects! {
     AckOnResigning = "ack-on-resigning",
     /// Report an offset above the high watermark as out of range.
     RefuseAboveHighWatermark = "refuse-above-high-watermark",
+    /// Acknowledge a transactional batch before it is committed.
+    AckTransactionalEarly = "ack-transactional-early",
+    /// Confirm a marker before it is committed.
+    ConfirmMarkerEarly = "confirm-marker-early",
+    /// Confirm a repeated marker before its original is committed.
+    ConfirmRepeatedMarkerEarly = "confirm-repeated-marker-early",
+    /// Let `read_committed` consumers read up to the high watermark.
+    ReadAboveLastStable = "read-above-last-stable",
+    /// Return the records of a fetch without its aborted transactions.
+    FetchOmitsAborts = "fetch-omits-aborts",
     /// Send Kafka clients null instead of empty records.
     NullRecords = "null-records",
     /// Respond to an unknown version of `ApiVersions` in a version that the client may not know.

@@ -110,7 +110,7 @@ impl LogReader {
     }
 
     /// The header of the batch that contains `offset`; `None` if it was deleted or is damaged.
-    pub(crate) fn batch_at(&self, offset: Offset) -> Result<Option<BatchHeader>, ReadError> {
+    pub fn batch_at(&self, offset: Offset) -> Result<Option<BatchHeader>, ReadError> {
         self.look_up(offset, |_, _, found, _| Ok(found.header))
     }
 
