@@ -42,6 +42,7 @@ consume() {
     kafka org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server "$address" --topic "$1" --max-messages "$2" \
         --timeout-ms 20000 "${@:3}"
 }
+last_line() { "$@" | tail -n 1; }
 
 ran=0 failed=0
 # expect <exit code> <pattern in what it prints, or nothing> <command>
@@ -117,6 +118,35 @@ expect 0 'total of 3 messages' consume console 3 --group readers --from-beginnin
 expect 0 'was successful' groups --delete --group readers
 expect 0 'no group "readers"' groups --describe --group readers
 
+# Transactions: one that is committed, and one that stays open until an operator ends it.
+transactions() { kafka org.apache.kafka.tools.TransactionsCommand --bootstrap-server "$address" "$@"; }
+of_ledger=(--topic ledger --partition 0)
+# transact <transactional id> <records> <records a second>: the arguments of a producer that writes them in one transaction.
+transact() {
+    producer=(org.apache.kafka.tools.ProducerPerformance --bootstrap-server "$address" --topic ledger --record-size 10
+        --transactional-id "$1" --transaction-duration-ms 3600000 --num-records "$2" --throughput "$3"
+        --command-property transaction.timeout.ms=900000)
+}
+expect 0 'Created topic ledger' topics --create --topic ledger --partitions 1
+transact finished 3 -1
+expect 0 '^3 records sent' kafka "${producer[@]}"
+await '^finished\s+1\s+[0-9]+\s+CompleteCommit' transactions list
+transact running 1000 1
+start_tool "${producer[@]}"
+# Its first record follows three records and their marker.
+await '^[0-9]+\s+0\s+-1\s+[0-9]+\s+[0-9]+\s+4\s*$' transactions describe-producers "${of_ledger[@]}"
+stop_tool
+expect 0 '^running\s+1\s+[0-9]+\s+Ongoing' transactions list --duration-filter 1
+expect 0 '^1\s+running\s+[0-9]+\s+0\s+Ongoing\s+900000\s.*ledger-0' transactions describe --transactional-id running
+expect 1 'TransactionalIdNotFoundException|Failed to describe' transactions describe --transactional-id absent
+# The coordinator knows this transaction, so it does not hang, and a marker must not end it in one partition alone.
+expect 0 '^Topic\s+Partition\s+ProducerId' last_line transactions find-hanging --broker-id 1 --max-transaction-timeout 0
+expect 1 'Failed to abort transaction' transactions abort "${of_ledger[@]}" --start-offset 4
+expect 0 '' transactions forceTerminateTransaction --transactionalId running
+await '^[0-9]+\s+1\s+1\s+-?[0-9]+\s+[0-9]+\s+None\s*$' transactions describe-producers "${of_ledger[@]}"
+expect 0 '' produce ledger 'after the abort'
+expect 0 '^after the abort' consume ledger 4 --partition 0 --offset earliest --isolation-level read_committed
+
 expect 0 '' topics --delete --topic placed
 expect 1 "does not exist" topics --describe --topic placed
 expect 0 '' kafka org.apache.kafka.tools.ClientMetricsCommand --bootstrap-server "$address" --list
@@ -139,7 +169,6 @@ quorum() { kafka org.apache.kafka.tools.MetadataQuorumCommand --bootstrap-server
 elect() { kafka org.apache.kafka.tools.LeaderElectionCommand --bootstrap-server "$address" --election-type "$@"; }
 cluster() { kafka org.apache.kafka.tools.ClusterTool "$@" --bootstrap-server "$address"; }
 reassign() { kafka org.apache.kafka.tools.reassign.ReassignPartitionsCommand --bootstrap-server "$address" "$@"; }
-last_line() { "$@" | tail -n 1; }
 # move <brokers> <options>: the plan gives these brokers to the partition of the topic "moved".
 move() {
     echo '{"version": 1, "partitions": [{"topic": "moved", "partition": 0, "replicas": ['"$1"']}]}' >"$work/plan.json"
@@ -153,8 +182,9 @@ expect 1 'needs metadata version 4' move 2 --execute
 expect 0 'thalweg.version can be upgraded to 4' features upgrade --feature thalweg.version=4 --dry-run
 expect 0 'thalweg.version was upgraded to 4' features upgrade --feature thalweg.version=4
 await 'FinalizedVersionLevel: 4' features describe
+await 'transaction.version.*FinalizedVersionLevel: 2' features describe
 expect 1 'never falls' features downgrade --feature thalweg.version=3
-expect 1 'the only feature' features upgrade --release-version 4.0
+expect 1 'can change only' features upgrade --release-version 4.0
 expect 0 '' "$thalweg" cluster set balance=off --broker "$address"
 
 await 'CurrentVoters: .*"id": 1.*"id": 2.*"id": 3.*LISTENER-0://127.0.0.1' quorum --status

@@ -5,6 +5,9 @@
 #   produce   send the lines of the input, with a codec
 #   read      show so many records from the beginning
 #   member    show records as a member of the group with the topic's name, until SIGTERM
+#   transact  write "first", "aborted" and "last" to a topic that has two records, each in a transaction. The first two
+#             transactions also have the offsets 1 and 2 for the group with the topic's name, and the second one is aborted.
+#             Then show the first four values that read_committed returns
 #   admin     add partitions, change a setting, sum up the group's offsets, delete group and topic; say each
 #
 # A record is a line of key, value and headers, separated by tabs; NULL stands for a missing one. A shown record begins with
@@ -66,8 +69,27 @@ all_steps() {
             check "commit after error 113" stale_commit "$installed/python/bin/python" "$sources/stale_commit.py"
             ;;
     esac
+    # kafka-go and rskafka have no transactional producer, and kcat cannot commit offsets in a transaction.
+    [[ $client = kafka-go || $client = rskafka || $client = kcat ]] || transactions
     check_admin
 }
+
+transactions() {
+    local topic=$client-transactions
+    check "read only committed transactions" read_committed &&
+        check "commit offsets in transactions" wait_for 10 has_first_offset
+}
+
+read_committed() {
+    {
+        "$thalweg" topic create "$topic" --partitions 1 --broker "$broker" &&
+            seq 2 | "$thalweg" produce "$topic" --broker "$broker"
+    } >>"$folder/errors.txt" 2>&1 &&
+        step transact >"$folder/transact" &&
+        [ "$(paste -sd ' ' "$folder/transact")" = "1 2 first last" ]
+}
+
+has_first_offset() { [ "$(committed "$topic")" = 1 ]; }
 
 new_consumer() { timeout 300 "$@" "$broker" >>"$folder/errors.txt" 2>&1; }
 

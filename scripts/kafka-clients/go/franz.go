@@ -56,6 +56,29 @@ func (c franzGo) consume(ctx context.Context, topic, group string, show func(int
 	}
 }
 
+// A session commits the offsets of the records that it has polled.
+func (c franzGo) transact(topic string, transactions []transaction, count int) (values []string) {
+	ctx, committed := context.Background(), kgo.FetchIsolationLevel(kgo.ReadCommitted())
+	session, err := kgo.NewGroupTransactSession(
+		kgo.SeedBrokers(c.broker), kgo.TransactionalID(topic), kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic), committed,
+	)
+	check(err)
+	defer session.Close()
+	for _, it := range transactions {
+		for it.offset > 0 && session.PollRecords(ctx, 1).NumRecords() == 0 {
+		}
+		check(session.Begin())
+		check(session.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte(it.value)}).FirstErr())
+		_, err := session.End(ctx, kgo.TransactionEndTry(it.commits))
+		check(err)
+	}
+	reader := c.connect(kgo.ConsumeTopics(topic), committed)
+	for len(values) < count {
+		reader.PollFetches(ctx).EachRecord(func(read *kgo.Record) { values = append(values, string(read.Value)) })
+	}
+	return values
+}
+
 func (c franzGo) admin(topic string) {
 	ctx, client := context.Background(), kadm.NewClient(c.connect())
 	partitions, err := client.UpdatePartitions(ctx, 8, topic)

@@ -30,6 +30,19 @@ type client interface {
 	admin(topic string)
 }
 
+// A transaction of the step "transact". The offset 0 stands for none.
+type transaction struct {
+	value   string
+	offset  int64
+	commits bool
+}
+
+// kafka-go has no transactional producer.
+type transactionalClient interface {
+	// Returns the first `count` values that read_committed shows afterwards.
+	transact(topic string, transactions []transaction, count int) []string
+}
+
 func main() {
 	name, step, broker, topic := os.Args[1], os.Args[2], os.Args[3], os.Args[4]
 	client := map[string]client{"kafka-go": kafkaGo{broker}, "franz-go": franzGo{broker}, "sarama": saramaClient{broker}}[name]
@@ -59,6 +72,9 @@ func main() {
 		})
 	case "member":
 		client.consume(ctx, topic, topic, show)
+	case "transact":
+		transactions := []transaction{{"first", 1, true}, {"aborted", 2, false}, {"last", 0, true}}
+		fmt.Println(strings.Join(client.(transactionalClient).transact(topic, transactions, 4), "\n"))
 	case "admin":
 		client.admin(topic)
 	}

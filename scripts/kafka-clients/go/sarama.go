@@ -93,6 +93,37 @@ func (c saramaClient) consume(ctx context.Context, topic, group string, show fun
 	}
 }
 
+func (c saramaClient) transact(topic string, transactions []transaction, count int) (values []string) {
+	config := c.config()
+	config.Producer.Idempotent, config.Net.MaxOpenRequests = true, 1
+	config.Producer.RequiredAcks, config.Producer.Return.Successes = sarama.WaitForAll, true
+	config.Producer.Transaction.ID, config.Consumer.IsolationLevel = topic, sarama.ReadCommitted
+	producer, err := sarama.NewSyncProducer([]string{c.broker}, config)
+	check(err)
+	for _, it := range transactions {
+		check(producer.BeginTxn())
+		_, _, err := producer.SendMessage(&sarama.ProducerMessage{Topic: topic, Value: sarama.StringEncoder(it.value)})
+		check(err)
+		if it.offset > 0 {
+			offsets := map[string][]*sarama.PartitionOffsetMetadata{topic: {{Offset: it.offset, LeaderEpoch: -1}}}
+			check(producer.AddOffsetsToTxn(offsets, topic))
+		}
+		if it.commits {
+			check(producer.CommitTxn())
+		} else {
+			check(producer.AbortTxn())
+		}
+	}
+	consumer, err := sarama.NewConsumer([]string{c.broker}, config)
+	check(err)
+	partition, err := consumer.ConsumePartition(topic, 0, sarama.OffsetOldest)
+	check(err)
+	for len(values) < count {
+		values = append(values, string((<-partition.Messages()).Value))
+	}
+	return values
+}
+
 func (c saramaClient) admin(topic string) {
 	client := c.client()
 	check(client.CreatePartitions(topic, 8, nil, false))

@@ -15,6 +15,7 @@ import org.apache.kafka.clients.admin.NewPartitions;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
@@ -38,6 +39,7 @@ class Client {
             case "produce" -> produce(arguments[4]);
             case "read" -> read(Integer.parseInt(arguments[4]));
             case "member" -> member();
+            case "transact" -> transact();
             case "admin" -> admin();
             default -> throw new IllegalArgumentException("no step " + arguments[1]);
         }
@@ -91,6 +93,35 @@ class Client {
             consumer.subscribe(List.of(topic));
             while (true) consumer.poll(Duration.ofSeconds(1)).forEach(Client::show);
         } catch (WakeupException ended) {
+        }
+    }
+
+    private static void transact() throws Exception {
+        Map<String, Object> writing = Map.of("bootstrap.servers", broker, "transactional.id", topic);
+        Map<String, Object> reading = Map.of(
+            "bootstrap.servers", broker, "group.id", topic, "enable.auto.commit", false, "isolation.level", "read_committed");
+        var partition = new TopicPartition(topic, 0);
+        try (var producer = new KafkaProducer<>(writing, new StringSerializer(), new StringSerializer());
+             var consumer = new KafkaConsumer<>(reading, new StringDeserializer(), new StringDeserializer())) {
+            producer.initTransactions();
+            int offset = 0;
+            for (var value : List.of("first", "aborted", "last")) {
+                producer.beginTransaction();
+                producer.send(new ProducerRecord<>(topic, value)).get();
+                if (++offset <= 2) {
+                    producer.sendOffsetsToTransaction(Map.of(partition, new OffsetAndMetadata(offset)), consumer.groupMetadata());
+                }
+                if (value.equals("aborted")) producer.abortTransaction();
+                else producer.commitTransaction();
+            }
+            consumer.assign(List.of(partition));
+            consumer.seekToBeginning(List.of(partition));
+            for (int count = 0; count < 4; ) {
+                for (var record : consumer.poll(Duration.ofSeconds(1))) {
+                    System.out.println(record.value());
+                    count++;
+                }
+            }
         }
     }
 

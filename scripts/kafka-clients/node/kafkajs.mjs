@@ -45,6 +45,19 @@ export async function consume(broker, topic, groupId, show) {
   return () => consumer.disconnect();
 }
 
+export async function transact(broker, topic, transactions) {
+  const producer = connect(broker).producer({ transactionalId: topic, idempotent: true, maxInFlightRequests: 1 });
+  await producer.connect();
+  for (const [value, offset, commits] of transactions) {
+    const transaction = await producer.transaction();
+    await transaction.send({ topic, messages: [{ value }] });
+    const topics = [{ topic, partitions: [{ partition: 0, offset: `${offset}` }] }];
+    if (offset) await transaction.sendOffsets({ consumerGroupId: topic, topics });
+    await (commits ? transaction.commit() : transaction.abort());
+  }
+  await producer.disconnect();
+}
+
 export async function* admin(broker, topic) {
   const client = await connectAdmin(broker);
   await client.createPartitions({ topicPartitions: [{ topic, count: 8 }] });

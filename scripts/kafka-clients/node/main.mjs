@@ -22,13 +22,13 @@ async function* batches() {
 }
 
 // Both clients read only as members of groups.
-async function consume(group, count) {
+async function consume(group, count, format = fields => fields.join('\t')) {
   let end;
   const ended = new Promise(resolve => { end = resolve; });
   const close = await client.consume(broker, topic, group, (partition, key, value, headers) => {
     if (count === 0) return;
     const pairs = headers.map(([name, it]) => `${name}=${text(it)}`);
-    console.log([partition, text(key), text(value), pairs].join('\t'));
+    console.log(format([partition, text(key), text(value), pairs]));
     if (--count === 0) end();
   });
   // Ends a member as a user would, so that it leaves its group.
@@ -41,5 +41,11 @@ if (step === 'create') await client.create(broker, topic);
 if (step === 'produce') await client.produce(broker, topic, argument, batches());
 if (step === 'read') await consume(`${topic}-read`, Number(argument));
 if (step === 'member') await consume(topic, Infinity);
+if (step === 'transact') {
+  // Each transaction: its value, the group's offset, and whether it commits.
+  await client.transact(broker, topic, [['first', 1, true], ['aborted', 2, false], ['last', null, true]]);
+  // Both clients read with read_committed by default.
+  await consume(`${topic}-read`, 4, ([, , value]) => value);
+}
 if (step === 'admin') for await (const line of client.admin(broker, topic)) console.log(line);
 process.exit(0);

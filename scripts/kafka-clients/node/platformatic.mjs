@@ -1,3 +1,4 @@
+import { on } from 'node:events';
 import {
   Admin, compatibilityPartitioner, ConfigResourceTypes, Consumer, IncrementalAlterConfigOperationTypes, Producer,
 } from '@platformatic/kafka';
@@ -30,6 +31,25 @@ export async function consume(broker, topic, groupId, show) {
   const stream = await consumer.consume({ topics: [topic], mode: 'committed', fallbackMode: 'earliest', autocommit: 500 });
   stream.on('data', ({ partition, key, value, headers }) => show(partition, key, value, [...headers]));
   return () => consumer.close(true);
+}
+
+// This client takes offsets only from the records that a member has read.
+export async function transact(broker, topic, transactions) {
+  const producer = connect(Producer, broker, { idempotent: true, transactionalId: topic });
+  const consumer = connect(Consumer, broker, { groupId: topic, sessionTimeout: 10_000 });
+  const stream = await consumer.consume({ topics: [topic], mode: 'earliest', autocommit: false });
+  const records = on(stream, 'data');
+  for (const [value, offset, commits] of transactions) {
+    const transaction = await producer.beginTransaction();
+    await transaction.send({ messages: [{ topic, value: Buffer.from(value) }] });
+    if (offset) {
+      await transaction.addConsumer(consumer);
+      await transaction.addOffset((await records.next()).value[0]);
+    }
+    await (commits ? transaction.commit() : transaction.abort());
+  }
+  await producer.close();
+  await consumer.close(true);
 }
 
 export async function* admin(broker, topic) {

@@ -58,6 +58,22 @@ def member(broker, topic):
     return poll(run(start(AIOKafkaConsumer, topic, bootstrap_servers=broker, group_id=topic, **settings)))
 
 
+def transact(broker, topic, transactions):
+    async def write():
+        producer = await start(AIOKafkaProducer, bootstrap_servers=broker, transactional_id=topic)
+        for value, offset, commits in transactions:
+            await producer.begin_transaction()
+            await producer.send_and_wait(topic, value)
+            if offset:
+                await producer.send_offsets_to_transaction({TopicPartition(topic, 0): offset}, topic)
+            await (producer.commit_transaction if commits else producer.abort_transaction)()
+        await producer.stop()
+
+    run(write())
+    settings = {"isolation_level": "read_committed", "auto_offset_reset": "earliest"}
+    return poll(run(start(AIOKafkaConsumer, topic, bootstrap_servers=broker, **settings)))
+
+
 def poll(consumer):
     try:
         while True:

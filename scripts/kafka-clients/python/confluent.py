@@ -36,6 +36,23 @@ def member(broker, topic):
     return poll(consumer)
 
 
+def transact(broker, topic, transactions):
+    producer = Producer({"bootstrap.servers": broker, "transactional.id": topic})
+    settings = {"bootstrap.servers": broker, "group.id": topic, "enable.auto.commit": False}
+    consumer = Consumer(settings | {"isolation.level": "read_committed"})
+    producer.init_transactions()
+    for value, offset, commits in transactions:
+        producer.begin_transaction()
+        producer.produce(topic, value)
+        # An abort would discard a record that is not sent yet.
+        assert producer.flush(60) == 0
+        if offset:
+            producer.send_offsets_to_transaction([TopicPartition(topic, 0, offset)], consumer.consumer_group_metadata())
+        (producer.commit_transaction if commits else producer.abort_transaction)()
+    consumer.assign([TopicPartition(topic, 0, OFFSET_BEGINNING)])
+    return poll(consumer)
+
+
 def poll(consumer):
     try:
         while True:

@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
+from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
 from kafka.admin import ConfigResource
 from kafka.errors import KafkaConnectionError
 from kafka.net.sasl.oauth import AbstractTokenProvider
@@ -39,6 +39,22 @@ def read(broker, topic):
 def member(broker, topic):
     settings = {"session_timeout_ms": 10_000, "auto_commit_interval_ms": 500, "auto_offset_reset": "earliest"}
     return poll(KafkaConsumer(topic, bootstrap_servers=broker, group_id=topic, **settings, **LOGIN))
+
+
+def transact(broker, topic, transactions):
+    producer, partition = KafkaProducer(bootstrap_servers=broker, transactional_id=topic), TopicPartition(topic, 0)
+    producer.init_transactions()
+    for value, offset, commits in transactions:
+        producer.begin_transaction()
+        producer.send(topic, value).get(60)
+        if offset:
+            producer.send_offsets_to_transaction({partition: OffsetAndMetadata(offset)}, topic)
+        (producer.commit_transaction if commits else producer.abort_transaction)()
+    producer.close()
+    consumer = KafkaConsumer(bootstrap_servers=broker, isolation_level="read_committed")
+    consumer.assign([partition])
+    consumer.seek_to_beginning(partition)
+    return poll(consumer)
 
 
 def poll(consumer):

@@ -41,6 +41,11 @@ elif step == "read":
 elif step == "member":
     for record in client.member(*arguments):
         show(*record)
+elif step == "transact":
+    # Each transaction: its value, the group's offset, and whether it commits.
+    transactions = [(b"first", 1, True), (b"aborted", 2, False), (b"last", None, True)]
+    for _, _, value, _ in itertools.islice(client.transact(*arguments, transactions), 4):
+        print(text(value))
 elif step == "admin":
     for line in client.admin(*arguments):
         print(line)

@@ -43,6 +43,7 @@ async fn main() {
                 _ = end.recv() => {}
             }
         }
+        ("rdkafka", "transact") => rdkafka::transact(broker, topic).await,
         ("rdkafka", "admin") => rdkafka::admin(broker, topic).await,
         ("rskafka", "create") => rskafka::create(broker, topic).await,
         ("rskafka", "produce") => rskafka::produce(broker, topic, &rest[0], records()).await,

@@ -7,7 +7,8 @@ use rdkafka::admin::{
 use rdkafka::client::DefaultClientContext;
 use rdkafka::consumer::{BaseConsumer, Consumer, StreamConsumer};
 use rdkafka::message::{Header, Headers, OwnedHeaders};
-use rdkafka::producer::{FutureProducer, FutureRecord};
+use rdkafka::producer::{FutureProducer, FutureRecord, Producer};
+use rdkafka::util::Timeout::Never;
 use rdkafka::{ClientConfig, Message, Offset, TopicPartitionList};
 use tokio::sync::mpsc::Receiver;
 
@@ -73,6 +74,44 @@ pub async fn member(broker: &str, topic: &str, show: impl FnMut(i32, Record) -> 
         .create_with_context(Tokens)
         .unwrap();
     consumer.subscribe(&[topic]).unwrap();
+    receive(consumer, show).await;
+}
+
+pub async fn transact(broker: &str, topic: &str) {
+    let producer: FutureProducer =
+        settings(broker).set("transactional.id", topic).create().unwrap();
+    let consumer: StreamConsumer<Tokens> = settings(broker)
+        .set("group.id", topic)
+        .set("enable.auto.commit", "false")
+        .set("isolation.level", "read_committed")
+        .create_with_context(Tokens)
+        .unwrap();
+    let at = |offset| {
+        let mut partitions = TopicPartitionList::new();
+        partitions.add_partition_offset(topic, 0, offset).unwrap();
+        partitions
+    };
+    producer.init_transactions(Never).unwrap();
+    for (value, offset) in [("first", Some(1)), ("aborted", Some(2)), ("last", None)] {
+        producer.begin_transaction().unwrap();
+        producer.send(FutureRecord::<(), _>::to(topic).payload(value), Never).await.unwrap();
+        if let Some(offset) = offset {
+            let (offsets, group) = (at(Offset::Offset(offset)), consumer.group_metadata().unwrap());
+            producer.send_offsets_to_transaction(&offsets, &group, Never).unwrap();
+        }
+        if value == "aborted" {
+            producer.abort_transaction(Never).unwrap();
+        } else {
+            producer.commit_transaction(Never).unwrap();
+        }
+    }
+    consumer.assign(&at(Offset::Beginning)).unwrap();
+    let mut left = 4;
+    let show = |_, record: Record| {
+        println!("{}", crate::text(record.value));
+        left -= 1;
+        left > 0
+    };
     receive(consumer, show).await;
 }
 
