@@ -1,7 +1,7 @@
 //! Brokers and the cluster, as Kafka's clients see them.
 
 use thalweg_protocol::kafka::{CurrentLeader, NodeEndpoint};
-use thalweg_protocol::{BrokerId, ClusterId};
+use thalweg_protocol::{BrokerId, ClusterId, Isolation};
 use thalweg_storage::defects::{Defect, planted};
 
 use crate::api::{Hint, Operation, Resource, View};
@@ -44,6 +44,11 @@ pub(super) fn controller(view: &View) -> BrokerId {
 /// The replicas that answer a request with this replica id. Tools that compare replicas send -2.
 pub(super) const fn read_from(replica_id: BrokerId) -> ReadFrom {
     if replica_id.get() == -2 { ReadFrom::AnyReplica } else { ReadFrom::Leader }
+}
+
+/// The isolation that the field `isolation_level` stands for.
+pub(super) const fn isolation(level: i8) -> Isolation {
+    if level == 1 { Isolation::ReadCommitted } else { Isolation::ReadUncommitted }
 }
 
 /// The id as text, in Kafka's form: the 16 bytes in base64, with the characters for URLs and without padding.

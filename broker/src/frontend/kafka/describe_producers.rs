@@ -1,11 +1,11 @@
 //! Describes the producers of partitions.
 
-use thalweg_protocol::TopicId;
 use thalweg_protocol::kafka;
 use thalweg_protocol::kafka::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, DescribedPartition, DescribedTopic,
     ProducerState,
 };
+use thalweg_protocol::{Offset, TopicId, TransactionNumber};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::request::{RequestContext, Translate};
@@ -54,8 +54,8 @@ fn state(producer: ActiveProducer) -> ProducerState {
         producer_epoch: producer.epoch.get().into(),
         last_sequence: producer.last_sequence,
         last_timestamp: producer.last_append,
-        // No transaction has written to the partition.
-        coordinator_epoch: -1,
-        ..Default::default()
+        // Markers have the number of their transaction where Kafka's have this epoch.
+        coordinator_epoch: producer.last_marker.map_or(-1, TransactionNumber::get),
+        current_txn_start_offset: producer.open_since.unwrap_or(Offset::NONE),
     }
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::kafka::fetch::{
-    DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
+    AbortedTransaction, DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
 };
 use thalweg_protocol::{BrokerId, ErrorCode, Isolation, Offset};
 use thalweg_storage::MutexExt;
 use thalweg_storage::defects::{Defect, planted};
 
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
-use super::cluster::{Leaders, read_from};
+use super::cluster::{Leaders, isolation, read_from};
 use super::damage_log::DamageLog;
 use super::request::{RequestContext, Translate};
 use super::session::SessionRequest;
@@ -26,9 +26,6 @@ const THROTTLE_MS: i32 = 100;
 
 /// From this version on, requests name topics by id.
 const FIRST_WITH_IDS: i16 = 13;
-
-/// The isolation level of consumers that skip the records of aborted transactions.
-const READ_COMMITTED: i8 = 1;
 
 impl Translate for FetchRequest {
     fn translate(mut self, context: &RequestContext<'_, Self>) -> IncomingRequest {
@@ -68,9 +65,10 @@ fn translate_begun(
     }
     // Each version has only one of the two fields. The other one is -1.
     let from = read_from(message.replica_id.min(message.replica_state.replica_id));
+    let isolation = isolation(message.isolation_level);
     let request = Request {
         from,
-        isolation: Isolation::ReadUncommitted,
+        isolation,
         rack: Some(message.rack_id).filter(|rack| !rack.is_empty()),
         accepts_gaps: true,
         at_least_one: true,
@@ -79,7 +77,6 @@ fn translate_begun(
         bytes_max: size(message.max_bytes),
         items,
     };
-    let skips_aborted = message.isolation_level == READ_COMMITTED;
     let (view, listener) = (context.view.clone(), Arc::clone(context.listener));
     let (session, damage_log) = (Arc::clone(context.fetch_session), Arc::clone(context.damage_log));
     let respond = move |result: Result<Response, Failure>| {
@@ -88,7 +85,7 @@ fn translate_begun(
         let fetched = results.iter().flatten().filter_map(|(_, result)| result.as_ref().ok());
         let slices = fetched.map(|fetched| (fetched.bytes(), fetched.pin())).collect();
         let mut leaders = Leaders::default();
-        let mut entries = entries(asked, results, skips_aborted, &mut leaders);
+        let mut entries = entries(asked, results, isolation, &mut leaders);
         session.locked().finish(begun, &mut entries.topics);
         let is_overload = |code| matches!(code, ErrorCode::Overloaded | ErrorCode::TimedOut);
         let is_overloaded = entries.error_codes.iter().copied().any(is_overload);
@@ -120,20 +117,30 @@ fn records_of(fetched: Fetched) -> Option<Bytes> {
     Some(records)
 }
 
+/// The transactions whose records the consumer has to skip.
+fn aborted(fetched: &Fetched) -> Vec<AbortedTransaction> {
+    let entries = fetched.aborted.iter().map(|aborted| AbortedTransaction {
+        producer_id: aborted.producer,
+        first_offset: aborted.first_offset,
+    });
+    entries.collect()
+}
+
 /// Makes the entries of the response.
 fn entries(
     asked: RequestedPartitions,
     results: Results<Fetched>,
-    skips_aborted: bool,
+    isolation: Isolation,
     leaders: &mut Leaders,
 ) -> Entries<FetchedTopic> {
     let partition = |partition_index, result: Result<Fetched, Refused>| match result {
         Ok(fetched) => FetchedPartition {
             partition_index,
             high_watermark: fetched.high_watermark,
-            last_stable_offset: fetched.high_watermark,
+            last_stable_offset: fetched.last_stable_offset,
             log_start_offset: fetched.log_start,
-            aborted_transactions: skips_aborted.then(Vec::new),
+            aborted_transactions: (isolation == Isolation::ReadCommitted)
+                .then(|| aborted(&fetched)),
             preferred_read_replica: fetched.preferred_replica.unwrap_or(BrokerId::NONE),
             records: records_of(fetched),
             ..Default::default()

@@ -3,10 +3,10 @@
 use thalweg_protocol::kafka::list_offsets::{
     ListOffsetsRequest, ListOffsetsResponse, ListedPartition, ListedTopic,
 };
-use thalweg_protocol::{Isolation, TimestampMs, TopicId};
+use thalweg_protocol::{TimestampMs, TopicId};
 
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
-use super::cluster::read_from;
+use super::cluster::{isolation, read_from};
 use super::request::{RequestContext, Translate};
 use crate::api::list_offsets::{Item, Request, Response};
 use crate::api::{Failure, Operation};
@@ -27,7 +27,7 @@ impl Translate for ListOffsetsRequest {
                 leader_epoch: partition.current_leader_epoch,
                 query: query(partition.timestamp),
                 from: read_from(self.replica_id),
-                isolation: Isolation::ReadUncommitted,
+                isolation: isolation(self.isolation_level),
             }));
         }
         let respond = move |result: Result<Response, Failure>| {

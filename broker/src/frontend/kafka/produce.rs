@@ -12,23 +12,30 @@ use thalweg_storage::defects::{Defect, planted};
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::Leaders;
 use super::request::{RequestContext, Translate};
-use crate::api::produce::{Acks, Idempotence, Item, Request, Response};
+use crate::api::produce::{Acks, Idempotence, Item, Request, Response, Transaction};
 use crate::api::{Failure, Operation};
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::Accepted;
+
+/// From this version on, the first batch adds its partition to the transaction (KIP-890).
+const FIRST_THAT_ENLISTS: i16 = 12;
 
 impl Translate for ProduceRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let mut asked =
             RequestedPartitions::new(context, Operation::Write).hiding_internal_topics();
         let mut items = Vec::new();
-        // The places of partitions with no batch, several, or one of a transaction.
+        // The places of partitions with no batch, several, or a transactional one without a transactional id.
         let mut unusable = Vec::new();
+        let mut has_transactional_batch = false;
         for topic in self.topic_data {
             let id = asked.topic(&context.view, topic.name, topic.topic_id);
             for partition in topic.partition_data {
                 let records = partition.records.unwrap_or_default();
-                if !is_storable(&records) {
+                let header = single_batch(&records);
+                let is_transactional = header.is_some_and(|it| it.attributes.is_transactional());
+                has_transactional_batch |= is_transactional;
+                if header.is_none() || (is_transactional && self.transactional_id.is_none()) {
                     unusable.push(items.len());
                 }
                 items.push(Item {
@@ -71,7 +78,11 @@ impl Translate for ProduceRequest {
                 return context.respond(respond(Err(failure)));
             }
         };
-        let request = Request { acks, idempotence: Idempotence::Lenient, transaction: None, items };
+        // As in Kafka, other batches need no right on the transactional id.
+        let id = self.transactional_id.filter(|_| has_transactional_batch);
+        let enlists = context.version >= FIRST_THAT_ENLISTS;
+        let transaction = id.map(|id| Transaction { id, enlists });
+        let request = Request { acks, idempotence: Idempotence::Lenient, transaction, items };
         context.begin(request, respond).within(self.timeout_ms)
     }
 }
@@ -108,11 +119,9 @@ fn entries(
     asked.respond(results, partition, topic)
 }
 
-/// Whether `records` are a single batch outside of transactions. It may be incomplete.
-fn is_storable(records: &[u8]) -> bool {
-    BatchHeader::decode(records).is_ok_and(|header| {
-        header.total_bytes() >= records.len() && !header.attributes.is_transactional()
-    })
+/// The header of `records`, if they are a single batch. It may be incomplete.
+fn single_batch(records: &[u8]) -> Option<BatchHeader> {
+    BatchHeader::decode(records).ok().filter(|header| header.total_bytes() >= records.len())
 }
 
 /// The records that caused the rejection of their batch.

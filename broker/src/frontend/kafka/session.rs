@@ -18,7 +18,7 @@ use thalweg_protocol::kafka::fetch::{
 use thalweg_protocol::{BrokerId, Offset, TopicId, TopicName};
 use thalweg_storage::defects::{Defect, planted};
 
-/// Partitions in a session. It takes 100 bytes for each. Clients that read more get no session.
+/// Partitions in a session. It takes about 100 bytes for each. Clients that read more get no session.
 const PARTITIONS_MAX: usize = 1_000;
 
 /// The session of one connection.
@@ -41,8 +41,8 @@ pub(super) struct FetchSession {
 struct Position {
     topic: Arc<Topic>,
     wanted: FetchPartition,
-    /// High watermark and log start in the last response.
-    told: Option<(Offset, Offset)>,
+    /// Log start, last stable offset and high watermark in the last response.
+    told: Option<[Offset; 3]>,
     has_returned_records: bool,
 }
 
@@ -217,7 +217,8 @@ impl Position {
     /// Notes what a response tells about the partition. Returns whether that is new.
     fn tell(&mut self, fetched: &FetchedPartition) -> bool {
         let has_failed = fetched.error_code != ErrorCode::NONE;
-        let ends = Some((fetched.high_watermark, fetched.log_start_offset));
+        let ends =
+            Some([fetched.log_start_offset, fetched.last_stable_offset, fetched.high_watermark]);
         let is_new = has_failed
             || ends != self.told
             || fetched.diverging_epoch != DivergingEpoch::default()

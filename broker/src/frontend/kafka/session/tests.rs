@@ -156,3 +156,21 @@ fn preferred_read_replica_is_reported_at_the_same_offsets() {
         assert_eq!(topics.len(), 1, "epoch {epoch}");
     }
 }
+
+/// Consumers with `read_committed` compute their lag from it.
+#[test]
+fn end_of_a_transaction_is_a_change() {
+    let mut session = FetchSession::default();
+    let mut is_reported = |epoch, last_stable| {
+        let begun = session.begin(&mut request(7, epoch, &[0]), false, 7).unwrap();
+        let partitions = vec![FetchedPartition {
+            high_watermark: Offset::new(5),
+            last_stable_offset: Offset::new(last_stable),
+            ..Default::default()
+        }];
+        let mut topics = vec![FetchedTopic { partitions, ..Default::default() }];
+        session.finish(begun, &mut topics);
+        !topics.is_empty()
+    };
+    assert_eq!([is_reported(0, 2), is_reported(1, 2), is_reported(2, 5)], [true, false, true]);
+}
