@@ -2,11 +2,14 @@
 //!
 //! Clients treat a code differently in each API: one that the Java consumer does not expect in a fetch response makes it throw.
 
+mod transactions;
+
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_storage::defects::{Defect, planted};
 
+use self::transactions::in_transactions;
 use crate::api::{Failure, Hint};
 
 /// Logs an internal error under a number, and gives the client that number instead of details.
@@ -44,6 +47,15 @@ fn from_code(api: ApiKey, code: ErrorCode) -> kafka::ErrorCode {
         ApiKey::Fetch => Some(in_fetch(code)),
         ApiKey::ListOffsets | ApiKey::OffsetForLeaderEpoch => in_offsets(code),
         ApiKey::InitProducerId => in_producer_ids(code),
+        ApiKey::AddPartitionsToTxn
+        | ApiKey::AddOffsetsToTxn
+        | ApiKey::EndTxn
+        | ApiKey::TxnOffsetCommit
+        | ApiKey::DescribeTransactions => in_transactions(api, code),
+        // The only code after which Java asks again.
+        ApiKey::ListTransactions if code.is_retriable() => {
+            Some(kafka::ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
+        }
         ApiKey::Metadata => in_metadata(code),
         // The offset is the only value in the request that may be invalid.
         ApiKey::DeleteRecords if code == ErrorCode::InvalidRequest => {
@@ -92,6 +104,19 @@ pub(super) fn known_in(api: ApiKey, version: i16, code: kafka::ErrorCode) -> kaf
         (ApiKey::OffsetCommit, ..9, kafka::ErrorCode::STALE_MEMBER_EPOCH) => {
             kafka::ErrorCode::ILLEGAL_GENERATION
         }
+        (ApiKey::InitProducerId, ..4, kafka::ErrorCode::PRODUCER_FENCED)
+        | (
+            ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::EndTxn,
+            ..2,
+            kafka::ErrorCode::PRODUCER_FENCED,
+        ) => kafka::ErrorCode::INVALID_PRODUCER_EPOCH,
+        (ApiKey::Produce, ..11, kafka::ErrorCode::TRANSACTION_ABORTABLE)
+        | (ApiKey::TxnOffsetCommit, ..4, kafka::ErrorCode::TRANSACTION_ABORTABLE) => {
+            kafka::ErrorCode::INVALID_TXN_STATE
+        }
+        (ApiKey::TxnOffsetCommit, ..2, kafka::ErrorCode::COORDINATOR_LOAD_IN_PROGRESS) => {
+            kafka::ErrorCode::COORDINATOR_NOT_AVAILABLE
+        }
         _ => code,
     }
 }
@@ -105,9 +130,11 @@ fn in_produce(code: ErrorCode) -> Option<kafka::ErrorCode> {
     }
     Some(match code {
         // Nothing was stored, and every client tries again.
-        ErrorCode::Overloaded | ErrorCode::TooManyProducers => {
-            kafka::ErrorCode::NOT_ENOUGH_REPLICAS
-        }
+        ErrorCode::Overloaded
+        | ErrorCode::TooManyProducers
+        | ErrorCode::CoordinatorNotAvailable => kafka::ErrorCode::NOT_ENOUGH_REPLICAS,
+        // The coordinator has refused the first batch of a transaction. Producers ask it whether they can go on.
+        ErrorCode::ProducerFenced => kafka::ErrorCode::INVALID_PRODUCER_EPOCH,
         // Clients repeat the batch after those before it.
         ErrorCode::UnknownProducer => kafka::ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
         // The only number in the request that may have no meaning.
@@ -156,7 +183,9 @@ fn in_offsets(code: ErrorCode) -> Option<kafka::ErrorCode> {
 
 fn in_producer_ids(code: ErrorCode) -> Option<kafka::ErrorCode> {
     // Clients ask again. After other codes that allow this, they first look for a coordinator, which only transactions have.
-    code.is_retriable().then_some(kafka::ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
+    // sarama stops after CONCURRENT_TRANSACTIONS.
+    let asks_again = code.is_retriable() && code != ErrorCode::NotCoordinator;
+    asks_again.then_some(kafka::ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
 }
 
 fn in_metadata(code: ErrorCode) -> Option<kafka::ErrorCode> {
@@ -200,6 +229,9 @@ fn in_groups(api: ApiKey, code: ErrorCode) -> Option<kafka::ErrorCode> {
         }
         ErrorCode::InstanceInUse if api != ApiKey::ConsumerGroupHeartbeat => {
             kafka::ErrorCode::FENCED_INSTANCE_ID
+        }
+        ErrorCode::UnstableOffsets if api == ApiKey::OffsetFetch => {
+            kafka::ErrorCode::UNSTABLE_OFFSET_COMMIT
         }
         // Before release 3.9, the Java consumer stops if it gets COORDINATOR_NOT_AVAILABLE for its offsets.
         _ if is_away(code) && api == ApiKey::OffsetFetch => kafka::ErrorCode::NOT_COORDINATOR,
@@ -291,6 +323,16 @@ fn general(code: ErrorCode) -> kafka::ErrorCode {
         ErrorCode::IllegalGeneration => kafka::ErrorCode::ILLEGAL_GENERATION,
         ErrorCode::RebalanceInProgress => kafka::ErrorCode::REBALANCE_IN_PROGRESS,
         ErrorCode::InvalidSessionTimeout => kafka::ErrorCode::INVALID_SESSION_TIMEOUT,
+        ErrorCode::ProducerFenced => kafka::ErrorCode::PRODUCER_FENCED,
+        ErrorCode::UnknownTransactionalId => kafka::ErrorCode::INVALID_PRODUCER_ID_MAPPING,
+        ErrorCode::InvalidTransactionState => kafka::ErrorCode::INVALID_TXN_STATE,
+        ErrorCode::TransactionAbortable => kafka::ErrorCode::TRANSACTION_ABORTABLE,
+        ErrorCode::ConcurrentTransactions => kafka::ErrorCode::CONCURRENT_TRANSACTIONS,
+        ErrorCode::CoordinatorNotAvailable | ErrorCode::TooManyTransactionalIds => {
+            kafka::ErrorCode::COORDINATOR_NOT_AVAILABLE
+        }
+        ErrorCode::InvalidTransactionTimeout => kafka::ErrorCode::INVALID_TRANSACTION_TIMEOUT,
+        ErrorCode::UnstableOffsets => kafka::ErrorCode::UNSTABLE_OFFSET_COMMIT,
         ErrorCode::SecurityDisabled => kafka::ErrorCode::SECURITY_DISABLED,
         ErrorCode::UnknownUser => kafka::ErrorCode::RESOURCE_NOT_FOUND,
         ErrorCode::UserExists => kafka::ErrorCode::DUPLICATE_RESOURCE,

@@ -54,6 +54,15 @@ const NEVER_IN_FETCH: &[ErrorCode] = &[
     ErrorCode::RebalanceInProgress,
     ErrorCode::IllegalGeneration,
     ErrorCode::InvalidSessionTimeout,
+    ErrorCode::ProducerFenced,
+    ErrorCode::UnknownTransactionalId,
+    ErrorCode::InvalidTransactionState,
+    ErrorCode::TransactionAbortable,
+    ErrorCode::ConcurrentTransactions,
+    ErrorCode::CoordinatorNotAvailable,
+    ErrorCode::InvalidTransactionTimeout,
+    ErrorCode::UnstableOffsets,
+    ErrorCode::TooManyTransactionalIds,
     ErrorCode::AuthenticationRequired,
     ErrorCode::TlsRequired,
     ErrorCode::TooManyConnections,
@@ -113,6 +122,8 @@ fn codes_of_produce() {
         (ErrorCode::OutcomeUnknown, 7),
         (ErrorCode::Overloaded, 19),
         (ErrorCode::TooManyProducers, 19),
+        (ErrorCode::CoordinatorNotAvailable, 19),
+        (ErrorCode::ProducerFenced, 47),
         (ErrorCode::DuplicateSequence, 46),
         (ErrorCode::FencedProducerEpoch, 47),
         (ErrorCode::NotEnoughReplicas, 19),
@@ -172,8 +183,48 @@ fn codes_of_topics() {
 
 #[test]
 fn codes_of_transactions() {
-    let apis = [ApiKey::InitProducerId, ApiKey::FindCoordinator];
-    check(&apis, &[(ErrorCode::InvalidRequest, 42)]);
+    let changes = [ApiKey::AddPartitionsToTxn, ApiKey::AddOffsetsToTxn, ApiKey::EndTxn];
+    // The code in these three, in `InitProducerId`, and in `TxnOffsetCommit`.
+    for (code, [in_change, in_init, in_offsets]) in [
+        (ErrorCode::ProducerFenced, [90, 90, 47]),
+        (ErrorCode::UnknownTransactionalId, [49, 49, 49]),
+        (ErrorCode::ConcurrentTransactions, [51, 14, 15]),
+        (ErrorCode::TimedOut, [51, 14, 15]),
+        (ErrorCode::NotCoordinator, [16, 16, 16]),
+        (ErrorCode::CoordinatorLoading, [14, 14, 14]),
+        (ErrorCode::CoordinatorNotAvailable, [15, 14, 15]),
+        (ErrorCode::OutcomeUnknown, [15, 14, 15]),
+    ] {
+        check(&changes, &[(code, in_change)]);
+        check(&[ApiKey::InitProducerId], &[(code, in_init)]);
+        check(&[ApiKey::TxnOffsetCommit], &[(code, in_offsets)]);
+    }
+    let of_members = [
+        (ErrorCode::StaleMemberEpoch, 22),
+        (ErrorCode::UnknownMember, 25),
+        (ErrorCode::InstanceInUse, 82),
+    ];
+    check(&[ApiKey::TxnOffsetCommit], &of_members);
+    check(&[ApiKey::DescribeTransactions], &[(ErrorCode::UnknownTransactionalId, 105)]);
+    check(&[ApiKey::OffsetFetch], &[(ErrorCode::UnstableOffsets, 88)]);
+}
+
+/// Some clients stop after other codes, or abort a transaction that has committed.
+#[test]
+fn producers_repeat_requests_of_transactions() {
+    const EXPECTED: [(ApiKey, &[i16]); 5] = [
+        (ApiKey::InitProducerId, &[14, 16]),
+        (ApiKey::AddPartitionsToTxn, &[3, 14, 15, 16, 51]),
+        (ApiKey::AddOffsetsToTxn, &[3, 14, 15, 16, 51]),
+        (ApiKey::EndTxn, &[3, 14, 15, 16, 51]),
+        (ApiKey::TxnOffsetCommit, &[3, 14, 15, 16, 22]),
+    ];
+    for code in ErrorCode::ALL.iter().filter(|code| code.is_retriable()) {
+        for (api, expected) in EXPECTED {
+            let kafka = from_code(api, *code);
+            assert!(expected.contains(&kafka.get()), "{api:?}: {code:?} becomes {kafka}");
+        }
+    }
 }
 
 #[test]
@@ -199,7 +250,7 @@ fn java_consumer_repeats_requests_to_its_group() {
         (ApiKey::JoinGroup, &[14, 15, 16, 25, 27]),
         (ApiKey::SyncGroup, &[15, 16, 22, 25, 27]),
         (ApiKey::OffsetCommit, &[3, 7, 14, 15, 16, 22, 25, 27]),
-        (ApiKey::OffsetFetch, &[14, 16]),
+        (ApiKey::OffsetFetch, &[14, 16, 88]),
     ];
     // These do not concern the group.
     let is_of_topic =
@@ -240,6 +291,11 @@ fn old_versions_get_codes_that_they_know() {
         (ApiKey::ListOffsets, ErrorCode::TimedOut, 5, [5, 78]),
         (ApiKey::OffsetForLeaderEpoch, ErrorCode::Overloaded, 3, [5, 78]),
         (ApiKey::OffsetCommit, ErrorCode::StaleMemberEpoch, 9, [22, 113]),
+        (ApiKey::InitProducerId, ErrorCode::ProducerFenced, 4, [47, 90]),
+        (ApiKey::EndTxn, ErrorCode::ProducerFenced, 2, [47, 90]),
+        (ApiKey::Produce, ErrorCode::TransactionAbortable, 11, [48, 120]),
+        (ApiKey::TxnOffsetCommit, ErrorCode::TransactionAbortable, 4, [48, 120]),
+        (ApiKey::TxnOffsetCommit, ErrorCode::CoordinatorLoading, 2, [15, 14]),
     ] {
         let sent = |version| known_in(api, version, from_code(api, code)).get();
         assert_eq!([version - 1, version].map(sent), expected, "{api:?} {code:?}");
