@@ -19,7 +19,7 @@ use thalweg_protocol::native::{
     EpochEnd, LeaderEpochPartition, LeaderEpochRequest, LeaderEpochTopic, MetadataRequest,
     OffsetQuery, TopicMetadata, TopicResult,
 };
-use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicName};
+use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicName};
 
 pub use access::{AlteredAccess, BrokerSecurity};
 pub use backup::{BatchPosition, StoredBatches};
@@ -234,7 +234,7 @@ impl Admin {
         query: OffsetQuery,
     ) -> Result<ListedOffset, AdminError> {
         let topic = name(topic)?;
-        self.router.list_offset(&topic, partition.into().0, query).await
+        self.router.list_offset(&topic, partition.into().0, query, Isolation::ReadUncommitted).await
     }
 
     /// Looks up offsets of all partitions of a topic by time, or the ends of their logs.
@@ -245,9 +245,9 @@ impl Admin {
     ) -> Result<Vec<ListedOffset>, AdminError> {
         let partitions = self.describe_topic(topic).await?.partitions;
         let topic = name(topic)?;
-        let asked = partitions
-            .into_iter()
-            .map(|partition| self.router.list_offset(&topic, partition.partition, query));
+        let asked = partitions.into_iter().map(|partition| {
+            self.router.list_offset(&topic, partition.partition, query, Isolation::ReadUncommitted)
+        });
         futures_util::future::try_join_all(asked).await
     }
 

@@ -97,7 +97,7 @@ impl Connection {
         mut watcher: Option<Box<dyn Watcher>>,
     ) -> Result<Pending<R>, CallError> {
         let api = R::API.name();
-        let version = self.version(R::API)?;
+        let version = self.version(R::API, request.version_needed())?;
         if let Some(watcher) = &mut watcher {
             watcher.begin(version);
         }
@@ -155,13 +155,13 @@ impl Connection {
         &self.hello
     }
 
-    /// The highest version that both sides support.
-    fn version(&self, api: Api) -> Result<u16, CallError> {
+    /// The highest version that both sides support, if it is at least `needed`.
+    fn version(&self, api: Api, needed: u16) -> Result<u16, CallError> {
         let ours = api.range();
         let theirs = self.hello.apis.iter().find(|theirs| theirs.api == ours.api);
         let shared = theirs.and_then(|theirs| {
             let version = ours.version_max.min(theirs.version_max);
-            (version >= ours.version_min.max(theirs.version_min)).then_some(version)
+            (version >= ours.version_min.max(theirs.version_min).max(needed)).then_some(version)
         });
         let address = || self.address.to_string();
         shared.ok_or_else(|| CallError::Unsupported { address: address(), api: api.name() })

@@ -95,8 +95,9 @@ pub use thalweg_protocol::native::{
     StrayReplica, UpgradeClusterResponse as ClusterUpgrade, VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
-    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
-    Offset, PartitionIndex, Retry, TimestampMs, TopicId, TopicName, TopicNameError,
+    AbortedTransaction, BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch,
+    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Retry,
+    TimestampMs, TopicId, TopicName, TopicNameError,
 };
 
 pub use admin::{

@@ -26,11 +26,12 @@ impl fmt::Display for ProducerPair {
 }
 
 /// Whether a reader sees the records of open and aborted transactions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Isolation {
     /// Reads every record below the high watermark.
     ReadUncommitted,
     /// Reads below the last stable offset, and skips the records of aborted transactions.
+    #[default]
     ReadCommitted,
 }
 

@@ -12,7 +12,7 @@ use thalweg_protocol::native::{
     Acks, FetchPartition, FetchRequest, FetchTopic, HandshakeRequest, PREFACE, ProducePartition,
     ProduceRequest, ProduceResponse, ProduceTopic, Purpose, Request, RequestHeader, Tags,
 };
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
 use crate::support::{Fixture, PATIENCE};
 
@@ -73,7 +73,11 @@ impl Requests for Native {
             records,
         };
         let topics = vec![ProduceTopic { topic: self.0, partitions: vec![partition] }];
-        frame(&ProduceRequest { acks: if acks_all { Acks::All } else { Acks::Leader }, topics })
+        frame(&ProduceRequest {
+            acks: if acks_all { Acks::All } else { Acks::Leader },
+            topics,
+            transactional_id: None,
+        })
     }
 
     fn fetch(&self, offset: i64) -> Frame {
@@ -90,6 +94,7 @@ impl Requests for Native {
             bytes_min: 1,
             bytes_max: 2 << 20,
             topics: vec![FetchTopic { topic: self.0, partitions: vec![partition] }],
+            isolation: Isolation::ReadCommitted,
         })
     }
 

@@ -12,7 +12,7 @@ use thalweg_protocol::native::{
     FetchPartition, FetchRequest, FetchTopic, HandshakeRequest, PREFACE, Purpose, Request,
     RequestHeader, Tags,
 };
-use thalweg_protocol::{LeaderEpoch, PartitionIndex, TopicId};
+use thalweg_protocol::{Isolation, LeaderEpoch, PartitionIndex, TopicId};
 use thalweg_storage::fs::FileSystem;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -50,7 +50,14 @@ fn fetch(correlation: u32, topic: TopicId) -> Chunks {
     let topics = vec![FetchTopic { topic, partitions: vec![partition] }];
     request(
         correlation,
-        &FetchRequest { wait_ms_max: 0, bytes_min: 1, bytes_max, topics, rack: None },
+        &FetchRequest {
+            wait_ms_max: 0,
+            bytes_min: 1,
+            bytes_max,
+            topics,
+            rack: None,
+            isolation: Isolation::ReadCommitted,
+        },
     )
 }
 

@@ -8,7 +8,7 @@ use thalweg_protocol::native::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
     MetadataRequest, MetadataResponse, OffsetQuery, ProduceResponse,
 };
-use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_protocol::{ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use crate::bad_input::{Raw, good_batch, long_poll, produce, request};
 use crate::support::{Fixture, create, within};
@@ -28,7 +28,10 @@ fn list_offsets(topic: TopicId, items: usize) -> ListOffsetsRequest {
         query: OffsetQuery::Earliest,
     };
     let partitions = (0..items).map(partition).collect();
-    ListOffsetsRequest { topics: vec![ListOffsetsTopic { topic, partitions }] }
+    ListOffsetsRequest {
+        topics: vec![ListOffsetsTopic { topic, partitions }],
+        isolation: Isolation::ReadCommitted,
+    }
 }
 
 fn described(name: &str, times: usize) -> DescribeTopicsRequest {
@@ -102,6 +105,7 @@ async fn fetch_with_many_repeated_partitions() {
         bytes_min: 1,
         bytes_max: 1 << 10,
         topics: vec![FetchTopic { topic, partitions: vec![partition; 5_000] }],
+        isolation: Isolation::ReadCommitted,
     };
     let (mut reader, mut writer) = (Raw::open(&fixture).await, Raw::open(&fixture).await);
     reader.send(&request(1, &fetch)).await;

@@ -12,7 +12,7 @@ use thalweg_protocol::native::{
     Tags,
 };
 use thalweg_protocol::{
-    ErrorCode, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
+    ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
     TimestampMs, TopicId,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -120,6 +120,7 @@ pub fn long_poll(correlation: u32, topic: TopicId) -> Chunks {
         bytes_min: 1,
         bytes_max: 1 << 20,
         topics: vec![FetchTopic { topic, partitions: vec![partition] }],
+        isolation: Isolation::ReadCommitted,
     };
     // Set no client deadline, because the broker's default exceeds the wait.
     let header = RequestHeader { timeout_ms: 0, ..header(Api::Fetch.number(), 0, correlation) };
@@ -132,7 +133,11 @@ pub fn produce(topic: TopicId, acks: Acks, records: Bytes) -> ProduceRequest {
         leader_epoch: LeaderEpoch::UNCHECKED,
         records,
     };
-    ProduceRequest { acks, topics: vec![ProduceTopic { topic, partitions: vec![partition] }] }
+    ProduceRequest {
+        acks,
+        topics: vec![ProduceTopic { topic, partitions: vec![partition] }],
+        transactional_id: None,
+    }
 }
 
 fn init_producer(correlation: u32, producer: i64, epoch: i16) -> Chunks {
@@ -140,6 +145,7 @@ fn init_producer(correlation: u32, producer: i64, epoch: i16) -> Chunks {
         transactional_id: None,
         producer: ProducerId::new(producer),
         epoch: ProducerEpoch::new(epoch),
+        transaction_timeout_ms: 60_000,
     };
     request(correlation, &body)
 }

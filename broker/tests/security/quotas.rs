@@ -21,7 +21,8 @@ use thalweg_protocol::kafka::metadata::MetadataRequest;
 use thalweg_protocol::kafka::{fetch, produce};
 use thalweg_protocol::native::{self, AccessChange, Acks, AlterAccessRequest, Wire};
 use thalweg_protocol::{
-    LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TimestampMs, TopicId,
+    Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
+    TimestampMs, TopicId,
 };
 use tokio::time::Instant;
 
@@ -123,7 +124,10 @@ impl Connection {
                 let partitions =
                     vec![native::ProducePartition { partition: PARTITION, leader_epoch, records }];
                 let topics = vec![native::ProduceTopic { topic: self.topic, partitions }];
-                native_frame(0, &native::ProduceRequest { acks: Acks::All, topics })
+                native_frame(
+                    0,
+                    &native::ProduceRequest { acks: Acks::All, topics, transactional_id: None },
+                )
             }
             Protocol::Kafka => {
                 let partition_data =
@@ -193,6 +197,7 @@ impl Connection {
                     bytes_min: bytes_min.into(),
                     bytes_max,
                     topics,
+                    isolation: Isolation::ReadCommitted,
                 };
                 let frame = self.caller.exchange(&native_frame(0, &request)).await;
                 let (response, is_throttled) = decode_native::<native::FetchResponse>(frame);

@@ -6,7 +6,10 @@ use thalweg_protocol::native::{
     ApiError, ExportAccessRequest, FetchPartition, FetchRequest, FetchTopic, FetchedPartition,
     MetadataRequest,
 };
-use thalweg_protocol::{ClusterId, ErrorCode, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_protocol::{
+    AbortedTransaction, ClusterId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex,
+    TopicId,
+};
 
 use super::{Admin, name};
 use crate::error::{AdminError, CallError};
@@ -50,23 +53,48 @@ impl Admin {
     }
 
     /// Reads committed batches from a partition's leader, unchanged and including those that
-    /// compaction has emptied. Only the first batch may exceed `bytes_max`.
+    /// compaction has emptied, markers, and those of open and aborted transactions. Only the first
+    /// batch may exceed `bytes_max`.
     pub async fn read_batches(
         &self,
         topic: &str,
         from: BatchPosition,
         bytes_max: u32,
     ) -> Result<StoredBatches, AdminError> {
+        Ok(self.read_isolated(topic, from, bytes_max, Isolation::ReadUncommitted).await?.0)
+    }
+
+    /// Like [`Self::read_batches`], but from a position below the
+    /// [last stable offset](Self::last_stable_offset) and not beyond that offset. Also returns the
+    /// aborted transactions among the batches.
+    pub async fn read_stable_batches(
+        &self,
+        topic: &str,
+        from: BatchPosition,
+        bytes_max: u32,
+    ) -> Result<(StoredBatches, Vec<AbortedTransaction>), AdminError> {
+        self.read_isolated(topic, from, bytes_max, Isolation::ReadCommitted).await
+    }
+
+    async fn read_isolated(
+        &self,
+        topic: &str,
+        from: BatchPosition,
+        bytes_max: u32,
+        isolation: Isolation,
+    ) -> Result<(StoredBatches, Vec<AbortedTransaction>), AdminError> {
         let (topic, BatchPosition { partition, offset, last_epoch, .. }) = (name(topic)?, from);
         let operation = format!("read offset {offset} in partition {partition} of topic {topic}");
         let make = |_: &Topic, leader_epoch| {
             let wanted = FetchPartition { partition, leader_epoch, last_epoch, offset, bytes_max };
             let topics = vec![FetchTopic { topic: from.topic, partitions: vec![wanted] }];
-            FetchRequest { wait_ms_max: 0, bytes_min: 0, bytes_max, topics, rack: None }
+            FetchRequest { wait_ms_max: 0, bytes_min: 0, bytes_max, topics, rack: None, isolation }
         };
         self.router
             .ask_leader(&operation, &topic, partition, make, |answer| {
-                stored_batches(only(only(answer.topics)?.partitions)?, offset)
+                let mut fetched = only(only(answer.topics)?.partitions)?;
+                let aborted = std::mem::take(&mut fetched.aborted);
+                Ok((stored_batches(fetched, offset)?, aborted))
             })
             .await
     }

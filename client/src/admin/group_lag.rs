@@ -9,7 +9,7 @@ use thalweg_protocol::native::{
     DescribedGroup, DescribedOffset, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
     OffsetQuery,
 };
-use thalweg_protocol::{Offset, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicId, TopicName};
 
 use super::Admin;
 use super::cluster::ANSWER_MAX;
@@ -72,7 +72,10 @@ impl Admin {
         let timeout = self.router.options().request_timeout.min(ANSWER_MAX);
         let ask = |(address, asked): (Arc<str>, EndQueries)| async move {
             let topic = |(topic, partitions)| ListOffsetsTopic { topic, partitions };
-            let request = ListOffsetsRequest { topics: asked.into_iter().map(topic).collect() };
+            let request = ListOffsetsRequest {
+                topics: asked.into_iter().map(topic).collect(),
+                isolation: Isolation::ReadUncommitted,
+            };
             self.router.pool().call_within(&address, &request, timeout).await
         };
         let mut ends = Ends::new();

@@ -10,7 +10,9 @@ use thalweg_protocol::native::{
     GroupState, GroupTopicResult, ListGroupsRequest, ListGroupsResponse, ListedGroup, MissingShard,
     OffsetQuery,
 };
-use thalweg_protocol::{ErrorCode, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{
+    ErrorCode, Isolation, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName,
+};
 
 use super::{Admin, name};
 use crate::consumer::{
@@ -257,6 +259,7 @@ impl Admin {
                 .into_iter()
                 .map(|((topic, _), partitions)| CommitTopic { topic, partitions })
                 .collect(),
+            transaction: None,
         };
         let answered = self
             .router
@@ -315,12 +318,14 @@ impl Admin {
     ) -> Result<PlannedReset, AdminError> {
         let router = &self.router;
         let before = router.committed(group, topic, partition).await?.map(|one| one.offset);
-        let log_start = router.list_offset(topic, partition, OffsetQuery::Earliest).await?.offset;
-        let log_end = router.list_offset(topic, partition, OffsetQuery::Latest).await?.offset;
+        let isolation = Isolation::ReadUncommitted;
+        let find = |query| router.list_offset(topic, partition, query, isolation);
+        let log_start = find(OffsetQuery::Earliest).await?.offset;
+        let log_end = find(OffsetQuery::Latest).await?.offset;
         let wanted = match to {
             ResetTo::At(StartAt::Committed) => before.unwrap_or(log_start),
             ResetTo::At(start) => {
-                resolve(router, topic, partition, start).await.map_err(admin_error)?
+                resolve(router, topic, partition, start, isolation).await.map_err(admin_error)?
             }
             ResetTo::By(shift) => {
                 let from = before.unwrap_or(log_start).get();

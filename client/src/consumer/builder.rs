@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_protocol::{PartitionIndex, TopicName};
+use thalweg_protocol::{Isolation, PartitionIndex, TopicName};
 
 use super::handle::Consumer;
 use super::options::{Assigned, ConsumerOptions, OnCorrupt, OnOutOfRange};
@@ -71,6 +71,14 @@ impl ConsumerBuilder {
 
     pub(super) fn mistaken(&mut self, mistake: ConfigError) {
         self.mistake.get_or_insert(mistake);
+    }
+
+    /// Whether to return the records of open and aborted transactions. With the default,
+    /// [`Isolation::ReadCommitted`], a log ends where its oldest open transaction begins, also for
+    /// [`StartAt::Latest`] and [`Self::stop_at_end`].
+    pub const fn isolation(mut self, isolation: Isolation) -> Self {
+        self.options.isolation = isolation;
+        self
     }
 
     /// The rack or zone of this consumer. It then reads each partition from an in-sync replica in that rack, if there is

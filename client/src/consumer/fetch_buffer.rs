@@ -23,7 +23,9 @@ use std::task::Waker;
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{BatchError, BatchHeader, HEADER_BYTES};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName};
+use thalweg_protocol::{
+    AbortedTransaction, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName,
+};
 
 pub(crate) use assignment::PartitionStart;
 pub(crate) use prefetch::{Prefetch, should_prefetch};
@@ -161,8 +163,8 @@ impl PartitionState {
 /// An item of the queue from the fetcher to the handle.
 #[derive(Debug)]
 pub(crate) enum Item {
-    /// Whole batches, not verified yet.
-    Data { slot: usize, records: Bytes },
+    /// Whole batches, not verified yet, and the aborted transactions among them.
+    Data { slot: usize, records: Bytes, aborted: Vec<AbortedTransaction> },
     /// The partition continues at another offset, lower or higher.
     Moved { slot: usize, to: Offset },
     /// An error; the partition may have stopped. Without a slot it concerns the whole group.
@@ -295,7 +297,12 @@ impl FetchBuffer {
     }
 
     /// Queues fetched records for the handle, which verifies them.
-    pub(crate) fn fetched(&mut self, slot: usize, records: &Bytes) -> Result<(), BatchError> {
+    pub(crate) fn fetched(
+        &mut self,
+        slot: usize,
+        records: &Bytes,
+        aborted: Vec<AbortedTransaction>,
+    ) -> Result<(), BatchError> {
         let Some(state) = self.partitions.get_mut(slot) else {
             return Ok(());
         };
@@ -311,7 +318,7 @@ impl FetchBuffer {
         state.origin = None;
         let records = records.slice(..end.bytes);
         self.buffered_bytes += records.len();
-        self.queue.push_back(Item::Data { slot, records });
+        self.queue.push_back(Item::Data { slot, records, aborted });
         self.wake();
         Ok(())
     }

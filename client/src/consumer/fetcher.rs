@@ -432,6 +432,7 @@ impl Fetcher {
             bytes_max: on_wire(bytes_max),
             topics,
             rack: self.options.rack.clone().filter(|_| names_rack),
+            isolation: self.options.isolation,
         }
     }
 
@@ -457,9 +458,9 @@ impl Fetcher {
         state.in_flight = Some(state.generation);
         let (topic, partition, generation) =
             (state.topic.clone(), state.partition, state.generation);
-        let router = self.router.clone();
+        let (router, isolation) = (self.router.clone(), self.options.isolation);
         self.events.push(Box::pin(async move {
-            let outcome = resolve(&router, &topic, partition, start).await;
+            let outcome = resolve(&router, &topic, partition, start, isolation).await;
             Event::Resolved { slot, generation, outcome }
         }));
     }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_core::Stream;
-use thalweg_protocol::batch::{Batch, BatchReader, OwnedRecords, Scratch};
+use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader, OwnedRecords, Scratch};
 use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicName};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -81,6 +81,7 @@ struct PartitionCursor {
 struct Chunk {
     slot: usize,
     batches: BatchReader,
+    filter: AbortFilter,
     bytes: usize,
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use thalweg_protocol::{PartitionIndex, TopicName};
+use thalweg_protocol::{Isolation, PartitionIndex, TopicName};
 
 use super::group::GroupOptions;
 use super::start_at::StartAt;
@@ -67,6 +67,7 @@ pub(crate) struct ConsumerOptions {
     pub(crate) stop_at_end: bool,
     /// With `stop_at_end`: an earlier position to end at.
     pub(crate) stop_before: StartAt,
+    pub(crate) isolation: Isolation,
     pub(crate) check_crcs: bool,
     pub(crate) rack: Option<String>,
     pub(crate) group: GroupOptions,
@@ -86,6 +87,7 @@ impl Default for ConsumerOptions {
             on_corrupt: OnCorrupt::Fail,
             stop_at_end: false,
             stop_before: StartAt::Latest,
+            isolation: Isolation::ReadCommitted,
             check_crcs: true,
             rack: None,
             group: GroupOptions::default(),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use thalweg_protocol::native::{FetchOffsetsRequest, GroupPartitions, OffsetQuery};
 use thalweg_protocol::{
-    LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition,
+    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition,
 };
 
 use super::fetch_buffer::{Activity, PartitionState};
@@ -41,12 +41,15 @@ pub(crate) async fn assigned_partitions(
                 let partition = state.partition;
                 return Err(ConsumeError::NothingCommitted { group, topic, partition });
             } else {
-                let begin = resolve(router, &state.topic, state.partition, origin).await?;
+                let begin =
+                    resolve(router, &state.topic, state.partition, origin, options.isolation)
+                        .await?;
                 state.begin_at(begin);
             }
             if options.stop_at_end {
                 let stop = options.stop_before;
-                let end = end(router, &state.topic, state.partition, stop).await?;
+                let end =
+                    end(router, &state.topic, state.partition, stop, options.isolation).await?;
                 state.stop = Some(end);
                 if state.fetch_offset >= end {
                     state.activity = Activity::Finished;
@@ -150,6 +153,7 @@ pub(crate) async fn resolve(
     topic: &TopicName,
     partition: PartitionIndex,
     start: StartAt,
+    isolation: Isolation,
 ) -> Result<Offset, ConsumeError> {
     let query = match start {
         StartAt::Offset(offset) => return Ok(offset),
@@ -159,13 +163,13 @@ pub(crate) async fn resolve(
         StartAt::Ago(age) => OffsetQuery::AtOrAfter(before(age)),
         StartAt::Committed => return Err(crate::ConfigError::NoGroup.into()),
     };
-    let listed = router.list_offset(topic, partition, query);
+    let listed = router.list_offset(topic, partition, query, isolation);
     let offset = listed.await.map_err(consume_error)?.offset;
     if offset != Offset::NONE {
         return Ok(offset);
     }
     // No record is that recent.
-    let latest = router.list_offset(topic, partition, OffsetQuery::Latest);
+    let latest = router.list_offset(topic, partition, OffsetQuery::Latest, isolation);
     Ok(latest.await.map_err(consume_error)?.offset)
 }
 
@@ -175,12 +179,13 @@ pub(crate) async fn end(
     topic: &TopicName,
     partition: PartitionIndex,
     stop_before: StartAt,
+    isolation: Isolation,
 ) -> Result<Offset, ConsumeError> {
-    let end = resolve(router, topic, partition, StartAt::Latest).await?;
+    let end = resolve(router, topic, partition, StartAt::Latest, isolation).await?;
     if stop_before == StartAt::Latest {
         return Ok(end);
     }
-    Ok(resolve(router, topic, partition, stop_before).await?.min(end))
+    Ok(resolve(router, topic, partition, stop_before, isolation).await?.min(end))
 }
 
 const EPOCH: thalweg_protocol::TimestampMs = thalweg_protocol::TimestampMs::new(0);

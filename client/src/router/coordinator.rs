@@ -19,7 +19,8 @@ impl Router {
     }
 
     async fn coordinator_of(&self, group: &str) -> Result<GroupCoordinator, CallError> {
-        let request = FindCoordinatorRequest { groups: vec![group.to_owned()] };
+        let request =
+            FindCoordinatorRequest { groups: vec![group.to_owned()], transactional: false };
         let (asked, answer) = self.ask_any(&request).await?;
         let refused = |error| CallError::Refused {
             address: asked.to_string(),
@@ -39,7 +40,7 @@ impl Router {
         groups: &[S],
     ) -> Vec<(String, Arc<str>)> {
         let groups = groups.iter().map(|group| group.as_ref().to_owned()).collect();
-        let request = FindCoordinatorRequest { groups };
+        let request = FindCoordinatorRequest { groups, transactional: false };
         let Ok((_, answer)) = self.ask_any(&request).await else {
             return Vec::new();
         };

@@ -3,7 +3,7 @@
 use thalweg_protocol::native::{
     ApiError, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic, OffsetQuery,
 };
-use thalweg_protocol::{ErrorCode, PartitionIndex, TopicName};
+use thalweg_protocol::{ErrorCode, Isolation, PartitionIndex, TopicName};
 
 use super::Router;
 use crate::admin::ListedOffset;
@@ -17,6 +17,7 @@ impl Router {
         topic: &TopicName,
         partition: PartitionIndex,
         query: OffsetQuery,
+        isolation: Isolation,
     ) -> Result<ListedOffset, AdminError> {
         let operation = format!("find offset {query:?} in partition {partition} of topic {topic}");
         let make = |topic: &Topic, leader_epoch| ListOffsetsRequest {
@@ -24,6 +25,7 @@ impl Router {
                 topic: topic.id,
                 partitions: vec![ListOffsetsPartition { partition, leader_epoch, query }],
             }],
+            isolation,
         };
         self.ask_leader(&operation, topic, partition, make, |answer| {
             let listed = only(only(answer.topics)?.partitions)?;

@@ -696,6 +696,8 @@ fn fetch_failed(
         diverging: None,
         leader: None,
         preferred_replica: None,
+        last_stable: None,
+        aborted: Vec::new(),
         records: Bytes::new(),
     }
 }
@@ -729,6 +731,8 @@ fn read_log(
         diverging: None,
         leader: None,
         preferred_replica: None,
+        last_stable: None,
+        aborted: Vec::new(),
         records: log.read(offset, bytes_max),
     }
 }

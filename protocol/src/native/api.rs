@@ -97,27 +97,27 @@ apis! {
     /// Starts or cancels the drain of a broker.
     DrainBroker(DrainBrokerRequest) = 19, "drain_broker", 0..=0;
     /// Appends record batches.
-    Produce(ProduceRequest) = 20, "produce", 0..=0;
+    Produce(ProduceRequest) = 20, "produce", 0..=1;
     /// Reads record batches, waiting for new ones.
-    Fetch(FetchRequest) = 21, "fetch", 0..=1;
+    Fetch(FetchRequest) = 21, "fetch", 0..=2;
     /// Looks up offsets by time.
-    ListOffsets(ListOffsetsRequest) = 22, "list_offsets", 0..=0;
+    ListOffsets(ListOffsetsRequest) = 22, "list_offsets", 0..=1;
     /// Assigns a producer id.
-    InitProducer(InitProducerRequest) = 23, "init_producer", 0..=0;
+    InitProducer(InitProducerRequest) = 23, "init_producer", 0..=1;
     /// The end offset of a leader epoch.
     LeaderEpoch(LeaderEpochRequest) = 24, "leader_epoch", 0..=0;
     /// Deletes records below an offset.
     DeleteRecords(DeleteRecordsRequest) = 25, "delete_records", 0..=0;
     /// Lists or changes the settings of the cluster.
     ClusterSettings(ClusterSettingsRequest) = 26, "cluster_settings", 0..=0;
-    /// The coordinator of a group.
-    FindCoordinator(FindCoordinatorRequest) = 30, "find_coordinator", 0..=0;
+    /// The coordinator of a group or a transactional id.
+    FindCoordinator(FindCoordinatorRequest) = 30, "find_coordinator", 0..=1;
     /// Joins, renews or leaves a group membership.
     GroupHeartbeat(GroupHeartbeatRequest) = 31, "group_heartbeat", 0..=0;
     /// Commits a group's offsets.
-    CommitOffsets(CommitOffsetsRequest) = 32, "commit_offsets", 0..=0;
+    CommitOffsets(CommitOffsetsRequest) = 32, "commit_offsets", 0..=1;
     /// A group's committed offsets.
-    FetchOffsets(FetchOffsetsRequest) = 33, "fetch_offsets", 0..=0;
+    FetchOffsets(FetchOffsetsRequest) = 33, "fetch_offsets", 0..=1;
     /// Members, assignment and lag of groups.
     DescribeGroups(DescribeGroupsRequest) = 34, "describe_groups", 0..=0;
     /// Lists groups.
@@ -150,6 +150,12 @@ apis! {
     SecurityStatus(SecurityStatusRequest) = 63, "security_status", 0..=0;
     /// Copies users with their keys, ACLs and quotas, for a backup.
     ExportAccess(ExportAccessRequest) = 64, "export_access", 0..=0;
+    /// Commits or aborts a transaction.
+    EndTransaction(EndTransactionRequest) = 70, "end_transaction", 0..=0;
+    /// Lists transactional ids.
+    ListTransactions(ListTransactionsRequest) = 71, "list_transactions", 0..=0;
+    /// The state and the partitions of a transactional id.
+    DescribeTransaction(DescribeTransactionRequest) = 72, "describe_transaction", 0..=0;
 }
 
 message! {
@@ -186,4 +192,10 @@ pub trait Request: Wire + Send + 'static {
     const API: Api;
     /// The response message.
     type Response: Wire + Send + 'static;
+
+    /// The lowest version in which this request keeps its meaning. An earlier version would drop a
+    /// field that the broker must not ignore.
+    fn version_needed(&self) -> u16 {
+        0
+    }
 }

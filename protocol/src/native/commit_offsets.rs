@@ -1,7 +1,7 @@
 //! Commits a group's offsets.
 
 use super::wire::message;
-use super::{Api, ApiError, Request};
+use super::{Api, ApiError, Request, TransactionalWriter};
 use crate::{LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TopicId};
 
 message! {
@@ -15,6 +15,8 @@ message! {
         pub epoch: MemberEpoch,
         /// The topics.
         pub topics: Vec<CommitTopic>,
+        /// The producer, if the offsets are to take effect with its open transaction.
+        pub transaction: Option<TransactionalWriter> where version >= 1,
     }
 
     /// The offsets of one topic.
@@ -63,4 +65,8 @@ message! {
 impl Request for CommitOffsetsRequest {
     const API: Api = Api::CommitOffsets;
     type Response = CommitOffsetsResponse;
+
+    fn version_needed(&self) -> u16 {
+        u16::from(self.transaction.is_some())
+    }
 }

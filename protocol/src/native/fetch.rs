@@ -10,7 +10,9 @@ pub use scanner::{FetchScan, FetchScanner, NextOffset};
 
 use super::wire::message;
 use super::{Api, ApiError, LeaderHint, Request};
-use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use crate::{
+    AbortedTransaction, BrokerId, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId,
+};
 
 message! {
     /// Reads from partitions; each succeeds or fails on its own.
@@ -25,6 +27,8 @@ message! {
         pub topics: Vec<FetchTopic>,
         /// The reader's rack, if it wants to read from followers in that rack.
         pub rack: Option<String> where version >= 1,
+        /// Whether to read the records of open and aborted transactions.
+        pub isolation: Isolation where version >= 2,
     }
 
     /// The partitions of one topic.
@@ -82,6 +86,11 @@ message! {
         pub leader: Option<LeaderHint>,
         /// The follower in the reader's rack from which to read on; there are no records then.
         pub preferred_replica: Option<BrokerId> where version >= 1,
+        /// The first offset of the oldest transaction that has not ended, or else the high
+        /// watermark; none with an error.
+        pub last_stable: Option<Offset> where version >= 2,
+        /// With `ReadCommitted`: the aborted transactions in `records`, by first offset.
+        pub aborted: Vec<AbortedTransaction> where version >= 2,
         /// Whole batches as they are stored; the first may begin below `offset`.
         pub records: Bytes,
     }

@@ -5,7 +5,8 @@ use super::{Api, ApiError, GroupPartitions, Request};
 use crate::{LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
 message! {
-    /// Requests committed offsets.
+    /// Requests committed offsets. A partition fails while a transaction may change its offset:
+    /// with `UnstableOffsets` from version 1 on, and with `CoordinatorLoading` before.
     pub struct FetchOffsetsRequest {
         /// The group.
         pub group: String,

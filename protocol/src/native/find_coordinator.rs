@@ -1,4 +1,4 @@
-//! The coordinators of groups.
+//! The coordinators of groups and of transactional ids.
 
 use super::wire::message;
 use super::{Api, ApiError, Request};
@@ -9,6 +9,8 @@ message! {
     pub struct FindCoordinatorRequest {
         /// The groups; they need not exist.
         pub groups: Vec<String>,
+        /// Whether the names in `groups` are transactional ids.
+        pub transactional: bool where version >= 1,
     }
 
     /// The coordinators, in the order of the request.
@@ -37,4 +39,8 @@ message! {
 impl Request for FindCoordinatorRequest {
     const API: Api = Api::FindCoordinator;
     type Response = FindCoordinatorResponse;
+
+    fn version_needed(&self) -> u16 {
+        u16::from(self.transactional)
+    }
 }

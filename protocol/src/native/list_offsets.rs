@@ -3,7 +3,7 @@
 use super::wire::message;
 use super::{Api, ApiError, Request, Wire};
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
+use crate::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
 
 /// The offset to look up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +49,8 @@ message! {
     pub struct ListOffsetsRequest {
         /// The topics.
         pub topics: Vec<ListOffsetsTopic>,
+        /// With `ReadCommitted`, the logs end at their last stable offsets.
+        pub isolation: Isolation where version >= 1,
     }
 
     /// The lookups in one topic.

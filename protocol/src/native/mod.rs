@@ -24,8 +24,10 @@ mod describe_groups;
 mod describe_moves;
 mod describe_replicas;
 mod describe_topics;
+mod describe_transaction;
 mod drain_broker;
 mod elect_leaders;
+mod end_transaction;
 mod explain_access;
 mod export_access;
 mod fetch;
@@ -38,6 +40,7 @@ mod init_producer;
 mod leader_epoch;
 mod list_groups;
 mod list_offsets;
+mod list_transactions;
 mod metadata;
 mod move_replicas;
 mod probe;
@@ -100,8 +103,13 @@ pub use describe_topics::{
     ConfigSource, DescribeTopicsRequest, DescribeTopicsResponse, DescribedConfig,
     DescribedPartition, DescribedTopic, ReplicaMove, ReplicationFactor,
 };
+pub use describe_transaction::{
+    DescribeTransactionRequest, DescribeTransactionResponse, DescribedTransaction,
+    TransactionState, TransactionTopic,
+};
 pub use drain_broker::{DrainBrokerRequest, DrainBrokerResponse};
 pub use elect_leaders::{ElectLeadersRequest, ElectLeadersResponse, Elected, Election};
+pub use end_transaction::{EndTransactionRequest, EndTransactionResponse, TransactionalWriter};
 pub use explain_access::{ExplainAccessRequest, ExplainAccessResponse};
 pub use export_access::{ExportAccessRequest, ExportAccessResponse};
 #[expect(deprecated, reason = "the released names stay")]
@@ -130,6 +138,7 @@ pub use list_offsets::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
     ListedPartition, ListedTopic, OffsetQuery,
 };
+pub use list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 pub use metadata::{
     BrokerEndpoint, KeyPartitioning, LeaderHint, MetadataRequest, MetadataResponse,
     PartitionMetadata, TopicMetadata,

@@ -47,6 +47,8 @@ message! {
         pub acks: Acks,
         /// The topics.
         pub topics: Vec<ProduceTopic>,
+        /// The id of the producer, if the batches belong to a transaction.
+        pub transactional_id: Option<String> where version >= 1,
     }
 
     /// The batches for one topic.
@@ -101,4 +103,8 @@ message! {
 impl Request for ProduceRequest {
     const API: Api = Api::Produce;
     type Response = ProduceResponse;
+
+    fn version_needed(&self) -> u16 {
+        u16::from(self.transactional_id.is_some())
+    }
 }

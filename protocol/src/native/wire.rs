@@ -4,8 +4,9 @@ use bytes::Bytes;
 
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::{
-    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
-    Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId,
+    AbortedTransaction, BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch,
+    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
+    TimestampMs, TopicId,
 };
 
 /// A type with a wire format.
@@ -170,6 +171,34 @@ impl Wire for bool {
             1 => Ok(true),
             found => Err(DecodeError::Value { what, found: i64::from(found) }),
         }
+    }
+}
+
+impl Wire for Isolation {
+    const BYTES_MIN: usize = 1;
+
+    fn encode(&self, writer: &mut Writer) {
+        (*self == Self::ReadCommitted).encode(writer);
+    }
+
+    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
+        Ok(if bool::decode(reader, what)? { Self::ReadCommitted } else { Self::ReadUncommitted })
+    }
+}
+
+impl Wire for AbortedTransaction {
+    const BYTES_MIN: usize = ProducerId::BYTES_MIN + Offset::BYTES_MIN;
+
+    fn encode(&self, writer: &mut Writer) {
+        self.producer.encode(writer);
+        self.first_offset.encode(writer);
+    }
+
+    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
+        Ok(Self {
+            producer: Wire::decode(reader, what)?,
+            first_offset: Wire::decode(reader, what)?,
+        })
     }
 }
 

@@ -26,6 +26,7 @@ type Fields = Vec<(String, String)>;
 fn declared() -> BTreeMap<String, Fields> {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/native");
     let mut structs = BTreeMap::new();
+    declared_in(&fs::read_to_string(folder.join("../transaction.rs")).unwrap(), &mut structs);
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|ending| ending == "rs") {
@@ -83,7 +84,7 @@ fn wire_type(kind: &str) -> (String, Option<String>) {
         "ErrorCode" | "KeyPartitioning" => "u16",
         "Acks" => "i8",
         "Purpose" | "ConfigSource" | "GroupKind" | "GroupState" | "Operation" | "ResourceKind"
-        | "ScramHash" | "MoveAction" => "u8",
+        | "ScramHash" | "MoveAction" | "Isolation" | "TransactionState" => "u8",
         "Acl" => "acl",
         "AclFilter" => "filter",
         "Quota" => "quota",

@@ -29,7 +29,10 @@ pub(crate) fn find_coordinator() -> (FindCoordinatorRequest, FindCoordinatorResp
     let nameless =
         ApiError::new(ErrorCode::InvalidGroup, "a group's name has 1 to 255 bytes, this one has 0");
     (
-        FindCoordinatorRequest { groups: vec!["alerts".into(), String::new()] },
+        FindCoordinatorRequest {
+            groups: vec!["alerts".into(), String::new()],
+            transactional: false,
+        },
         FindCoordinatorResponse {
             coordinators: vec![
                 GroupCoordinator {
@@ -94,6 +97,7 @@ pub(crate) fn commit_offsets() -> (CommitOffsetsRequest, CommitOffsetsResponse) 
                 topic: topic(),
                 partitions: vec![wanted(0, 43, 7, "by worker-1"), wanted(1, 5, -1, "")],
             }],
+            transaction: None,
         },
         CommitOffsetsResponse {
             topics: vec![GroupTopicResult {

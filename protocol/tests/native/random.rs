@@ -12,8 +12,9 @@ use thalweg_protocol::frame::{
 use thalweg_protocol::native::*;
 use thalweg_protocol::with_native_request;
 use thalweg_protocol::{
-    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch,
-    Offset, PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId,
+    AbortedTransaction, BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch,
+    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
+    TimestampMs, TopicId,
 };
 
 /// The number of messages of each kind.
@@ -121,6 +122,7 @@ choices! {
     Purpose: Self::Data, Self::Control, Self::Broker, Self::Replica;
     ConfigSource: Self::Default, Self::Topic, Self::Broker;
     MoveAction: Self::Start, Self::Cancel, Self::Unpin;
+    Isolation: Self::ReadUncommitted, Self::ReadCommitted;
     GroupKind: Self::Consumer, Self::Classic;
 }
 
@@ -134,7 +136,7 @@ macro_rules! listed {
     )*};
 }
 listed!(GroupState, Operation, ResourceKind, PatternKind, PatternFilter, Permission);
-listed!(ScramHash, QuotaKey);
+listed!(ScramHash, QuotaKey, TransactionState);
 
 impl Sample for Secret {
     fn sample(rng: &mut Rng) -> Self {
@@ -320,29 +322,41 @@ messages! {
         partition, error, waits, runs, cleaned_end, clean_bytes, dirty_bytes, before_bytes,
         after_bytes, failure,
     }
-    ProduceRequest { acks, topics }
+    ProduceRequest { acks, topics, transactional_id }
     ProduceTopic { topic, partitions }
     ProducePartition { partition, leader_epoch, records }
     ProduceResponse { topics }
     ProducedTopic { topic, partitions }
     ProducedPartition { partition, error, base_offset, log_append_time, log_start, leader }
-    FetchRequest { wait_ms_max, bytes_min, bytes_max, topics, rack }
+    FetchRequest { wait_ms_max, bytes_min, bytes_max, topics, rack, isolation }
     FetchTopic { topic, partitions }
     FetchPartition { partition, leader_epoch, last_epoch, offset, bytes_max }
     FetchResponse { topics }
     FetchedTopic { topic, partitions }
     FetchedPartition {
         partition, error, high_watermark, log_start, next_good, diverging, leader,
-        preferred_replica, records,
+        preferred_replica, last_stable, aborted, records,
     }
+    AbortedTransaction { producer, first_offset }
     EpochEnd { epoch, end }
-    ListOffsetsRequest { topics }
+    ListOffsetsRequest { topics, isolation }
     ListOffsetsTopic { topic, partitions }
     ListOffsetsPartition { partition, leader_epoch, query }
     ListOffsetsResponse { topics }
     ListedTopic { topic, partitions }
     ListedPartition { partition, error, offset, timestamp, leader_epoch }
-    InitProducerRequest { transactional_id, producer, epoch }
+    InitProducerRequest { transactional_id, producer, epoch, transaction_timeout_ms }
+    EndTransactionRequest { writer, commit }
+    TransactionalWriter { transactional_id, producer, epoch }
+    EndTransactionResponse { producer, epoch }
+    ListTransactionsRequest { open_only }
+    ListTransactionsResponse { transactions, missing }
+    DescribeTransactionRequest { transactional_id }
+    DescribeTransactionResponse { transaction }
+    DescribedTransaction {
+        transactional_id, state, producer, epoch, timeout_ms, start_time, topics,
+    }
+    TransactionTopic { name, partitions }
     InitProducerResponse { producer, epoch }
     LeaderEpochRequest { topics }
     LeaderEpochTopic { topic, partitions }
@@ -356,7 +370,7 @@ messages! {
     DeleteRecordsResponse { topics }
     DeletedRecordsTopic { topic, partitions }
     DeletedRecordsPartition { partition, error, log_start }
-    FindCoordinatorRequest { groups }
+    FindCoordinatorRequest { groups, transactional }
     FindCoordinatorResponse { coordinators }
     GroupCoordinator { group, error, shard, broker, host, port }
     GroupHeartbeatRequest {
@@ -367,7 +381,7 @@ messages! {
     GroupPartitions { topic, partitions }
     GroupHeartbeatResponse { epoch, heartbeat_interval_ms, target }
     AssignedTopic { topic, name, partitions }
-    CommitOffsetsRequest { group, member, epoch, topics }
+    CommitOffsetsRequest { group, member, epoch, topics, transaction }
     CommitTopic { topic, partitions }
     CommitPartition { partition, offset, leader_epoch, metadata }
     CommitOffsetsResponse { topics }

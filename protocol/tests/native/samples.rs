@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use thalweg_protocol::native::*;
 use thalweg_protocol::{
-    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, LeaderEpoch, Offset, PartitionIndex,
-    ProducerEpoch, ProducerId, TimestampMs, TopicId,
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, Isolation, LeaderEpoch, Offset,
+    PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, TopicId,
 };
 
 const T0: i64 = 1_700_000_000_000;
@@ -344,6 +344,7 @@ pub(crate) fn produce(batch: Bytes) -> (ProduceRequest, ProduceResponse) {
         ProduceRequest {
             acks: Acks::All,
             topics: vec![ProduceTopic { topic: topic(), partitions: vec![sent] }],
+            transactional_id: None,
         },
         ProduceResponse {
             topics: vec![ProducedTopic {
@@ -374,6 +375,7 @@ fn fetch_request() -> FetchRequest {
             partitions: vec![wanted(0, 7, -1, 41), wanted(1, -1, 6, 99), wanted(2, -1, -1, 5)],
         }],
         rack: None,
+        isolation: Isolation::ReadCommitted,
     }
 }
 
@@ -388,6 +390,8 @@ pub(crate) fn fetch(batch: Bytes) -> (FetchRequest, FetchResponse) {
         diverging: None,
         leader: None,
         preferred_replica: None,
+        last_stable: None,
+        aborted: Vec::new(),
         records: batch,
     };
     let cut = FetchedPartition {
@@ -450,6 +454,7 @@ pub(crate) fn list_offsets() -> (ListOffsetsRequest, ListOffsetsResponse) {
                     wanted(1, 7, OffsetQuery::AtOrAfter(TimestampMs::new(T0))),
                 ],
             }],
+            isolation: Isolation::ReadCommitted,
         },
         ListOffsetsResponse {
             topics: vec![ListedTopic {
@@ -471,6 +476,7 @@ pub(crate) fn init_producer() -> (InitProducerRequest, InitProducerResponse) {
             transactional_id: None,
             producer: ProducerId::NONE,
             epoch: ProducerEpoch::NONE,
+            transaction_timeout_ms: 0,
         },
         InitProducerResponse { producer: ProducerId::new(4000), epoch: ProducerEpoch::new(0) },
     )

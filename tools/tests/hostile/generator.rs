@@ -239,5 +239,5 @@ fn produce(topic: TopicId, records: Vec<u8>) -> Vec<u8> {
         records: Bytes::from(records),
     };
     let topics = vec![ProduceTopic { topic, partitions: vec![partition] }];
-    request(5, &ProduceRequest { acks: Acks::Leader, topics })
+    request(5, &ProduceRequest { acks: Acks::Leader, topics, transactional_id: None })
 }

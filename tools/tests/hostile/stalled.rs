@@ -3,7 +3,7 @@
 use std::io;
 
 use thalweg_protocol::native::{FetchPartition, FetchRequest, FetchTopic};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 use crate::raw::{Raw, request};
 
@@ -33,5 +33,15 @@ pub fn fetch(topic: TopicId, bytes_max: u32) -> Vec<u8> {
         bytes_max,
     };
     let topics = vec![FetchTopic { topic, partitions: vec![partition] }];
-    request(3, &FetchRequest { wait_ms_max: 0, bytes_min: 1, bytes_max, topics, rack: None })
+    request(
+        3,
+        &FetchRequest {
+            wait_ms_max: 0,
+            bytes_min: 1,
+            bytes_max,
+            topics,
+            rack: None,
+            isolation: Isolation::ReadCommitted,
+        },
+    )
 }

@@ -1,7 +1,7 @@
 //! Translates requests about groups.
 
 use thalweg_protocol::native::{self, ApiError, GroupPartitions};
-use thalweg_protocol::{BrokerId, GroupEpoch, Offset, PartitionIndex, TopicPartition};
+use thalweg_protocol::{BrokerId, ErrorCode, GroupEpoch, Offset, PartitionIndex, TopicPartition};
 
 use super::by_topic::by_topic;
 use super::fields::error;
@@ -17,11 +17,16 @@ use crate::frontend::{Encode, Exchange, Reply, ThrottleTime, error_codes};
 
 impl Translate for native::FindCoordinatorRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(groups::Find(self.groups), |found| {
+        let respond = |found: Vec<(String, Result<groups::CoordinatorAt, Failure>)>| {
             let codes = error_codes(&found);
             let coordinators = found.into_iter().map(coordinator).collect();
             Reply::new(codes, native::FindCoordinatorResponse { coordinators })
-        })
+        };
+        if self.transactional {
+            super::transactions::unsupported(context)
+        } else {
+            context.read(groups::Find(self.groups), respond)
+        }
     }
 }
 
@@ -67,21 +72,23 @@ impl Translate for native::CommitOffsetsRequest {
                 metadata: one.metadata,
             }));
         }
-        let Self { group, member, epoch, .. } = self;
+        let Self { group, member, epoch, transaction, .. } = self;
         let commit = Commit { group, member, instance: None, epoch, is_strict: true, items };
-        context.change(commit, |items| {
-            Reply::new(
-                error_codes(&items),
-                native::CommitOffsetsResponse { topics: results(items) },
-            )
-        })
+        let respond = |items: Vec<(TopicPartition, Result<(), Failure>)>| {
+            let codes = error_codes(&items);
+            Reply::new(codes, native::CommitOffsetsResponse { topics: results(items) })
+        };
+        if transaction.is_some() {
+            return super::transactions::unsupported(context);
+        }
+        context.change(commit, respond)
     }
 }
 
 impl Translate for native::FetchOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let Self { group, member, epoch, topics } = self;
-        let wants_all = topics.is_none();
+        let (wants_all, version) = (topics.is_none(), context.header.version);
         let fetch = FetchOffsets { group, member, epoch, partitions: topics.map(partitions) };
         let encoder = context.encoder(Effect::Read, |items: Vec<_>| {
             Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })
@@ -89,6 +96,7 @@ impl Translate for native::FetchOffsetsRequest {
         // The request names one group, whose failure is that of the whole request.
         let encode = move |groups: Result<Vec<_>, Failure>, throttle: ThrottleTime<'_>| {
             let items = groups.and_then(|mut groups| groups.pop().unwrap_or(Ok(Vec::new())));
+            let items = items.map(|items| with_known_codes(items, version));
             encoder.encode(items.map(|items| without_negative(items, wants_all)), throttle)
         };
         Decoded::Request(Exchange::new(groups::FetchAllOffsets(vec![fetch]), encode))
@@ -97,6 +105,16 @@ impl Translate for native::FetchOffsetsRequest {
 
 /// The committed offset of one partition.
 type FetchedOffset = (TopicPartition, Result<CommittedOffset, Failure>);
+
+/// Clients of version 0 would give up on `UnstableOffsets`, which they do not know. They ask a loading coordinator again.
+fn with_known_codes(mut items: Vec<FetchedOffset>, version: u16) -> Vec<FetchedOffset> {
+    for failure in items.iter_mut().filter_map(|(_, result)| result.as_mut().err()) {
+        if version == 0 && failure.code == ErrorCode::UnstableOffsets {
+            failure.code = ErrorCode::CoordinatorLoading;
+        }
+    }
+    items
+}
 
 /// A negative offset, which only Kafka's clients can commit, counts as no offset.
 fn without_negative(mut items: Vec<FetchedOffset>, wants_all: bool) -> Vec<FetchedOffset> {

@@ -4,7 +4,7 @@ use thalweg_protocol::native::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic, ListedTopic,
     OffsetQuery,
 };
-use thalweg_protocol::{LeaderEpoch, TopicPartition};
+use thalweg_protocol::{Isolation, LeaderEpoch, TopicPartition};
 
 use super::by_topic::by_topic;
 use crate::coordinator::LogEnds;
@@ -20,7 +20,7 @@ pub(crate) fn from_log_ends(partitions: Vec<TopicPartition>) -> ListOffsetsReque
     let asked = partitions.into_iter().flat_map(both).collect();
     let topics =
         by_topic(asked, partition, |topic, partitions| ListOffsetsTopic { topic, partitions });
-    ListOffsetsRequest { topics }
+    ListOffsetsRequest { topics, isolation: Isolation::ReadUncommitted }
 }
 
 /// The ends of those logs that the broker leads.

@@ -3,6 +3,7 @@
 //! Each message implements [`Translate`](request::Translate) in the file of its family, beside the function that makes its
 //! response.
 
+mod aborted;
 mod access;
 mod by_topic;
 mod cluster;
@@ -17,6 +18,7 @@ mod records;
 mod replicas;
 mod request;
 mod topics;
+mod transactions;
 
 pub(crate) use decode::{decode, decode_request};
 pub(crate) use frames::{Encoder, ErrorEncoder, encode_failure, encode_handshake};

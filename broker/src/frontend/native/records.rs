@@ -4,18 +4,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::native::{self, EpochEnd, LeaderHint};
-use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
+use super::aborted::without_aborted;
 use super::by_topic::by_topic;
 use super::fields::{error, split};
 use super::frames::Effect;
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::{
-    Failure, Hint, compact_topics, delete_records, fetch, init_producer, leader_epoch,
-    list_offsets, produce,
+    Failure, Hint, compact_topics, delete_records, fetch, leader_epoch, list_offsets, produce,
 };
 use crate::frontend::{Exchange, Reply, Typed, error_codes};
-use crate::partition::{OffsetQuery, ReadFrom};
+use crate::partition::{Fetched, OffsetQuery, ReadFrom};
 
 const fn leader(hint: Hint) -> Option<LeaderHint> {
     match hint {
@@ -42,7 +42,7 @@ impl Translate for native::ProduceRequest {
         let call = produce::Request {
             acks,
             idempotence: produce::Idempotence::Strict,
-            transaction: None,
+            transaction: self.transactional_id.map(|id| produce::Transaction { id, enlists: true }),
             items,
         };
         let encoder = context.encoder(Effect::Change, produced);
@@ -92,7 +92,7 @@ impl Translate for native::FetchRequest {
         }
         let call = fetch::Request {
             from: ReadFrom::Leader,
-            isolation: Isolation::ReadUncommitted,
+            isolation: self.isolation,
             rack: self.rack,
             accepts_gaps: false,
             at_least_one: true,
@@ -101,7 +101,8 @@ impl Translate for native::FetchRequest {
             bytes_max: size(self.bytes_max),
             items,
         };
-        let encoder = context.encoder(Effect::Read, fetched);
+        let respond = if context.header.version < 2 { fetched_without_aborted } else { fetched };
+        let encoder = context.encoder(Effect::Read, respond);
         Decoded::Request(Exchange::Fetch(Typed::new(call, encoder)))
     }
 }
@@ -112,28 +113,54 @@ fn size(bytes: u32) -> usize {
 }
 
 fn fetched(response: fetch::Response) -> Reply<native::FetchResponse> {
+    fetch_reply(response, false)
+}
+
+/// For versions that cannot list aborted transactions.
+fn fetched_without_aborted(response: fetch::Response) -> Reply<native::FetchResponse> {
+    fetch_reply(response, true)
+}
+
+fn fetch_reply(response: fetch::Response, hides_aborted: bool) -> Reply<native::FetchResponse> {
     let fetched = response.items.iter().filter_map(|(_, result)| result.as_ref().ok());
     let slices = fetched.map(|fetched| (fetched.bytes(), fetched.pin())).collect();
     let codes = error_codes(&response.items);
     let topics = by_topic(
         response.items,
-        |at, outcome| match outcome {
-            Ok(fetched) => native::FetchedPartition {
-                partition: at.partition,
-                error: None,
-                high_watermark: fetched.high_watermark,
-                log_start: fetched.log_start,
-                next_good: Offset::NONE,
-                diverging: None,
-                leader: None,
-                preferred_replica: fetched.preferred_replica,
-                records: fetched.into_records(),
-            },
-            Err(failure) => fetch_failed(at, failure),
+        |at, outcome| {
+            let answer = outcome.and_then(|fetched| fetch_succeeded(at, fetched, hides_aborted));
+            answer.unwrap_or_else(|failure| fetch_failed(at, failure))
         },
         |topic, partitions| native::FetchedTopic { topic, partitions },
     );
     Reply::new(codes, native::FetchResponse { topics }).with_slices(slices)
+}
+
+fn fetch_succeeded(
+    at: TopicPartition,
+    mut fetched: Fetched,
+    hides_aborted: bool,
+) -> Result<native::FetchedPartition, Failure> {
+    let aborted = std::mem::take(&mut fetched.aborted);
+    let has_hidden = hides_aborted && !aborted.is_empty();
+    let pin = if has_hidden { fetched.pin() } else { None };
+    let mut answer = native::FetchedPartition {
+        partition: at.partition,
+        error: None,
+        high_watermark: fetched.high_watermark,
+        log_start: fetched.log_start,
+        next_good: Offset::NONE,
+        diverging: None,
+        leader: None,
+        preferred_replica: fetched.preferred_replica,
+        last_stable: Some(fetched.last_stable_offset),
+        aborted,
+        records: fetched.into_records(),
+    };
+    if has_hidden {
+        answer.records = without_aborted(&answer.records, pin.as_ref(), &answer.aborted)?;
+    }
+    Ok(answer)
 }
 
 fn fetch_failed(at: TopicPartition, failure: Failure) -> native::FetchedPartition {
@@ -155,6 +182,8 @@ fn fetch_failed(at: TopicPartition, failure: Failure) -> native::FetchedPartitio
         },
         leader: leader(failure.hint),
         preferred_replica: None,
+        last_stable: None,
+        aborted: Vec::new(),
         error: Some(error(failure)),
         records: Bytes::new(),
     }
@@ -175,7 +204,7 @@ impl Translate for native::ListOffsetsRequest {
                 leader_epoch: partition.leader_epoch,
                 query: query(partition.query),
                 from: ReadFrom::Leader,
-                isolation: Isolation::ReadUncommitted,
+                isolation: self.isolation,
             }));
         }
         context.read(list_offsets::Request { items }, listed)
@@ -300,14 +329,4 @@ fn compacted(response: compact_topics::Response) -> Reply<native::CompactTopicsR
         |topic, partitions| native::CompactedTopic { topic, partitions },
     );
     Reply::new(codes, native::CompactTopicsResponse { topics })
-}
-
-impl Translate for native::InitProducerRequest {
-    fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let Self { transactional_id, producer, epoch } = self;
-        context.change(init_producer::Request { transactional_id, producer, epoch }, |response| {
-            let init_producer::Response { producer, epoch } = response;
-            Reply::new(Vec::new(), native::InitProducerResponse { producer, epoch })
-        })
-    }
 }

@@ -43,10 +43,11 @@ impl Versions {
         apis.filter_map(version).collect::<Result<_, _>>().map(Self)
     }
 
-    /// The version for requests of kind `api`.
+    /// The version for requests of kind `api`. Brokers agree on no version for requests of clients, such as `list_offsets`, so
+    /// these use their first version, which every release knows.
     pub(super) fn of(&self, api: Api) -> u16 {
         let version = self.0.iter().find(|(known, _)| *known == api);
-        version.map_or(api.range().version_max, |(_, version)| *version)
+        version.map_or(api.range().version_min, |(_, version)| *version)
     }
 }
 

@@ -8,7 +8,8 @@ use thalweg_protocol::access::ResourceKind::{Cluster, Group, Topic, Transactiona
 use thalweg_protocol::access::{AclFilter, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
 use thalweg_protocol::native::{self as n, AccessChange};
 use thalweg_protocol::{
-    BrokerEpoch, BrokerId, LeaderEpoch, MemberEpoch, Offset, ProducerEpoch, ProducerId, TopicId,
+    BrokerEpoch, BrokerId, Isolation, LeaderEpoch, MemberEpoch, Offset, ProducerEpoch, ProducerId,
+    TopicId,
 };
 
 use super::row::{Refusal, Row, native};
@@ -28,6 +29,7 @@ fn records() -> Vec<Row> {
         transactional_id,
         producer: ProducerId::NONE,
         epoch: ProducerEpoch::NONE,
+        transaction_timeout_ms: 60_000,
     };
     let compact = |topic, run| n::CompactTopicsRequest {
         topics: vec![n::CompactTopic { topic, partitions: vec![FIRST] }],
@@ -45,6 +47,7 @@ fn records() -> Vec<Row> {
             };
             n::ListOffsetsRequest {
                 topics: vec![n::ListOffsetsTopic { topic: it.id, partitions: vec![partition] }],
+                isolation: Isolation::ReadCommitted,
             }
         })
         .by_id(),
@@ -117,7 +120,10 @@ fn topics() -> Vec<Row> {
 fn groups() -> Vec<Row> {
     let partitions = |topic: TopicId| vec![n::GroupPartitions { topic, partitions: vec![FIRST] }];
     vec![
-        native(&[(Describe, Group)], |it| n::FindCoordinatorRequest { groups: vec![it.group] }),
+        native(&[(Describe, Group)], |it| n::FindCoordinatorRequest {
+            groups: vec![it.group],
+            transactional: false,
+        }),
         native(&[(Read, Group), (Describe, Topic)], |it| join(&it.group, &[&it.topic], None)),
         native(&[(Read, Group), (Read, Topic)], |it| commit(&it.group, it.id, 1)).by_id(),
         native(&[(Describe, Group), (Describe, Topic)], move |it| n::FetchOffsetsRequest {

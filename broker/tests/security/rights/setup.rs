@@ -7,8 +7,8 @@ use thalweg_protocol::access::{Acl, AclFilter, Operation, Pattern, ResourceKind}
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest};
 use thalweg_protocol::{
-    LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
-    TimestampMs, TopicId,
+    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
+    Sequence, TimestampMs, TopicId,
 };
 
 use crate::caller::Caller;
@@ -74,7 +74,10 @@ impl Setup {
     /// Commits an offset, which also creates the group.
     pub async fn commit(&mut self, group: &str, topic: TopicId) {
         self.admin
-            .native(&native::FindCoordinatorRequest { groups: vec![group.to_owned()] })
+            .native(&native::FindCoordinatorRequest {
+                groups: vec![group.to_owned()],
+                transactional: false,
+            })
             .await
             .unwrap();
         // The shard of the group may still be loading.
@@ -109,7 +112,7 @@ pub fn produce(topic: TopicId) -> native::ProduceRequest {
         records: batch(),
     };
     let topics = vec![native::ProduceTopic { topic, partitions: vec![partition] }];
-    native::ProduceRequest { acks: native::Acks::All, topics }
+    native::ProduceRequest { acks: native::Acks::All, topics, transactional_id: None }
 }
 
 pub fn fetch(topic: TopicId, offset: i64, wait_ms_max: u32) -> native::FetchRequest {
@@ -121,7 +124,14 @@ pub fn fetch(topic: TopicId, offset: i64, wait_ms_max: u32) -> native::FetchRequ
         bytes_max: 1 << 20,
     };
     let topics = vec![native::FetchTopic { topic, partitions: vec![partition] }];
-    native::FetchRequest { wait_ms_max, bytes_min: 1, bytes_max: 1 << 20, topics, rack: None }
+    native::FetchRequest {
+        wait_ms_max,
+        bytes_min: 1,
+        bytes_max: 1 << 20,
+        topics,
+        rack: None,
+        isolation: Isolation::ReadCommitted,
+    }
 }
 
 pub fn commit(group: &str, topic: TopicId, offset: i64) -> native::CommitOffsetsRequest {
@@ -136,6 +146,7 @@ pub fn commit(group: &str, topic: TopicId, offset: i64) -> native::CommitOffsets
         member: String::new(),
         epoch: MemberEpoch::NONE,
         topics: vec![native::CommitTopic { topic, partitions: vec![partition] }],
+        transaction: None,
     }
 }
 

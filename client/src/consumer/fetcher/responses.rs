@@ -145,7 +145,7 @@ impl Fetcher {
             state.source = Source::Follower { broker, epoch: leader.epoch };
         }
         let from = state.fetch_offset;
-        if let Err(error) = buffer.fetched(slot, &one.records) {
+        if let Err(error) = buffer.fetched(slot, &one.records, one.aborted) {
             let message = error.to_string();
             return self.corrupt(buffer, slot, from, Offset::NONE, message);
         }

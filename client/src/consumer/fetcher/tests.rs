@@ -157,6 +157,8 @@ fn without_records(fetch: &Fetch) -> FetchedPartition {
         diverging: None,
         leader: None,
         preferred_replica: None,
+        last_stable: None,
+        aborted: Vec::new(),
         records: bytes::Bytes::new(),
     }
 }

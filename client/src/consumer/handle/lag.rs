@@ -51,14 +51,15 @@ impl Consumer {
         self.shared.buffer().buffered_bytes()
     }
 
-    /// Asks the leaders for the current high watermarks. Consumers can read the records below them.
+    /// Asks the leaders for the offsets below which this consumer can read: the last stable
+    /// offsets, or the high watermarks if it reads uncommitted records.
     pub async fn end_offsets(
         &self,
     ) -> Result<Vec<(TopicName, PartitionIndex, Offset)>, ConsumeError> {
         let assigned = self.cursors.iter().filter(|cursor| !cursor.progress.is_over());
         let asked = assigned.map(|cursor| async {
-            let listed =
-                self.router.list_offset(&cursor.topic, cursor.partition, OffsetQuery::Latest);
+            let (query, isolation) = (OffsetQuery::Latest, self.options.isolation);
+            let listed = self.router.list_offset(&cursor.topic, cursor.partition, query, isolation);
             let end = listed.await.map_err(consume_error)?.offset;
             Ok((cursor.topic.clone(), cursor.partition, end))
         });

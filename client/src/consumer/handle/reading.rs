@@ -4,7 +4,7 @@
 use std::task::{Context, Poll};
 
 use thalweg_protocol::Offset;
-use thalweg_protocol::batch::{Batch, BatchReader};
+use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader};
 
 use super::super::consumed::{ConsumedBatch, ConsumedRecord};
 use super::super::fetch_buffer::{Activity, Item};
@@ -184,8 +184,9 @@ impl Consumer {
             };
             let header = &batch.header;
             let position = self.cursors.get(slot).map(|cursor| cursor.position);
-            // Control batches, and empty batches left by compaction, have no records to return.
-            if header.attributes.is_control()
+            // Markers, aborted batches, and empty batches left by compaction have no records to
+            // return. The filter comes first, because it has to see every batch.
+            if !chunk.filter.admits(header)
                 || header.record_count == 0
                 || position.is_some_and(|at| header.next_offset() <= at)
             {
@@ -216,12 +217,13 @@ impl Consumer {
             }
         };
         match item {
-            Item::Data { slot, records } => {
+            Item::Data { slot, records, aborted } => {
                 if slot >= self.cursors.len() {
                     self.add_cursors();
                 }
+                let (bytes, filter) = (records.len(), AbortFilter::new(aborted));
                 self.chunk =
-                    Some(Chunk { slot, bytes: records.len(), batches: BatchReader::new(records) });
+                    Some(Chunk { slot, batches: BatchReader::new(records), filter, bytes });
                 Poll::Ready(Some(Ok(())))
             }
             Item::Moved { slot, to } => {

@@ -23,7 +23,7 @@ impl Consumer {
         let name = TopicName::new(topic).map_err(crate::ConfigError::from)?;
         let offset = match at {
             StartAt::Committed => self.committed_offset(&name, partition).await?,
-            at => resolve(&self.router, &name, partition, at).await?,
+            at => resolve(&self.router, &name, partition, at, self.options.isolation).await?,
         };
         let is_paused = self.activity(slot) == Some(Activity::Paused);
         self.restart(slot, offset, is_paused);

@@ -345,7 +345,7 @@ impl Sender {
                 }
             }
         }
-        ProduceRequest { acks, topics }
+        ProduceRequest { acks, topics, transactional_id: None }
     }
 
     /// Without acknowledgements, records would be lost unnoticed if they exceed the topic's limit,

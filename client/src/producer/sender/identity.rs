@@ -73,6 +73,7 @@ impl Sender {
             transactional_id: None,
             producer: previous.producer,
             epoch: previous.epoch,
+            transaction_timeout_ms: 0,
         };
         let router = self.router.clone();
         self.events.push(Box::pin(async move {

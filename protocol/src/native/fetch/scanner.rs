@@ -9,10 +9,10 @@ use super::EpochEnd;
 use crate::batch::{BatchHeader, HEADER_BYTES};
 use crate::codec::{DecodeError, Reader};
 use crate::native::{ApiError, LeaderHint, ResponseHeader, Wire};
-use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use crate::{AbortedTransaction, BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
 
 /// The number of bytes that are decoded at a time. A response with a longer partition header,
-/// because of its error message, cannot be scanned.
+/// because of its error message or its aborted transactions, cannot be scanned.
 const HEAD_BYTES_MAX: usize = 512;
 
 /// If fewer bytes remain, the result is returned: partitions without records are at the end of a
@@ -181,6 +181,10 @@ impl FetchScanner {
                 let _ = Option::<LeaderHint>::decode(reader, what)?;
                 if self.version >= 1 {
                     let _ = Option::<BrokerId>::decode(reader, what)?;
+                }
+                if self.version >= 2 {
+                    let _ = Option::<Offset>::decode(reader, what)?;
+                    let _ = Vec::<AbortedTransaction>::decode(reader, what)?;
                 }
                 let records_bytes = reader.u32(what)?;
                 self.partitions_left = self.partitions_left.saturating_sub(1);

@@ -5,7 +5,9 @@ mod revocation;
 use std::collections::BTreeMap;
 
 use thalweg_protocol::native::{FetchOffsetsRequest, FetchOffsetsResponse, PartitionOffset};
-use thalweg_protocol::{ErrorCode, LeaderEpoch, MemberEpoch, Offset, TopicName, TopicPartition};
+use thalweg_protocol::{
+    ErrorCode, Isolation, LeaderEpoch, MemberEpoch, Offset, TopicName, TopicPartition,
+};
 
 use super::super::event::{AssignedPartition, GroupEvent};
 use super::super::member::Target;
@@ -190,15 +192,17 @@ impl Worker {
         let is_new = self.initial_partitions.as_ref().is_some_and(|known| !known.holds(at));
         let start = if is_new { StartAt::Earliest } else { start };
         let stop = self.options.stop_at_end.then_some(self.options.stop_before);
+        let isolation = self.options.isolation;
         let is_nearest = self.options.on_out_of_range() == OnOutOfRange::Nearest;
         self.outcomes.push(Box::pin(async move {
             let outcome = async {
-                let mut begin = start_offset(&router, group, begin, start, stop).await?;
+                let mut begin = start_offset(&router, group, begin, start, stop, isolation).await?;
                 if is_nearest && matches!(begin.origin, Some(StartAt::Offset(_))) {
                     // Partitions may be shorter than the offset to start at. With `stop_at_end`
                     // no fetch would correct it, and brokers refuse to commit beyond the log end.
                     let latest = StartAt::Latest;
-                    let log_end = resolve(&router, &begin.topic, begin.partition, latest).await?;
+                    let log_end =
+                        resolve(&router, &begin.topic, begin.partition, latest, isolation).await?;
                     begin.at = begin.at.min(log_end);
                 }
                 Ok(begin)
@@ -310,18 +314,19 @@ async fn start_offset(
     mut begin: PartitionStart,
     start: StartAt,
     stop: Option<StartAt>,
+    isolation: Isolation,
 ) -> Result<PartitionStart, ConsumeError> {
     if begin.committed.is_none() {
         if start == StartAt::Committed {
             let (topic, partition) = (begin.topic.to_string(), begin.partition);
             return Err(ConsumeError::NothingCommitted { group, topic, partition });
         }
-        begin.at = resolve(router, &begin.topic, begin.partition, start).await?;
+        begin.at = resolve(router, &begin.topic, begin.partition, start, isolation).await?;
         begin.origin = Some(start);
         begin.last_epoch = LeaderEpoch::UNCHECKED;
     }
     if let Some(stop) = stop {
-        let end = end(router, &begin.topic, begin.partition, stop).await?;
+        let end = end(router, &begin.topic, begin.partition, stop, isolation).await?;
         begin.stop = Some(end);
     }
     Ok(begin)

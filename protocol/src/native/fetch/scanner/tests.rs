@@ -27,6 +27,8 @@ fn partition(number: i32, records: Vec<u8>) -> FetchedPartition {
         diverging: None,
         leader: None,
         preferred_replica: None,
+        last_stable: None,
+        aborted: Vec::new(),
         records: records.into(),
     }
 }

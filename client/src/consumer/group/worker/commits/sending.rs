@@ -49,6 +49,7 @@ impl Worker {
             member,
             epoch,
             topics: topics(&sent.items),
+            transaction: None,
         };
         let (router, deadline) = (self.router.clone(), sent.deadline);
         let timeout = self.router.options().request_timeout.min(deadline - now);
