@@ -57,13 +57,14 @@ impl TopicOverrides {
     }
 
     /// The part of the broker's defaults that applies to internal topics: the safety of records, and the size of segments
-    /// unless that is tiny. Other defaults could keep groups from storing their offsets, or keep the log from being compacted.
+    /// unless that is tiny. Other defaults could keep groups from storing their offsets, keep the log from being compacted, or
+    /// lose the decision of a transaction.
     #[must_use]
     pub fn for_internal_topics(&self) -> Self {
         let segment_bytes_min = TopicConfig::default().max_message_bytes;
         let mut entries = self.entries.clone();
         entries.retain(|name, value| match name.as_str() {
-            DURABILITY | "flush.ms" | "min.insync.replicas" | "preallocate" => true,
+            "flush.ms" | "min.insync.replicas" | "preallocate" => true,
             "segment.bytes" => value.parse().is_ok_and(|bytes: u32| bytes >= segment_bytes_min),
             _ => false,
         });

@@ -234,8 +234,9 @@ fn internal_segment_bytes_replace_segment_bytes() {
 
 #[test]
 fn internal_topics_take_only_harmless_defaults() {
-    let safety = [("durability", "replicated"), ("min.insync.replicas", "3")];
+    let safety = [("flush.ms", "100"), ("min.insync.replicas", "3")];
     let harmful = [
+        ("durability", "replicated"),
         ("max.message.bytes", "0"),
         ("segment.bytes", "14"),
         ("segment.ms", "1"),

@@ -3,6 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use thalweg_base::config::{Durability, TopicConfig, TopicOverrides};
 use thalweg_protocol::{TopicId, TopicName};
 
 use super::placement::{Placement, index};
@@ -11,7 +12,7 @@ use super::topic_requests::{
     CreatedTopic, NewTopic, OFFSETS_TOPIC, SettingChange, TopicChange, TopicSelector,
 };
 use super::{Refusal, Rules, configs, factor, manual_placement, replicas};
-use crate::metadata::image::{Factor, Image, MIN_INSYNC_REPLICAS, Partition, Topic};
+use crate::metadata::image::{Configs, Factor, Image, MIN_INSYNC_REPLICAS, Partition, Topic};
 use crate::metadata::record::{PartitionsAdded, Record, TopicCreated, TopicDeleted};
 
 /// Creates a topic with the id `id`. `load` is that of the image, and then includes the topic.
@@ -181,7 +182,8 @@ pub(crate) fn delete(
 }
 
 /// Protects `__consumer_offsets`: it must keep its partition count, because groups are assigned to partitions by hash,
-/// and it must stay compacted, because retention would delete offsets.
+/// it must stay compacted, because retention would delete offsets, and it must stay synced, because a lost decision would
+/// tear a transaction.
 fn check_internal(topic: &Topic, asked: &TopicChange) -> Result<(), Refusal> {
     let internal = |action| Refusal::Internal { name: topic.name.clone(), action };
     let has = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
@@ -197,7 +199,16 @@ fn check_internal(topic: &Topic, asked: &TopicChange) -> Result<(), Refusal> {
     if changes_policy {
         return Err(internal("given another cleanup.policy"));
     }
+    if asked.configs.iter().any(|(name, change)| ends_syncing(name, change)) {
+        return Err(internal("given another durability than synced"));
+    }
     Ok(())
+}
+
+fn ends_syncing(name: &str, change: &SettingChange) -> bool {
+    let SettingChange::Set { value } = change else { return false };
+    let alone = Configs::from([(name.to_owned(), value.trim().to_owned())]);
+    TopicConfig::resolve(&TopicOverrides::new(), &alone).durability != Durability::Synced
 }
 
 fn find<'a>(image: &'a Image, name: &str) -> Result<&'a Arc<Topic>, Refusal> {

@@ -278,6 +278,20 @@ fn internal_topics_stay_compacted() {
 }
 
 #[test]
+fn internal_topics_stay_synced_for_transactions() {
+    let mut cluster = Cluster::of(1);
+    cluster.create(NewTopic { internal: true, ..new_topic("__consumer_offsets", 1, 1) });
+    let mut is_allowed = |setting: &str, value: &str| {
+        let configs = vec![(setting.to_owned(), SettingChange::Set { value: value.to_owned() })];
+        let name = "__consumer_offsets".to_owned();
+        alter(&mut cluster, TopicChange { name, configs, ..TopicChange::default() }).is_ok()
+    };
+    assert!(is_allowed("durability", "synced"));
+    assert!(!is_allowed("durability", "replicated"));
+    assert!(!is_allowed("flush.messages", "9223372036854775807"));
+}
+
+#[test]
 fn internal_topics_stay() {
     let mut cluster = Cluster::of(1);
     cluster.create(NewTopic { internal: true, ..new_topic("__consumer_offsets", 1, 1) });
