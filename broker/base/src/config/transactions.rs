@@ -14,7 +14,7 @@ settings! {
         /// Transactional ids that one broker coordinates. Beyond it, a new id replaces an id that has been idle for an hour.
         ids_max: u32 = 200_000, Allowed::Count(1, 10_000_000);
         /// Partitions and groups of one transaction.
-        participants_max: u32 = 10_000, Allowed::Count(1, 40_000);
+        participants_max: u32 = 10_000, Allowed::Count(1, 20_000);
         /// How often the broker looks for orphans, which are open transactions that no coordinator knows, and aborts them.
         orphan_check_interval_ms: Millis = Millis::minutes(1), Allowed::Time(Millis::new(10), Millis::hours(24));
     }

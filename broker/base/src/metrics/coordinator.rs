@@ -1,11 +1,12 @@
-//! Metrics of the group coordinator as a whole.
+//! Metrics of the coordinator of groups and transactions as a whole.
 
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
 
+use super::histogram::Histogram;
 use super::names;
-use super::registry::Registry;
+use super::registry::{Registry, amount};
 
 /// A shard is one partition of `__consumer_offsets`.
 #[derive(Debug)]
@@ -18,6 +19,22 @@ pub struct CoordinatorMetrics {
     pub reloads: Counter,
     /// Fenced members.
     pub fenced: Counter,
+    pub transactions: TransactionMetrics,
+}
+
+/// The transactions that this broker coordinates.
+#[derive(Debug)]
+pub struct TransactionMetrics {
+    pub committed: Counter,
+    pub aborted: Counter,
+    pub timed_out: Counter,
+    pub fenced: Counter,
+    pub commit_time: Histogram,
+    /// Transactions whose pending offsets were orphans.
+    pub orphans: Counter,
+    ids: Gauge,
+    open: Gauge,
+    oldest: Gauge,
 }
 
 impl CoordinatorMetrics {
@@ -30,6 +47,7 @@ impl CoordinatorMetrics {
             load_failures: counter(names::SHARD_LOAD_FAILURES),
             reloads: counter(names::SHARD_RELOADS),
             fenced: counter(names::FENCED_MEMBERS),
+            transactions: TransactionMetrics::new(registry),
         }
     }
 
@@ -38,5 +56,29 @@ impl CoordinatorMetrics {
         self.loads.increment(1);
         self.load_records.increment(records);
         self.load_seconds.set(took);
+    }
+}
+
+impl TransactionMetrics {
+    fn new(registry: &Registry) -> Self {
+        let decided = |outcome| registry.counter(names::TRANSACTIONS, &[outcome]);
+        Self {
+            committed: decided("committed"),
+            aborted: decided("aborted"),
+            timed_out: decided("timed_out"),
+            fenced: decided("fenced"),
+            commit_time: registry.histogram(names::TRANSACTION_COMMIT, &[]),
+            orphans: registry.counter(names::ORPHANED_OFFSETS, &[]),
+            ids: registry.gauge(names::TRANSACTIONAL_IDS, &[]),
+            open: registry.gauge(names::OPEN_TRANSACTIONS, &[]),
+            oldest: registry.gauge(names::OLDEST_TRANSACTION, &[]),
+        }
+    }
+
+    /// Sets the gauges to the figures of all shards.
+    pub fn show(&self, ids: usize, open: usize, oldest: Duration) {
+        self.ids.set(amount(ids as u64));
+        self.open.set(amount(open as u64));
+        self.oldest.set(oldest);
     }
 }

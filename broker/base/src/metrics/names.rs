@@ -360,6 +360,20 @@ metrics! {
     GROUP_LAG_SECONDS = Gauge, "thalweg_group_lag_seconds", Seconds, ["group", "topic", "partition"],
         "Age of the next record that the group will read; 0 at the end. No series if this broker has no in-sync replica of the partition.";
 
+    // transactions
+    TRANSACTIONS = Counter, "thalweg_transactions_total", Count, ["outcome"],
+        "Transactions that this broker has decided as their coordinator: committed, aborted by their producer, timed out, or fenced by an init of their id.";
+    TRANSACTION_COMMIT = Histogram(LATENCIES), "thalweg_transaction_commit_seconds", Seconds, [],
+        "Time from the request to commit a transaction until the decision is durable.";
+    TRANSACTIONAL_IDS = Gauge, "thalweg_transactional_ids", Count, [],
+        "Transactional ids whose coordinator this broker is.";
+    OPEN_TRANSACTIONS = Gauge, "thalweg_open_transactions", Count, [],
+        "Open transactions whose coordinator this broker is.";
+    OLDEST_TRANSACTION = Gauge, "thalweg_oldest_transaction_seconds", Seconds, [],
+        "Age of this coordinator's oldest transaction that is open or lacks a marker; 0 if there is none.";
+    ORPHANED_OFFSETS = Counter, "thalweg_group_aborted_orphans_total", Count, [],
+        "Transactions whose pending offsets were discarded because no coordinator knew them.";
+
     // security
     TLS_CONNECTIONS = Gauge, "thalweg_tls_connections", Count, [],
         "Open connections that use TLS.";
