@@ -150,6 +150,10 @@ defects! {
     ReadBesideWriter = "read-beside-writer",
     /// Respond to an offset commit before it is durable.
     AckCommitEarly = "ack-commit-early",
+    /// Send the markers of a transaction before its decision is committed.
+    MarkBeforeDecision = "mark-before-decision",
+    /// Accept the markers of a coordinator that is known to be deposed.
+    AcceptDeposedMarkers = "accept-deposed-markers",
     /// Commit records that no follower has.
     AckBeforeFollowers = "ack-before-followers",
     /// Commit records while fewer than `min.insync.replicas` are in sync.
