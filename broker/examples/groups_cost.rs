@@ -99,6 +99,8 @@ impl Bench {
             groups_elsewhere: 0,
             members_elsewhere: 0,
             classic_bytes_elsewhere: 0,
+            transactional_ids_elsewhere: 0,
+            has_current_lease: true,
             is_upgraded: true,
         };
         let round = self.groups.round(requests, &context);

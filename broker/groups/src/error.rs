@@ -3,8 +3,9 @@
 use thalweg_protocol::{ErrorCode, GroupEpoch, MemberEpoch, Offset, TopicPartition};
 
 use crate::kind::GroupKind;
+use crate::transaction::TransactionError;
 
-/// Why a request to a group was refused. The group has not changed.
+/// Why a request to a shard was refused. Its group has not changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
     /// The name is empty or too long.
@@ -184,6 +185,9 @@ pub enum GroupError {
          which is the maximum"
     )]
     TooManyBytes { group: String, bytes: usize },
+    /// The reason lies in a transaction.
+    #[error(transparent)]
+    Transaction(#[from] TransactionError),
 }
 
 impl GroupError {
@@ -211,6 +215,7 @@ impl GroupError {
             Self::SessionTimeout { .. } => ErrorCode::InvalidSessionTimeout,
             Self::Rebalancing { .. } => ErrorCode::RebalanceInProgress,
             Self::TooManyBytes { .. } => ErrorCode::Overloaded,
+            Self::Transaction(error) => error.code(),
         }
     }
 }

@@ -21,7 +21,7 @@ impl Groups {
 
     /// Checks a new record before it is applied.
     pub(crate) fn check_invariants(&self, record: &Record) -> Result<(), Violation> {
-        let name = record.group();
+        let (Record::Group(name, _) | Record::Current(name, ..)) = record else { return Ok(()) };
         let Some(group) = self.groups.get(name) else { return Ok(()) };
         match record {
             Record::Group(_, Some(stored)) => {
@@ -30,7 +30,7 @@ impl Groups {
             }
             Record::Group(_, None) => {
                 let members = group.members.len() + group.classic.members.len();
-                let offsets = group.offsets.len();
+                let offsets = group.offsets.len() + self.pending_offsets.count(name);
                 invariant!(
                     members + offsets == 0,
                     "only an empty group ends",

@@ -1,11 +1,12 @@
-//! The groups of one shard, as a pure state machine: it gets requests with the current time, and returns records to
-//! write and responses.
+//! The groups and transactional ids of one shard, as a pure state machine: [`ShardState`] gets requests with the current
+//! time, and returns records to write, responses and markers.
 //!
-//! Does not read a clock, send or store anything. Only `replay` changes groups, by applying records, both live and when
-//! loading. Sessions, drain timers and counters restart with each load.
+//! Does not read a clock, send or store anything. Only `replay` changes the stored state, by applying records, both live and
+//! when loading. Sessions, drain timers, waiting requests and counters restart with each load.
 //!
 //! Invariants: a partition has at most one owner in a group, and gets a new one only after the old one has released it
 //! or was fenced; a commit is accepted only in its member's current epoch; loading restores exactly the stored state.
+//! The modules `transaction` and `pending_offsets` state their own invariants.
 
 pub mod assignor;
 mod classic;
@@ -24,16 +25,19 @@ mod options;
 mod partitions;
 mod pattern;
 mod pending;
+mod pending_offsets;
 mod rebalance;
 mod record;
 mod replaced_topics;
 mod request;
 mod round;
 mod sessions;
+mod shard_state;
 mod shards;
 mod state;
 mod stored;
 mod subscription;
+mod transaction;
 mod viewer;
 
 pub use classic::{
@@ -47,15 +51,23 @@ pub use kind::GroupKind;
 pub use limits::check_group;
 pub use options::{GroupContext, GroupOptions, TopicFacts, Topics};
 pub use partitions::Partitions;
+pub use pending_offsets::{LastMarker, PendingOffset};
 pub use record::{Name, Record, RecordError};
 pub use request::{
     Answer, AssignedTopic, ClassicBytes, Commit, CommitItem, CommittedOffset, DeleteOffsets,
     DescribedGroup, DescribedMember, DescribedOffset, Each, FetchOffsets, GroupState, Heartbeat,
-    HeartbeatAnswer, ListedGroup, PendingId, Request, Subscription,
+    HeartbeatAnswer, ListedGroup, PendingId, Request, Subscription, TransactionalCommit,
 };
 pub use round::Round;
 pub use sessions::{Fenced, SESSION_CHECK};
+pub use shard_state::ShardState;
 pub use shards::shard_of;
 pub use state::Groups;
 pub use stored::{Current, StoredGroup, StoredMember};
+pub use transaction::{
+    Cause, Confirmation, ConnectionNumber, Decision, DescribedTransaction, EndMode, Ending,
+    Enlistment, MARKER_REPEAT, Markers, Open, Outcome, StoredTransaction, TransactionError,
+    TransactionFigures, TransactionFilter, TransactionOptions, TransactionRequest,
+    TransactionState, check_transactional_id,
+};
 pub use viewer::Viewer;

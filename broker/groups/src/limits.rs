@@ -64,11 +64,15 @@ pub(crate) fn shortened(name: &str) -> String {
     name.split_at(name.floor_char_boundary(*EARLIER_GROUP_BYTES.end())).0.to_owned()
 }
 
-/// Checks that the group has room for the offsets that a commit adds.
-pub(crate) fn check_offset_limit(group: &Group, commit: &Commit) -> Result<(), GroupError> {
+/// Checks that the group has room for the offsets that a commit adds. It has `pending` lists of pending offsets.
+pub(crate) fn check_offset_limit(
+    group: &Group,
+    pending: usize,
+    commit: &Commit,
+) -> Result<(), GroupError> {
     let max = STORED_NAME_BYTES_MAX / commit.group.len().max(1);
     let added = || commit.items.iter().filter(|it| !group.offsets.contains_key(&it.partition));
-    let room = max.saturating_sub(group.offsets.len());
+    let room = max.saturating_sub(group.offsets.len() + pending);
     if commit.items.len() <= room || added().count() <= room {
         return Ok(());
     }

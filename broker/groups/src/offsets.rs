@@ -14,16 +14,18 @@ use crate::limits::{
     shortened,
 };
 use crate::options::GroupContext;
+use crate::partitions::Partitions;
 use crate::record::{Name, Record};
 use crate::request::{Commit, CommitItem, CommittedOffset, DeleteOffsets, Each, FetchOffsets};
 use crate::state::{Group, Groups};
+use crate::transaction::TransactionError;
 
 /// The stored leader epoch of a commit whose offset and epoch are both -1. It tells the commit from the empty entry of a topic
 /// that has replaced another one.
 const COMMITTED_NONE: LeaderEpoch = LeaderEpoch::new(-2);
 
-/// The time after which the offsets of a missing topic are deleted. It must exceed the delay of any broker's metadata.
-const ABSENT_MAX: Duration = Duration::from_mins(1);
+/// The time after which a missing topic counts as deleted. It must exceed the delay of any broker's metadata.
+pub(crate) const ABSENT_MAX: Duration = Duration::from_mins(1);
 
 impl Groups {
     /// Commits offsets. Each partition succeeds or fails separately.
@@ -32,16 +34,40 @@ impl Groups {
         commit: &Commit,
         context: &GroupContext<'_>,
     ) -> Result<Each<()>, GroupError> {
+        let each = self.check_commit(commit, false, context)?;
+        let mut name = None;
+        for (item, _) in commit.items.iter().zip(&each).filter(|(_, (_, checked))| checked.is_ok())
+        {
+            let name =
+                name.get_or_insert_with(|| self.group_for_offsets(&commit.group, context.wall));
+            self.write_offset(name, item.partition, stored_offset(item, context.wall), context);
+            // Older commits must not overwrite this offset when their transactions end.
+            self.write_pending(name, item.partition, Vec::new());
+        }
+        Ok(each)
+    }
+
+    /// Checks the client and each offset of a commit.
+    pub(crate) fn check_commit(
+        &mut self,
+        commit: &Commit,
+        is_transactional: bool,
+        context: &GroupContext<'_>,
+    ) -> Result<Each<()>, GroupError> {
         let check_name = if commit.is_strict { check_named_group } else { check_group };
         check_name(&commit.group)?;
         check_written(&commit.group, commit.items.len())?;
-        self.check_classic_writer(commit, context)?;
+        self.check_classic_writer(commit, is_transactional, context)?;
         let known = self.groups.get(commit.group.as_str());
         let mut stale = None;
         match known {
+            // Before KIP-447, a transactional producer does not know the member for which it commits.
+            Some(_) if is_transactional && commit.member.is_empty() => {}
             Some(group) => match check_writer(group, &commit.group, &commit.member, commit.epoch) {
-                // Kafka's clients repeat only automatic commits. Others fail in the application, so check each partition.
-                Err(error @ GroupError::StaleMemberEpoch { .. }) if !commit.is_strict => {
+                // Kafka's clients repeat only automatic commits, and a transaction would be aborted. So check each partition.
+                Err(error @ GroupError::StaleMemberEpoch { .. })
+                    if !commit.is_strict || is_transactional =>
+                {
                     stale = Some(error);
                 }
                 checked => checked?,
@@ -50,7 +76,7 @@ impl Groups {
             None => return Err(unknown_member(&commit.group, &commit.member)),
         }
         if let Some(group) = known {
-            check_offset_limit(group, commit)?;
+            check_offset_limit(group, self.pending_offsets.count(&commit.group), commit)?;
         }
         let mut each = Vec::with_capacity(commit.items.len());
         for item in &commit.items {
@@ -63,28 +89,31 @@ impl Groups {
             };
             each.push((item.partition, checked));
         }
-        let name = known.is_none().then(|| Name::from(commit.group.as_str()));
-        let name =
-            name.or_else(|| Some(Arc::clone(self.groups.get_key_value(commit.group.as_str())?.0)));
-        let Some(name) = name else { return Ok(each) };
-        let mut count = 0;
-        for (item, (_, checked)) in commit.items.iter().zip(&each) {
-            if checked.is_err() {
-                continue;
-            }
-            if !self.groups.contains_key(&name) {
-                let fresh = Self::fresh(Some(context.wall));
-                self.write(Record::Group(Arc::clone(&name), Some(fresh)));
-            }
-            let offset = stored_offset(item, context.wall);
-            self.write(Record::Offset(Arc::clone(&name), item.partition, Some(offset)));
-            self.remember_name(item.partition.topic, context.topics);
-            count += 1;
-        }
-        if let Some(group) = self.groups.get_mut(&name) {
-            group.figures.committed(count, context.now);
-        }
         Ok(each)
+    }
+
+    /// The shared name of a group that gets an offset. Creates the group if it does not exist.
+    pub(crate) fn group_for_offsets(&mut self, name: &str, wall: TimestampMs) -> Name {
+        if let Some((name, _)) = self.groups.get_key_value(name) {
+            return Arc::clone(name);
+        }
+        let name = Name::from(name);
+        self.write(Record::Group(Arc::clone(&name), Some(Self::fresh(Some(wall)))));
+        name
+    }
+
+    pub(crate) fn write_offset(
+        &mut self,
+        name: &Name,
+        at: TopicPartition,
+        offset: CommittedOffset,
+        context: &GroupContext<'_>,
+    ) {
+        self.write(Record::Offset(Arc::clone(name), at, Some(offset)));
+        self.remember_name(at.topic, context.topics);
+        if let Some(group) = self.groups.get_mut(name) {
+            group.figures.committed(1, context.now);
+        }
     }
 
     fn check_item(
@@ -153,28 +182,35 @@ impl Groups {
 
     /// Returns committed offsets, including negative ones. An unknown group has none.
     pub(crate) fn fetch_offsets(
-        &self,
+        &mut self,
         fetch: &FetchOffsets,
     ) -> Result<Each<CommittedOffset>, GroupError> {
         check_group(&fetch.group)?;
         check_count(&fetch.group, fetch.partitions.as_ref().map_or(0, Vec::len))?;
+        // A deposed coordinator would miss the offsets of later transactions, whose input would be processed twice.
+        self.needs_barrier |= fetch.requires_stable && !self.pending_offsets.is_empty();
         let group = self.groups.get(fetch.group.as_str());
         match group {
             Some(group) => check_member(group, &fetch.group, &fetch.member, fetch.epoch)?,
             None if fetch.member.is_empty() => {}
             None => return Err(unknown_member(&fetch.group, &fetch.member)),
         }
-        let committed = |at: TopicPartition| group.and_then(|group| group.last_commit(at));
+        let committed = |at: TopicPartition| {
+            if fetch.requires_stable && !self.pending_offsets.list(&fetch.group, at).is_empty() {
+                return Some(Err(TransactionError::UnstableOffset { at }.into()));
+            }
+            group?.last_commit(at).map(Ok)
+        };
         if let Some(partitions) = &fetch.partitions {
-            let offset = |at| (at, Ok(committed(at).unwrap_or(CommittedOffset::NONE)));
+            let offset = |at| (at, committed(at).unwrap_or(Ok(CommittedOffset::NONE)));
             return Ok(partitions.iter().copied().map(offset).collect());
         }
         let known = group.into_iter().flat_map(|group| group.offsets.keys().copied());
-        let all: crate::partitions::Partitions = known.collect();
-        Ok(all.iter().filter_map(|at| Some((at, Ok(committed(at)?)))).collect())
+        let all: Partitions = known.chain(self.pending_offsets.partitions(&fetch.group)).collect();
+        Ok(all.iter().filter_map(|at| Some((at, committed(at)?))).collect())
     }
 
-    /// Deletes a group that has no members.
+    /// Deletes a group that has neither members nor pending offsets.
     pub(crate) fn delete(&mut self, name: &str, now: Monotonic) -> Result<(), GroupError> {
         check_group(name)?;
         let has_just_ended = self.ended.take(name, now);
@@ -186,8 +222,11 @@ impl Groups {
             let (group, members) = (name.to_string(), group.named_members());
             return Err(GroupError::NotEmpty { group, members });
         }
+        if self.pending_offsets.count(name) > 0 {
+            return Err(TransactionError::PendingOffsets { group: name.to_string() }.into());
+        }
         let name = Arc::clone(name);
-        let offsets: crate::partitions::Partitions = group.offsets.keys().copied().collect();
+        let offsets: Partitions = group.offsets.keys().copied().collect();
         for at in offsets.iter() {
             self.write(Record::Offset(Arc::clone(&name), at, None));
         }
@@ -229,6 +268,7 @@ impl Groups {
     }
 
     pub(crate) fn forget_offset(&mut self, name: &Name, at: TopicPartition) {
+        self.write_pending(name, at, Vec::new());
         let known = self.groups.get(name).is_some_and(|group| group.offsets.contains_key(&at));
         if known {
             self.write(Record::Offset(Arc::clone(name), at, None));
@@ -244,7 +284,11 @@ impl Groups {
             let kept = self.options.retention_of(name);
             let kept_ms = i64::try_from(kept.as_millis()).unwrap_or(i64::MAX);
             let Some(empty_since) = group.empty_since(wall) else { continue };
-            if wall.since(empty_since) <= kept_ms {
+            let mut has_pending = self.pending_offsets.count(name) > 0;
+            if planted(Defect::ExpireWithPendingOffsets) {
+                has_pending = false;
+            }
+            if has_pending || wall.since(empty_since) <= kept_ms {
                 continue;
             }
             let old = group.offsets.iter().filter(|(_, o)| wall.since(o.commit_time) > kept_ms);
@@ -315,7 +359,7 @@ impl Group {
 }
 
 /// The offset that a commit stores.
-fn stored_offset(item: &CommitItem, commit_time: TimestampMs) -> CommittedOffset {
+pub(crate) fn stored_offset(item: &CommitItem, commit_time: TimestampMs) -> CommittedOffset {
     let CommitItem { offset, mut leader_epoch, .. } = *item;
     if is_empty_entry(offset, leader_epoch) {
         leader_epoch = COMMITTED_NONE;

@@ -123,6 +123,10 @@ pub struct GroupContext<'a> {
     pub members_elsewhere: usize,
     /// The size of subscriptions and assignments of classic members in other shards of this broker.
     pub classic_bytes_elsewhere: usize,
+    /// The number of transactional ids in other shards of this broker.
+    pub transactional_ids_elsewhere: usize,
+    /// Whether the controller has confirmed recently that this broker's metadata is current.
+    pub has_current_lease: bool,
     /// Whether the cluster has metadata version 4, so that no coordinator of an earlier release reads these records.
     pub is_upgraded: bool,
 }

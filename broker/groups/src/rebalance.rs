@@ -50,7 +50,7 @@ impl Groups {
         let Some(group) = self.groups.get_mut(name) else { return };
         group.topics.clear();
         group.classic.reset();
-        if group.offsets.is_empty() {
+        if group.offsets.is_empty() && self.pending_offsets.count(name) == 0 {
             self.ended.insert(Arc::clone(name), context.now);
             return self.forget_group(name);
         }

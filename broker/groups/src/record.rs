@@ -2,26 +2,31 @@
 //!
 //! A key starts with its kind, a value with its version, each a `u16`. `docs/disk-format.md` describes them, and golden
 //! files pin them. Both kinds of groups share kinds 1 and 2. Kinds 3 to 5 are for consumer groups, 6 to 8 for classic ones.
+//! Kinds 9 to 12 are for transactions, and exist only from metadata version 4 on.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_protocol::TopicPartition;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
+use thalweg_protocol::{ProducerId, TopicPartition};
 
 use crate::classic::{
     StoredAssignment, StoredClassicMember, StoredGeneration, put_assignment, put_classic_member,
     put_generation, take_assignment, take_classic_member, take_generation,
 };
 use crate::partitions::Partitions;
+use crate::pending_offsets::{
+    LastMarker, PendingOffset, put_last_marker, put_pending, take_last_marker, take_pending,
+};
 use crate::request::CommittedOffset;
 use crate::stored::{
-    Current, StoredGroup, StoredMember, put_current, put_group, put_member, put_offset,
-    put_partition, put_partitions, take_current, take_group, take_member, take_offset,
+    Current, StoredGroup, StoredMember, put_current, put_group, put_i64, put_member, put_offset,
+    put_partition, put_partitions, take_current, take_group, take_i64, take_member, take_offset,
     take_partition, take_partitions,
 };
+use crate::transaction::{StoredTransaction, put_transaction, take_transaction};
 
-/// The name of a group or a member. Cheap to clone.
+/// The name of a group or a member, or a transactional id. Cheap to clone.
 pub type Name = Arc<str>;
 
 /// One record: its key, and the new value, or `None` if the key is deleted.
@@ -43,6 +48,14 @@ pub enum Record {
     Assignment(Name, Name, Option<StoredAssignment>),
     /// The state of a classic group beside its members.
     Generation(Name, Option<StoredGeneration>),
+    /// A transactional id.
+    Transaction(Name, Option<StoredTransaction>),
+    /// The offsets that unfinished transactions have committed for a group in a partition, oldest first.
+    PendingOffsets(Name, TopicPartition, Option<Vec<PendingOffset>>),
+    /// The last marker of a producer for the groups of this shard.
+    LastMarker(ProducerId, Option<LastMarker>),
+    /// Changes nothing. A coordinator that commits this record was not deposed before.
+    Barrier,
 }
 
 /// Why a record cannot be read.
@@ -64,24 +77,15 @@ const CURRENT: u16 = 5;
 const CLASSIC_MEMBER: u16 = 6;
 const ASSIGNMENT: u16 = 7;
 const GENERATION: u16 = 8;
+const TRANSACTION: u16 = 9;
+const PENDING_OFFSETS: u16 = 10;
+const LAST_MARKER: u16 = 11;
+const BARRIER: u16 = 12;
 
 /// The version of all values so far.
 const VERSION: u16 = 0;
 
 impl Record {
-    pub const fn group(&self) -> &Name {
-        match self {
-            Self::Offset(group, ..)
-            | Self::Group(group, _)
-            | Self::Member(group, ..)
-            | Self::Target(group, ..)
-            | Self::Current(group, ..)
-            | Self::ClassicMember(group, ..)
-            | Self::Assignment(group, ..)
-            | Self::Generation(group, _) => group,
-        }
-    }
-
     /// Whether it deletes its key.
     pub const fn is_tombstone(&self) -> bool {
         matches!(
@@ -94,21 +98,17 @@ impl Record {
                 | Self::ClassicMember(_, _, None)
                 | Self::Assignment(_, _, None)
                 | Self::Generation(_, None)
+                | Self::Transaction(_, None)
+                | Self::PendingOffsets(_, _, None)
+                | Self::LastMarker(_, None)
         )
     }
 
     pub fn key(&self) -> Bytes {
         let mut writer = Writer::with_capacity(64);
         match self {
-            Self::Offset(group, at, _) => {
-                writer.u16(OFFSET);
-                writer.text(group);
-                put_partition(&mut writer, *at);
-            }
-            Self::Group(group, _) => {
-                writer.u16(GROUP);
-                writer.text(group);
-            }
+            Self::Offset(group, at, _) => put_partition_key(&mut writer, OFFSET, group, *at),
+            Self::Group(group, _) => put_key(&mut writer, GROUP, group),
             Self::Member(group, member, _) => put_member_key(&mut writer, MEMBER, group, member),
             Self::Target(group, member, _) => put_member_key(&mut writer, TARGET, group, member),
             Self::Current(group, member, _) => put_member_key(&mut writer, CURRENT, group, member),
@@ -118,10 +118,16 @@ impl Record {
             Self::Assignment(group, member, _) => {
                 put_member_key(&mut writer, ASSIGNMENT, group, member);
             }
-            Self::Generation(group, _) => {
-                writer.u16(GENERATION);
-                writer.text(group);
+            Self::Generation(group, _) => put_key(&mut writer, GENERATION, group),
+            Self::Transaction(id, _) => put_key(&mut writer, TRANSACTION, id),
+            Self::PendingOffsets(group, at, _) => {
+                put_partition_key(&mut writer, PENDING_OFFSETS, group, *at);
             }
+            Self::LastMarker(producer, _) => {
+                writer.u16(LAST_MARKER);
+                put_i64(&mut writer, producer.get());
+            }
+            Self::Barrier => writer.u16(BARRIER),
         }
         writer.into_bytes()
     }
@@ -139,6 +145,10 @@ impl Record {
             Self::ClassicMember(_, _, value) => put_classic_member(&mut writer, value.as_ref()?),
             Self::Assignment(_, _, value) => put_assignment(&mut writer, value.as_ref()?),
             Self::Generation(_, value) => put_generation(&mut writer, value.as_ref()?),
+            Self::Transaction(_, value) => put_transaction(&mut writer, value.as_ref()?),
+            Self::PendingOffsets(_, _, value) => put_pending(&mut writer, value.as_ref()?),
+            Self::LastMarker(_, value) => put_last_marker(&mut writer, (*value)?),
+            Self::Barrier => {}
         }
         Some(writer.into_bytes())
     }
@@ -147,37 +157,55 @@ impl Record {
     pub fn decode(key: Bytes, value: Option<Bytes>) -> Result<Option<Self>, RecordError> {
         let mut key = Reader::new(key);
         let kind = key.u16("key.kind")?;
-        if !(OFFSET..=GENERATION).contains(&kind) {
+        if !(OFFSET..=BARRIER).contains(&kind) {
             return Ok(None);
         }
-        let group: Name = key.text("key.group")?.into();
         let mut value = value.map(|value| open(kind, value)).transpose()?;
         let record = match kind {
-            OFFSET => {
-                Self::Offset(group, take_partition(&mut key)?, take(&mut value, take_offset)?)
+            TRANSACTION => {
+                Self::Transaction(key.text("key.id")?.into(), take(&mut value, take_transaction)?)
             }
-            GROUP => Self::Group(group, take(&mut value, take_group)?),
-            GENERATION => Self::Generation(group, take(&mut value, take_generation)?),
-            _ => {
-                let member: Name = key.text("key.member")?.into();
-                match kind {
-                    MEMBER => Self::Member(group, member, take(&mut value, take_member)?),
-                    TARGET => Self::Target(group, member, take(&mut value, take_partitions)?),
-                    CLASSIC_MEMBER => {
-                        Self::ClassicMember(group, member, take(&mut value, take_classic_member)?)
-                    }
-                    ASSIGNMENT => {
-                        Self::Assignment(group, member, take(&mut value, take_assignment)?)
-                    }
-                    _ => Self::Current(group, member, take(&mut value, take_current)?),
-                }
+            LAST_MARKER => {
+                let producer = ProducerId::new(take_i64(&mut key, "key.producer")?);
+                Self::LastMarker(producer, take(&mut value, take_last_marker)?)
             }
+            BARRIER => Self::Barrier,
+            _ => Self::of_group(kind, &mut key, &mut value)?,
         };
         key.finish("key")?;
         if let Some(value) = value {
             value.finish("value")?;
         }
         Ok(Some(record))
+    }
+
+    /// Decodes a record whose key begins with a group.
+    fn of_group(
+        kind: u16,
+        key: &mut Reader,
+        value: &mut Option<Reader>,
+    ) -> Result<Self, DecodeError> {
+        let group: Name = key.text("key.group")?.into();
+        Ok(match kind {
+            OFFSET => Self::Offset(group, take_partition(key)?, take(value, take_offset)?),
+            GROUP => Self::Group(group, take(value, take_group)?),
+            GENERATION => Self::Generation(group, take(value, take_generation)?),
+            PENDING_OFFSETS => {
+                Self::PendingOffsets(group, take_partition(key)?, take(value, take_pending)?)
+            }
+            _ => {
+                let member: Name = key.text("key.member")?.into();
+                match kind {
+                    MEMBER => Self::Member(group, member, take(value, take_member)?),
+                    TARGET => Self::Target(group, member, take(value, take_partitions)?),
+                    CLASSIC_MEMBER => {
+                        Self::ClassicMember(group, member, take(value, take_classic_member)?)
+                    }
+                    ASSIGNMENT => Self::Assignment(group, member, take(value, take_assignment)?),
+                    _ => Self::Current(group, member, take(value, take_current)?),
+                }
+            }
+        })
     }
 }
 
@@ -196,8 +224,17 @@ fn take<T>(
     value.as_mut().map(read).transpose()
 }
 
-fn put_member_key(writer: &mut Writer, kind: u16, group: &str, member: &str) {
+fn put_key(writer: &mut Writer, kind: u16, name: &str) {
     writer.u16(kind);
-    writer.text(group);
+    writer.text(name);
+}
+
+fn put_partition_key(writer: &mut Writer, kind: u16, group: &str, at: TopicPartition) {
+    put_key(writer, kind, group);
+    put_partition(writer, at);
+}
+
+fn put_member_key(writer: &mut Writer, kind: u16, group: &str, member: &str) {
+    put_key(writer, kind, group);
     writer.text(member);
 }

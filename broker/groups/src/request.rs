@@ -1,15 +1,21 @@
-//! Requests to a group's coordinator and their responses, independent of the wire protocol.
+//! Requests to a shard and their responses, independent of the wire protocol.
+
+use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_protocol::{
-    GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId,
-    TopicPartition,
+    GroupEpoch, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerId, ProducerPair,
+    TimestampMs, TopicId, TopicPartition, TransactionNumber,
 };
 
 use crate::classic::{ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced};
 use crate::client_info::ClientInfo;
 use crate::error::GroupError;
 use crate::kind::GroupKind;
+use crate::transaction::{
+    Confirmation, ConnectionNumber, DescribedTransaction, Outcome, TransactionFilter,
+    TransactionRequest,
+};
 use crate::viewer::Viewer;
 
 /// The state of a group, for both kinds. Kafka's names of a classic group's states are in the docs of each.
@@ -117,6 +123,16 @@ pub struct Commit {
     pub items: Vec<CommitItem>,
 }
 
+/// Commits offsets that take effect only if their transaction commits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TransactionalCommit {
+    pub commit: Commit,
+    pub pair: ProducerPair,
+    /// The number with which the transaction's coordinator has permitted writes to this shard.
+    pub permit: TransactionNumber,
+    pub connection: ConnectionNumber,
+}
+
 /// One offset to commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitItem {
@@ -142,6 +158,8 @@ pub struct FetchOffsets {
     pub epoch: MemberEpoch,
     /// `None` means all partitions with an offset.
     pub partitions: Option<Vec<TopicPartition>>,
+    /// Whether a partition with pending offsets gets an error instead of its committed offset.
+    pub requires_stable: bool,
 }
 
 /// The committed offset of a group in one partition.
@@ -273,11 +291,25 @@ pub enum Request {
     DeleteOffsets(DeleteOffsets),
     /// Lists the shard's groups in one of these states. An empty list means all states.
     List(Vec<GroupState>),
+    /// A request about a transactional id.
+    Transaction(String, TransactionRequest),
+    ListTransactions(TransactionFilter),
+    /// Asks whether a transaction of this shard lists each producer with its participant.
+    CheckOrphans(Vec<(ProducerId, TopicPartition)>),
+    /// Reports committed markers to their coordinator.
+    Confirm(Vec<Confirmation>),
+    CommitInTransaction(Box<TransactionalCommit>),
+    /// Ends a transaction for the pending offsets of this shard.
+    WriteMarker(Outcome),
+    /// Lists the transactions that have had an offset pending here for at least this time.
+    SuspectOrphans(Duration),
+    /// Removes the pending offsets of a transaction that no shard lists.
+    AbortOrphan(ProducerId, TransactionNumber),
 }
 
 impl Request {
-    /// The group of the request; empty if it concerns the whole shard.
-    pub fn group(&self) -> &str {
+    /// The group or the transactional id of the request; empty if it concerns the whole shard.
+    pub fn shard_key(&self) -> &str {
         match self {
             Self::Heartbeat(beat) => &beat.group,
             Self::Join(join) => &join.group,
@@ -286,10 +318,30 @@ impl Request {
             Self::Leave(leave) => &leave.group,
             Self::Commit(commit) => &commit.group,
             Self::FetchOffsets(fetch) => &fetch.group,
-            Self::Describe(group) | Self::Delete(group) => group,
+            Self::Describe(name) | Self::Delete(name) | Self::Transaction(name, _) => name,
             Self::DeleteOffsets(delete) => &delete.group,
-            Self::List(_) => "",
+            Self::CommitInTransaction(request) => &request.commit.group,
+            Self::List(_)
+            | Self::ListTransactions(_)
+            | Self::CheckOrphans(_)
+            | Self::Confirm(_)
+            | Self::WriteMarker(_)
+            | Self::SuspectOrphans(_)
+            | Self::AbortOrphan(..) => "",
         }
+    }
+
+    /// Whether the request may write the records of transactions, which earlier releases do not know.
+    pub(crate) const fn needs_transactions(&self) -> bool {
+        matches!(
+            self,
+            Self::Transaction(..)
+                | Self::CheckOrphans(_)
+                | Self::Confirm(_)
+                | Self::CommitInTransaction(_)
+                | Self::WriteMarker(_)
+                | Self::AbortOrphan(..)
+        )
     }
 
     /// Whether the response waits for other members, up to the timeouts that they have chosen.
@@ -322,4 +374,21 @@ pub enum Answer {
     Described(Box<DescribedGroup>),
     Deleted,
     Listed(Vec<ListedGroup>),
+    /// The pair with which a producer continues after an init or an end.
+    Producer(ProducerPair),
+    /// Nothing has changed: the request must be repeated with an unused producer id.
+    NeedsProducerId,
+    /// The number of the open transaction.
+    Permit(TransactionNumber),
+    Transaction(Box<DescribedTransaction>),
+    Transactions(Vec<DescribedTransaction>),
+    /// Whether a transaction lists each suspected orphan, in the order of the request.
+    Known(Vec<bool>),
+    /// The response to confirmations.
+    Noted,
+    /// The number of the producer's last marker in this shard.
+    Marked(TransactionNumber),
+    Suspects(Vec<(ProducerId, TransactionNumber)>),
+    /// Whether the orphan still had pending offsets.
+    OrphanAborted(bool),
 }

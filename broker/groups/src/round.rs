@@ -11,6 +11,7 @@ use crate::record::Record;
 use crate::request::{Answer, GroupState, Heartbeat, PendingId, Request};
 use crate::sessions::Fenced;
 use crate::state::Groups;
+use crate::transaction::{Decision, Markers};
 
 /// The result of a round. It must be discarded if the groups have a [violation](Groups::violation).
 #[derive(Debug, Default)]
@@ -23,10 +24,14 @@ pub struct Round {
     pub completed: Vec<(PendingId, Result<Answer, GroupError>)>,
     /// The fenced members.
     pub fenced: Vec<Fenced>,
+    /// The markers to send, under the same condition as the responses: then even a deposed coordinator sends true markers.
+    pub markers: Vec<Markers>,
+    /// The transactions that were decided.
+    pub decisions: Vec<Decision>,
 }
 
 /// The state of a request within a round.
-enum Step {
+pub(crate) enum Step {
     Answered(Result<Answer, GroupError>),
     Advance(Box<Heartbeat>, EpochClaim),
     Describe(String),
@@ -37,8 +42,12 @@ impl Groups {
     /// Processes requests. First members join and leave, then each target is computed once for all changes, then the
     /// members get their assignments.
     pub fn round(&mut self, requests: Vec<Request>, context: &GroupContext<'_>) -> Round {
-        let begun: Vec<Step> =
-            requests.into_iter().map(|request| self.begin(request, context)).collect();
+        let begun = requests.into_iter().map(|request| self.begin(request, context)).collect();
+        self.answer(begun, context)
+    }
+
+    /// Completes a round whose requests have all begun.
+    pub(crate) fn answer(&mut self, begun: Vec<Step>, context: &GroupContext<'_>) -> Round {
         self.settle(context);
         let answers = begun.into_iter().map(|step| match step {
             Step::Answered(answer) => answer,
@@ -65,7 +74,7 @@ impl Groups {
         Round { records, completed: self.pending.take_completed(), ..Round::default() }
     }
 
-    fn begin(&mut self, request: Request, context: &GroupContext<'_>) -> Step {
+    pub(crate) fn begin(&mut self, request: Request, context: &GroupContext<'_>) -> Step {
         match request {
             Request::Heartbeat(beat) => match self.enter(&beat, context) {
                 Ok(Entered::Left(answer)) => Step::Answered(Ok(Answer::Heartbeat(answer))),
@@ -94,6 +103,24 @@ impl Groups {
             }
             Request::Describe(name) => Step::Describe(name),
             Request::List(states) => Step::List(states),
+            Request::CommitInTransaction(commit) => {
+                Step::Answered(self.commit_in_transaction(&commit, context).map(Answer::Done))
+            }
+            Request::WriteMarker(outcome) => {
+                Step::Answered(Ok(Answer::Marked(self.write_marker(outcome, context))))
+            }
+            Request::SuspectOrphans(time) => {
+                Step::Answered(Ok(Answer::Suspects(self.suspect_orphans(time, context.wall))))
+            }
+            Request::AbortOrphan(producer, number) => {
+                Step::Answered(Ok(Answer::OrphanAborted(self.abort_orphan(producer, number))))
+            }
+            Request::Transaction(..)
+            | Request::ListTransactions(_)
+            | Request::CheckOrphans(_)
+            | Request::Confirm(_) => {
+                unreachable!("`ShardState` keeps these requests from its groups")
+            }
         }
     }
 

@@ -28,6 +28,7 @@ use crate::options::{GroupContext, GroupOptions};
 use crate::partitions::Partitions;
 use crate::pattern::{Matched, Patterns};
 use crate::pending::PendingRequests;
+use crate::pending_offsets::PendingOffsets;
 use crate::record::{Name, Record};
 use crate::request::{CommittedOffset, GroupState};
 use crate::stored::StoredGroup;
@@ -56,6 +57,9 @@ pub struct Groups {
     pub(crate) offset_topics: HashMap<TopicId, OffsetTopic>,
     /// The times since which topics with offsets are missing.
     pub(crate) absent: HashMap<TopicId, Monotonic>,
+    pub(crate) pending_offsets: PendingOffsets,
+    /// Whether the round has a response that a deposed coordinator must not send.
+    pub(crate) needs_barrier: bool,
     pub(crate) violation: Option<Violation>,
 }
 
@@ -168,6 +172,8 @@ impl Groups {
             patterns: Patterns::default(),
             offset_topics: HashMap::new(),
             absent: HashMap::new(),
+            pending_offsets: PendingOffsets::default(),
+            needs_barrier: false,
             violation: None,
         }
     }
@@ -178,7 +184,7 @@ impl Groups {
 
     /// Whether time changes anything here: otherwise no ticks are needed.
     pub fn has_deadlines(&self) -> bool {
-        !self.groups.is_empty() || self.reserved.len() > 0
+        !self.groups.is_empty() || self.reserved.len() > 0 || !self.pending_offsets.is_empty()
     }
 
     /// The number of members of all groups.
@@ -338,6 +344,11 @@ impl Groups {
             Record::ClassicMember(..) | Record::Assignment(..) | Record::Generation(..) => {
                 self.replay_classic(record);
             }
+            Record::PendingOffsets(group, at, list) => {
+                self.pending_offsets.replay_list(&group, at, list.unwrap_or_default());
+            }
+            Record::LastMarker(id, marker) => self.pending_offsets.replay_marker(id, marker),
+            Record::Transaction(..) | Record::Barrier => {}
         }
     }
 
@@ -396,6 +407,7 @@ impl Groups {
                 records.push(Record::Offset(name(), *at, Some(offset.clone())));
             }
         }
+        records.extend(self.pending_offsets.stored());
         records
     }
 }

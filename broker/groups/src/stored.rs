@@ -57,38 +57,58 @@ impl Current {
     }
 }
 
-fn put_i32(writer: &mut Writer, number: i32) {
+pub(crate) fn put_i32(writer: &mut Writer, number: i32) {
     writer.put(&number.to_be_bytes());
 }
 
-fn put_i64(writer: &mut Writer, number: i64) {
+pub(crate) fn put_i64(writer: &mut Writer, number: i64) {
     writer.put(&number.to_be_bytes());
 }
 
-fn take_i32(reader: &mut Reader, what: &'static str) -> Result<i32, DecodeError> {
+pub(crate) fn take_i32(reader: &mut Reader, what: &'static str) -> Result<i32, DecodeError> {
     reader.array(what).map(i32::from_be_bytes)
 }
 
-fn take_i64(reader: &mut Reader, what: &'static str) -> Result<i64, DecodeError> {
+pub(crate) fn take_i64(reader: &mut Reader, what: &'static str) -> Result<i64, DecodeError> {
     reader.array(what).map(i64::from_be_bytes)
 }
 
-pub(crate) fn put_optional(writer: &mut Writer, text: Option<&str>) {
-    writer.u8(u8::from(text.is_some()));
-    if let Some(text) = text {
-        writer.text(text);
+pub(crate) fn take_flag(reader: &mut Reader, what: &'static str) -> Result<bool, DecodeError> {
+    match reader.u8(what)? {
+        0 => Ok(false),
+        1 => Ok(true),
+        found => Err(DecodeError::Value { what, found: i64::from(found) }),
     }
+}
+
+pub(crate) fn put_option<T>(
+    writer: &mut Writer,
+    value: Option<T>,
+    put: impl FnOnce(&mut Writer, T),
+) {
+    writer.u8(u8::from(value.is_some()));
+    if let Some(value) = value {
+        put(writer, value);
+    }
+}
+
+pub(crate) fn take_option<T>(
+    reader: &mut Reader,
+    what: &'static str,
+    take: impl FnOnce(&mut Reader) -> Result<T, DecodeError>,
+) -> Result<Option<T>, DecodeError> {
+    take_flag(reader, what)?.then(|| take(reader)).transpose()
+}
+
+pub(crate) fn put_optional(writer: &mut Writer, text: Option<&str>) {
+    put_option(writer, text, Writer::text);
 }
 
 pub(crate) fn take_optional(
     reader: &mut Reader,
     what: &'static str,
 ) -> Result<Option<String>, DecodeError> {
-    match reader.u8(what)? {
-        0 => Ok(None),
-        1 => reader.text(what).map(Some),
-        found => Err(DecodeError::Value { what, found: i64::from(found) }),
-    }
+    take_option(reader, what, |reader| reader.text(what))
 }
 
 pub(crate) fn put_partition(writer: &mut Writer, at: TopicPartition) {

@@ -233,7 +233,7 @@ impl Coordinator {
         let Some(topic) = image.topic_named(OFFSETS_TOPIC) else {
             return Err(NotQueued::NoTopic(Box::new(request)));
         };
-        let shard = shard_of(request.group(), topic.partitions.len());
+        let shard = shard_of(request.shard_key(), topic.partitions.len());
         let entry = topic.partition(shard);
         let leader = entry.map_or(BrokerId::NONE, |entry| entry.leader);
         // The shard's worker may outlive the leadership, and would answer with outdated offsets.

@@ -51,6 +51,8 @@ impl ShardOptions {
             groups_elsewhere: counts.groups_elsewhere(),
             members_elsewhere: counts.members_elsewhere(),
             classic_bytes_elsewhere: counts.classic_bytes_elsewhere(),
+            transactional_ids_elsewhere: 0,
+            has_current_lease: true,
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,
         }
     }

@@ -140,6 +140,42 @@ defects! {
     KeepTornAssignment = "keep-torn-assignment",
     /// Forget the rebalance of a classic group when its shard is loaded.
     ForgetRebalance = "forget-rebalance",
+    /// Expire the offsets of a group that has pending offsets.
+    ExpireWithPendingOffsets = "expire-with-pending-offsets",
+    /// Accept the offsets of a transaction after its marker.
+    CommitAfterMarker = "commit-after-marker",
+    /// Accept the offsets of a transaction on a connection that its client has replaced.
+    CommitOnOldConnection = "commit-on-old-connection",
+    /// Apply a marker to a shard that has got the same or a later marker of the producer.
+    ApplyOldMarkerToOffsets = "apply-old-marker-to-offsets",
+    /// Ignore a marker in a shard that has no pending offsets of its producer.
+    SkipMarkerWithoutOffsets = "skip-marker-without-offsets",
+    /// Permit the writes of a transaction before the markers of the previous transaction are confirmed.
+    PermitWhileEnding = "permit-while-ending",
+    /// Answer an init before the markers of the previous transaction are confirmed.
+    InitWhileEnding = "init-while-ending",
+    /// Answer an init that has waited with the newest pair, instead of its own pair.
+    InitReturnsNewestPair = "init-returns-newest-pair",
+    /// Forget the last decision of a transactional id with each init.
+    InitErasesDecision = "init-erases-decision",
+    /// Answer a repeated init or end, and refuse a request of a transaction, without a write.
+    SkipBarrier = "skip-barrier",
+    /// Answer an explicit enlistment that changes nothing without a write.
+    SkipEnlistBarrier = "skip-enlist-barrier",
+    /// Answer the check for orphans without a write.
+    SkipOrphanBarrier = "skip-orphan-barrier",
+    /// Count the confirmation of an earlier transaction's marker for the current transaction.
+    ConfirmAnyNumber = "confirm-any-number",
+    /// Abort a transaction after its timeout without raising the epoch.
+    TimeoutKeepsEpoch = "timeout-keeps-epoch",
+    /// Keep a producer id whose epochs are used up.
+    OverflowProducerEpoch = "overflow-producer-epoch",
+    /// Accept an enlistment or an end on a connection that its client has replaced.
+    AcceptOldConnection = "accept-old-connection",
+    /// Compare connections with the one that has opened the transaction, instead of the newest connection.
+    KeepOpeningConnection = "keep-opening-connection",
+    /// Ignore that participants know later transactions than a shard that has lost records.
+    StayBehindParticipants = "stay-behind-participants",
     /// Ignore tombstones when a coordinator loads its shard.
     ReplaySkipsTombstones = "replay-skips-tombstones",
     /// Answer requests before the coordinator has loaded its shard.

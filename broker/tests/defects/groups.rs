@@ -52,6 +52,7 @@ fn loading_shard_never_reports_no_offset() {
                 member: String::new(),
                 epoch: MemberEpoch::NONE,
                 partitions: None,
+                requires_stable: false,
             };
             let answer = coordinator.ask(Request::FetchOffsets(fetch), PATIENCE).await;
             let is_loading =

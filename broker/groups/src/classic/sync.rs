@@ -66,6 +66,7 @@ impl Groups {
     pub(crate) fn check_classic_writer(
         &mut self,
         commit: &Commit,
+        is_transactional: bool,
         context: &GroupContext<'_>,
     ) -> Result<(), GroupError> {
         let known = self.groups.get(commit.group.as_str());
@@ -82,7 +83,8 @@ impl Groups {
         let Some(known) = self.groups.get(&group) else { return Ok(()) };
         let member = known.classic.members.get(&id);
         let has_assignment = member.is_some_and(|m| m.assigned(known.epoch()).is_some());
-        if !has_assignment && !known.classic.is_rebalancing() {
+        // A refusal would make the client abort its transaction.
+        if !has_assignment && !known.classic.is_rebalancing() && !is_transactional {
             return Err(GroupError::Rebalancing { group: commit.group.clone() });
         }
         Ok(())

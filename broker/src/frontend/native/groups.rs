@@ -89,7 +89,13 @@ impl Translate for native::FetchOffsetsRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let Self { group, member, epoch, topics } = self;
         let (wants_all, version) = (topics.is_none(), context.header.version);
-        let fetch = FetchOffsets { group, member, epoch, partitions: topics.map(partitions) };
+        let fetch = FetchOffsets {
+            group,
+            member,
+            epoch,
+            partitions: topics.map(partitions),
+            requires_stable: false,
+        };
         let encoder = context.encoder(Effect::Read, |items: Vec<_>| {
             Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })
         });

@@ -223,6 +223,7 @@ impl OneShard {
             member: String::new(),
             epoch: MemberEpoch::NONE,
             partitions: Some(vec![self.events]),
+            requires_stable: false,
         };
         match self.ask(Request::FetchOffsets(fetch))? {
             Answer::Offsets(offsets) => Ok(offsets[0].1.as_ref().unwrap().offset.get()),

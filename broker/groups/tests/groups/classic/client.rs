@@ -226,6 +226,7 @@ impl Client {
             member: String::new(),
             epoch: MemberEpoch::NONE,
             partitions: Some(partitions),
+            requires_stable: false,
         })
     }
 

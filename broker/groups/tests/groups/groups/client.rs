@@ -238,8 +238,13 @@ impl Client {
             return None;
         }
         let (member, epoch) = (self.member(), self.epoch);
-        let fetch =
-            FetchOffsets { group: GROUP.to_owned(), member, epoch, partitions: Some(unknown) };
+        let fetch = FetchOffsets {
+            group: GROUP.to_owned(),
+            member,
+            epoch,
+            partitions: Some(unknown),
+            requires_stable: false,
+        };
         let ask = self.ask(Request::FetchOffsets(fetch));
         self.fetch = Some((ask.number, now));
         Some(ask)

@@ -63,6 +63,7 @@ fn topic_that_replaced_a_deleted_one() {
         member: String::new(),
         epoch: MemberEpoch::NONE,
         partitions: None,
+        requires_stable: false,
     };
     assert_eq!(tester.ask(Request::FetchOffsets(fetch)), Ok(Answer::Offsets(Vec::new())));
     assert_eq!(tester.committed(at(replacement, 1)), CommittedOffset::NONE);

@@ -25,6 +25,7 @@ fn fetch(partitions: Vec<TopicPartition>) -> Request {
         member: String::new(),
         epoch: MemberEpoch::NONE,
         partitions: Some(partitions),
+        requires_stable: false,
     })
 }
 

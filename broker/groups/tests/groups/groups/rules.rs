@@ -108,6 +108,7 @@ impl Tester {
             member: String::new(),
             epoch: MemberEpoch::NONE,
             partitions: Some(vec![at]),
+            requires_stable: false,
         };
         match self.ask(Request::FetchOffsets(fetch)) {
             Ok(Answer::Offsets(mut offsets)) => offsets.remove(0).1.unwrap(),

@@ -436,6 +436,8 @@ pub fn with_context<T>(world: &World, now: u64, then: impl FnOnce(&GroupContext<
         groups_elsewhere: 0,
         members_elsewhere: 0,
         classic_bytes_elsewhere: 0,
+        transactional_ids_elsewhere: 0,
+        has_current_lease: true,
         is_upgraded: true,
     })
 }

@@ -125,6 +125,7 @@ fn ask(
         member: group.member_id.unwrap_or_default(),
         epoch: group.member_epoch,
         partitions: asked.is_some().then_some(partitions),
+        requires_stable: false,
     };
     (AskedGroup { group: group.group_id, asked }, fetch)
 }

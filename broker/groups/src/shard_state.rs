@@ -1,0 +1,152 @@
+//! The whole state of a shard: its groups and its transactional ids. They share one log, one queue and one round.
+
+use std::sync::Arc;
+
+use thalweg_base::Monotonic;
+use thalweg_storage::invariants::Violation;
+
+use crate::describe::GroupFigures;
+use crate::error::GroupError;
+use crate::options::{GroupContext, GroupOptions};
+use crate::record::Record;
+use crate::request::{Answer, PendingId, Request};
+use crate::round::{Round, Step};
+use crate::state::Groups;
+use crate::transaction::{TransactionError, TransactionFigures, TransactionOptions, Transactions};
+
+/// The state of a shard. Its driver writes the records of each [`Round`], and sends the responses and markers once those
+/// records and all earlier records are committed.
+#[derive(Debug)]
+pub struct ShardState {
+    groups: Groups,
+    transactions: Transactions,
+}
+
+impl ShardState {
+    pub fn new(groups: Arc<GroupOptions>, transactions: TransactionOptions) -> Self {
+        Self { groups: Groups::new(groups), transactions: Transactions::new(transactions) }
+    }
+
+    /// Applies a record while the shard is being loaded.
+    pub fn load(&mut self, record: Record) {
+        match record {
+            Record::Transaction(id, value) => self.transactions.replay(id, value),
+            record => self.groups.load(record),
+        }
+    }
+
+    /// Completes the load: starts sessions and timeouts, and repeats the unconfirmed markers. The records that were read must
+    /// be committed.
+    pub fn loaded(&mut self, context: &GroupContext<'_>) -> Round {
+        let records = self.groups.loaded(context);
+        self.transactions.loaded(context);
+        self.finish(Round { records, ..Round::default() }, context)
+    }
+
+    /// Processes requests in order.
+    pub fn round(&mut self, requests: Vec<Request>, context: &GroupContext<'_>) -> Round {
+        let begun = requests.into_iter().map(|request| self.begin(request, context)).collect();
+        let round = self.groups.answer(begun, context);
+        self.finish(round, context)
+    }
+
+    fn begin(&mut self, request: Request, context: &GroupContext<'_>) -> Step {
+        if !context.is_upgraded && request.needs_transactions() {
+            return Step::Answered(Err(TransactionError::NeedsUpgrade.into()));
+        }
+        Step::Answered(match request {
+            Request::Transaction(id, request) => self.transactions.request(&id, request, context),
+            Request::ListTransactions(filter) => {
+                let listed = self.transactions.list(&filter, context.wall);
+                listed.map(Answer::Transactions).map_err(GroupError::from)
+            }
+            Request::CheckOrphans(suspects) => {
+                Ok(Answer::Known(self.transactions.lists(&suspects)))
+            }
+            Request::Confirm(confirmations) => {
+                for confirmation in &confirmations {
+                    self.transactions.confirm(confirmation, context);
+                }
+                Ok(Answer::Noted)
+            }
+            request => return self.groups.begin(request, context),
+        })
+    }
+
+    /// Ends sessions, waits and transactions, and repeats markers. All requests received up to `processed_until` were
+    /// processed, so deadlines pass against that time.
+    pub fn tick(&mut self, context: &GroupContext<'_>, processed_until: Monotonic) -> Round {
+        if context.is_upgraded {
+            self.transactions.tick(context, processed_until);
+        }
+        let round = self.groups.tick(context, processed_until);
+        self.finish(round, context)
+    }
+
+    /// Forgets pending requests whose clients are gone.
+    pub fn abandon(&mut self, requests: &[PendingId], context: &GroupContext<'_>) -> Round {
+        self.transactions.abandon(requests);
+        self.groups.abandon(requests, context)
+    }
+
+    /// Adapts the groups after the cluster's topics have changed.
+    pub fn topics_changed(&mut self, context: &GroupContext<'_>) -> Round {
+        self.groups.topics_changed(context)
+    }
+
+    /// Deletes expired offsets, transactional ids and last markers. Checks the whole shard, so call it rarely.
+    pub fn clean(&mut self, context: &GroupContext<'_>) -> Round {
+        if context.is_upgraded {
+            self.transactions.expire_ids(context);
+            self.groups.expire_markers(context.wall);
+        }
+        let round = self.groups.clean(context);
+        self.finish(round, context)
+    }
+
+    /// Completes a round of the groups with the results of the transactions. Any record serves as a barrier.
+    fn finish(&mut self, mut round: Round, context: &GroupContext<'_>) -> Round {
+        self.transactions.add_to(&mut round);
+        let needs_barrier = std::mem::take(&mut self.groups.needs_barrier)
+            | std::mem::take(&mut self.transactions.needs_barrier);
+        if needs_barrier && round.records.is_empty() && context.is_upgraded {
+            round.records.push(Record::Barrier);
+        }
+        round
+    }
+
+    /// Whether time changes anything here: otherwise no ticks are needed.
+    pub fn has_deadlines(&self) -> bool {
+        self.groups.has_deadlines() || self.transactions.count() > 0
+    }
+
+    /// The shortest list of records that gives this state, in order. A replay of the written records gives the same list.
+    pub fn stored(&self) -> Vec<Record> {
+        let mut records = self.groups.stored();
+        records.extend(self.transactions.stored());
+        records
+    }
+
+    /// The first violated invariant; each record is checked before it is applied. If there is one, nothing of the last round
+    /// may be written or sent, and this state must be dropped.
+    pub fn violation(&self) -> Option<&Violation> {
+        self.groups.violation().or(self.transactions.violation.as_ref())
+    }
+
+    pub const fn groups(&self) -> &Groups {
+        &self.groups
+    }
+
+    pub fn group_figures(&self, context: &GroupContext<'_>) -> Vec<GroupFigures> {
+        self.groups.figures(context)
+    }
+
+    /// The number of transactional ids.
+    pub fn transactional_ids(&self) -> usize {
+        self.transactions.count()
+    }
+
+    pub fn transaction_figures(&self, context: &GroupContext<'_>) -> TransactionFigures {
+        self.transactions.figures(context.wall)
+    }
+}

@@ -1,0 +1,120 @@
+//! The transactional ids of a shard. Only [`Transactions::replay`] changes their stored state.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+use thalweg_base::Monotonic;
+use thalweg_protocol::TopicId;
+use thalweg_storage::defects::{Defect, planted};
+use thalweg_storage::invariants::Violation;
+
+use super::entry::Entry;
+use super::invariants::check_invariants;
+use super::options::TransactionOptions;
+use super::stored::StoredTransaction;
+use crate::options::GroupContext;
+use crate::record::{Name, Record};
+use crate::round::Round;
+
+/// Pending requests are numbered from here, far above those of groups.
+const FIRST_PENDING: u64 = 1 << 63;
+
+#[derive(Debug)]
+pub(crate) struct Transactions {
+    pub(super) options: TransactionOptions,
+    pub(super) ids: HashMap<Name, Entry>,
+    /// The ids whose record has an open or ending transaction. Ticks visit only these.
+    pub(super) active: BTreeSet<Name>,
+    /// The times since which topics with unconfirmed markers are missing.
+    pub(super) absent: HashMap<TopicId, Monotonic>,
+    pub(super) next_pending: u64,
+    /// The results of the round so far.
+    pub(super) round: Round,
+    /// Whether the round has a response that a deposed coordinator must not send.
+    pub(crate) needs_barrier: bool,
+    pub(crate) violation: Option<Violation>,
+}
+
+impl Transactions {
+    pub(crate) fn new(options: TransactionOptions) -> Self {
+        Self {
+            options,
+            ids: HashMap::new(),
+            active: BTreeSet::new(),
+            absent: HashMap::new(),
+            next_pending: FIRST_PENDING,
+            round: Round::default(),
+            needs_barrier: false,
+            violation: None,
+        }
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.ids.len()
+    }
+
+    /// Applies a record, both live and when loading.
+    pub(crate) fn replay(&mut self, id: Name, value: Option<StoredTransaction>) {
+        let Some(stored) = value else {
+            self.ids.remove(&id);
+            self.active.remove(&id);
+            return;
+        };
+        if stored.open.is_some() || stored.ending.is_some() {
+            self.active.insert(Arc::clone(&id));
+        } else {
+            self.active.remove(&id);
+        }
+        if let Some(entry) = self.ids.get_mut(&id) {
+            entry.stored = stored;
+            entry.confirmed.clear();
+        } else {
+            self.ids.insert(id, Entry::new(stored));
+        }
+    }
+
+    /// Applies a record and adds it to the records to write.
+    pub(super) fn write(&mut self, id: &Name, value: Option<StoredTransaction>) {
+        if self.violation.is_none() {
+            self.violation = check_invariants(id, self.ids.get(id), value.as_ref()).err();
+        }
+        self.replay(Arc::clone(id), value.clone());
+        self.round.records.push(Record::Transaction(Arc::clone(id), value));
+    }
+
+    /// Writes the state of an id, unless its record has that state already.
+    pub(super) fn store(
+        &mut self,
+        id: &Name,
+        state: StoredTransaction,
+        context: &GroupContext<'_>,
+    ) {
+        if self.ids.get(id).is_none_or(|entry| entry.stored != state) {
+            self.write(id, Some(StoredTransaction { updated: context.wall, ..state }));
+        }
+    }
+
+    /// Makes the responses of this round depend on a write, which a deposed coordinator cannot commit.
+    pub(super) fn require_barrier(&mut self) {
+        if planted(Defect::SkipBarrier) {
+            return;
+        }
+        self.needs_barrier = true;
+    }
+
+    /// Adds the results of the transactions to those of the groups.
+    pub(crate) fn add_to(&mut self, round: &mut Round) {
+        round.records.append(&mut self.round.records);
+        round.completed.append(&mut self.round.completed);
+        round.markers.append(&mut self.round.markers);
+        round.decisions.append(&mut self.round.decisions);
+    }
+
+    /// The shortest list of records that gives this state, by id.
+    pub(crate) fn stored(&self) -> impl Iterator<Item = Record> {
+        let by_id: BTreeMap<_, _> = self.ids.iter().collect();
+        by_id
+            .into_iter()
+            .map(|(id, it)| Record::Transaction(Arc::clone(id), Some(it.stored.clone())))
+    }
+}
