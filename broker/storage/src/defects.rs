@@ -56,6 +56,24 @@ defects! {
     IgnoreProducerEpoch = "ignore-producer-epoch",
     /// Treat other records under a repeated sequence number as a duplicate.
     TrustRepeatedSequence = "trust-repeated-sequence",
+    /// Begin a transaction with a permit that a marker has overtaken.
+    IgnorePermitNumber = "ignore-permit-number",
+    /// Append a late copy of a marker, which ends the next transaction.
+    IgnoreMarkerNumber = "ignore-marker-number",
+    /// Append no marker if no transaction is open.
+    SkipEmptyMarker = "skip-empty-marker",
+    /// Acknowledge the duplicate of a batch whose transaction has ended.
+    AcceptEndedDuplicate = "accept-ended-duplicate",
+    /// Discard the state of a producer right after its marker.
+    DiscardMarkedProducer = "discard-marked-producer",
+    /// Start over without the last markers of the leader's producers.
+    StartOverWithoutMarkers = "start-over-without-markers",
+    /// Let the last stable offset pass a transaction whose marker is not committed.
+    ReleaseAtUncommittedMarker = "release-at-uncommitted-marker",
+    /// Read a missing aborted index as an empty one.
+    MissingAbortsAsEmpty = "missing-aborts-as-empty",
+    /// List only the aborts whose marker is in the same segment as the batches.
+    SearchAbortsInOneSegment = "search-aborts-in-one-segment",
     /// Create a missing partition folder again, empty.
     RecreateMissingFolder = "recreate-missing-folder",
     /// Respond to `acks=all` before the batch is synced.

@@ -17,7 +17,7 @@
 //! - log start <= synced end <= log end, except that records can be deleted above the synced end;
 //! - records below the log end change only by truncation; bytes that a reader holds never change;
 //! - everything below the synced end survives a power failure, and no restart truncates it;
-//! - indexes are hints: the result of a read does not depend on them;
+//! - the result of a read does not depend on index files: two are hints, and the aborted index is verified or rebuilt;
 //! - after a failed sync nothing more is written to the directory, and nothing is acknowledged.
 //!
 //! `docs/disk-format.md` describes the files. Where to start reading: `log/` appends and moves both ends, `read/` reads
@@ -48,12 +48,12 @@ pub use compaction::{
     TombstonesKeptFrom, WithLog, compact, repair,
 };
 pub use error::{LogError, ReadError};
-pub use index::dropped_entries;
+pub use index::{AbortedFile, dropped_entries};
 pub use locks::{MutexExt, RwLockExt};
 pub use log::{
-    ActivePolicy, AppendError, AppendOutcome, Appended, CheckedBatch, CompactionOptions,
-    DeletedSegments, ExpiryReason, Log, LogOptions, Repetition, RetentionLimits, RetentionState,
-    SegmentAge, Truncation, expired, truncate_logs,
+    ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,
+    CompactionOptions, DeletedSegments, ExpiryReason, Log, LogOptions, Repetition, RetentionLimits,
+    RetentionState, SegmentAge, Truncation, expired, truncate_logs,
 };
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LastStop, LogDir, LogDirOptions,
@@ -61,8 +61,9 @@ pub use log_dir::{
 };
 pub use open_files::{OpenFileCounts, OpenFiles, Slot};
 pub use producer::{
-    AfterTruncation, Continuation, Duplicate, PRODUCER_KEPT_MS, ProducerBatch, ProducerLimits,
-    ProducerTable, RememberedBatch, ResumedSequences, SequenceCheck, SequenceError, SnapshotError,
+    Abort, AfterTruncation, Continuation, Duplicate, LastMarker, Membership, OpenTransaction,
+    PRODUCER_KEPT_MS, ProducerBatch, ProducerLimits, ProducerTable, RememberedBatch,
+    ResumedSequences, SequenceCheck, SequenceError, SnapshotError, TransactionChange,
 };
 pub use read::{LogReader, Read, ScrubPosition, ScrubResult, SegmentPin, TimedOffset};
 pub use recovery::{CheckpointedState, RecoveryReport};

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use thalweg_protocol::batch::{
     Attributes, Batch, BatchBuilder, BatchError, BatchHeader, BatchLimits, Compression,
     HEADER_BYTES, NO_HEADERS, Recompressor, RecordFault, Scratch, check_produced,
+    check_transactional,
 };
 use thalweg_protocol::{
     ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs,
@@ -147,9 +148,32 @@ fn control_batches_are_refused() {
 }
 
 #[test]
-fn transactional_batches_are_refused() {
-    let batch = with_header(|header| header.attributes = header.attributes.with_transactional());
-    refuse(&batch, &BatchError::Transactional, ErrorCode::InvalidRequest, &["not supported yet"]);
+fn transactional_batches_are_accepted_only_on_request() {
+    let mut builder = BatchBuilder::new(Compression::Gzip, 1000);
+    builder.try_append(TimestampMs::NONE, Some(b"key"), None, NO_HEADERS).unwrap();
+    let batch =
+        builder.build_transactional(ProducerId::new(7), ProducerEpoch::new(1), Sequence::FIRST);
+    refuse(&batch, &BatchError::Transactional, ErrorCode::InvalidRequest, &["transactional id"]);
+    let (mut recompressor, limits) = (Recompressor::new(Compression::None, None), sample::limits());
+    assert_eq!(recompressor.recompress(&batch, &limits), Err(BatchError::Transactional));
+
+    let header = check_transactional(&batch, &limits, &mut Scratch::new()).unwrap();
+    let (recompressed, _) = recompressor.recompress_transactional(&batch, &limits).unwrap();
+    assert!(header.attributes.is_transactional() && recompressed.attributes.is_transactional());
+}
+
+#[test]
+fn transaction_needs_a_producer_and_no_control_batch() {
+    let check = |batch: &[u8]| check_transactional(batch, &sample::limits(), &mut Scratch::new());
+    let anonymous = with_header(|header| {
+        header.attributes = header.attributes.with_transactional();
+        header.producer = ProducerId::NONE;
+    });
+    assert!(matches!(check(&anonymous), Err(BatchError::Producer { producer: -1, .. })));
+    let marker = with_header(|header| {
+        header.attributes = header.attributes.with_transactional().with_control();
+    });
+    assert_eq!(check(&marker), Err(BatchError::Control));
 }
 
 #[test]

@@ -144,7 +144,7 @@ impl<'a> Dump<'a> {
                 (entries.iter().map(item).collect(), spare)
             }
             FileKind::Snapshot => return self.snapshot(&bytes),
-            FileKind::Log | FileKind::TruncatedTail => (Vec::new(), 0),
+            FileKind::Log | FileKind::TruncatedTail | FileKind::AbortedIndex => (Vec::new(), 0),
         };
         items.iter().try_for_each(|item| self.item(item))?;
         if spare > 0 {
@@ -239,6 +239,7 @@ fn name(file_type: FileType, path: &Path) -> &'static str {
         FileType::Named(FileKind::Log, _) => "segment",
         FileType::Named(FileKind::OffsetIndex, _) => "offset index",
         FileType::Named(FileKind::TimeIndex, _) => "time index",
+        FileType::Named(FileKind::AbortedIndex, _) => "aborted index",
         FileType::Named(FileKind::TransactionIndex, _) => "transaction index",
         FileType::Named(FileKind::Snapshot, _) => "producer snapshot",
         FileType::Named(FileKind::TruncatedTail, _) => "what a recovery cut off",

@@ -7,8 +7,7 @@ use std::ops::ControlFlow;
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
 use crate::defects::{Defect, planted};
-use crate::log::producer_batch;
-use crate::producer::ProducerTable;
+use crate::producer::{ProducerTable, producer_batch};
 use crate::read::visit;
 use crate::segment::Segments;
 

@@ -4,13 +4,17 @@
 //! before the entry is used, and a missing, short or wrong index is rebuilt from the segment. A failed write to an
 //! index file is counted, but never fails an append.
 //!
+//! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no hints.
+//!
 //! Invariants: the entries in memory continue those in the file; both rise from entry to entry.
 
+mod aborted;
 mod file;
 mod offset;
 mod sparse;
 mod time;
 
+pub use aborted::AbortedFile;
 pub(crate) use file::{IndexFile, search, search_nonblocking};
 pub(crate) use offset::OffsetEntry;
 pub use sparse::dropped_entries;

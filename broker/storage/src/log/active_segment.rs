@@ -24,6 +24,8 @@ pub(crate) struct ActiveSegment {
     pub(crate) first_append: Option<TimestampMs>,
     /// The largest timestamp so far and the batch that has it.
     pub(crate) newest: TimeEntry,
+    /// The number of entries in the aborted index.
+    pub(crate) aborts: usize,
     /// Bytes appended since the last index entry.
     since_entry: u64,
     /// The end of the reservation for which an extension was requested last.
@@ -40,6 +42,7 @@ impl ActiveSegment {
             position,
             first_append: None,
             newest: TimeEntry { timestamp: TimestampMs::NONE, relative: 0 },
+            aborts: 0,
             since_entry: 0,
             asked_behind: None,
             asked_next: false,

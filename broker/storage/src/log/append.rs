@@ -13,18 +13,19 @@ use std::borrow::Cow;
 use std::io;
 use std::sync::atomic::Ordering;
 
+use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, TimestampType, stamped_head};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 
 use super::append_error::AppendError;
 use super::append_outcome::{AppendOutcome, Appended};
-use super::checked_batch::{CheckedBatch, producer_batch};
+use super::checked_batch::CheckedBatch;
 use super::log::Log;
 use super::options::LogOptions;
 use super::repetition::Repetition;
 use crate::defects::{Defect, planted};
 use crate::error::ReadError;
-use crate::producer::{Duplicate, SequenceCheck};
+use crate::producer::{Duplicate, SequenceCheck, producer_batch};
 use crate::read::is_as_written;
 use crate::segment::{LocatedBatch, total_bytes};
 use crate::state::EpochTable;
@@ -41,6 +42,17 @@ impl Log {
         if let Some(outcome) = self.check_sequence(batch, now)? {
             return Ok(outcome);
         }
+        self.store(batch, None, epoch, now).map(AppendOutcome::Appended)
+    }
+
+    /// Gives a new batch its offsets, writes it and publishes it. `marker` is its content if it is a marker.
+    pub(super) fn store(
+        &mut self,
+        batch: &CheckedBatch,
+        marker: Option<ControlRecord>,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<Appended, AppendError> {
         let base_offset = self.log_end();
         let mut header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
         Self::check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
@@ -54,13 +66,13 @@ impl Log {
             header.encode()
         };
         self.write(&[&head, batch.bytes().get(HEADER_BYTES..).unwrap_or_default()])?;
-        self.publish(&header, now);
-        Ok(AppendOutcome::Appended(Appended {
+        self.publish(&header, marker, now);
+        Ok(Appended {
             base_offset,
             last_offset: header.last_offset(),
             log_append_time: stamp.then_some(now),
             duplicate: false,
-        }))
+        })
     }
 
     /// Fails while the directory accepts no writes.
@@ -78,6 +90,8 @@ impl Log {
         let stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
         Ok(Some(match self.producers.check(&sequences, &self.producer_limits(), now)? {
             SequenceCheck::New => return Ok(None),
+            SequenceCheck::NeedsPermit => AppendOutcome::NeedsPermit,
+            SequenceCheck::NeedsAbort(orphan) => AppendOutcome::NeedsAbort(orphan),
             SequenceCheck::Duplicate(original) => match self.check_repeated(batch, &original)? {
                 Some(repetition) => AppendOutcome::NeedsComparison(Box::new(repetition)),
                 None => AppendOutcome::Appended(Appended {
@@ -173,13 +187,20 @@ impl Log {
     }
 
     /// Makes a written batch part of the log.
-    pub(super) fn publish(&mut self, header: &BatchHeader, now: TimestampMs) {
+    pub(super) fn publish(
+        &mut self,
+        header: &BatchHeader,
+        marker: Option<ControlRecord>,
+        now: TimestampMs,
+    ) {
         let found = LocatedBatch { position: self.active.position, header: *header };
         self.active.record_batch(&found, now, self.options.index_interval_bytes);
         self.assign_epoch(header);
-        if let Some(batch) = producer_batch(header) {
+        if header.is_idempotent() {
             let producers_max = self.options.producers_max;
-            self.producers.record(&batch, header.last_offset(), now, producers_max);
+            if let Some(change) = self.producers.apply(header, marker, now, producers_max) {
+                self.publish_transaction(header, change);
+            }
             self.publish_discarded_producers();
         }
         self.active.position = found.end();

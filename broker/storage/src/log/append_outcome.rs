@@ -1,17 +1,24 @@
 //! The results of an append that are no failures.
 
-use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_protocol::{Offset, ProducerEpoch, TimestampMs, TransactionNumber};
 
 use super::repetition::Repetition;
+use crate::producer::OpenTransaction;
 
-/// The result of an append. Except for the first variant nothing was written: the caller takes a step that is too slow
-/// for the lock of the log, and appends the batch again.
+/// The result of an append. Except for the first variant nothing was written: the caller takes the step that the
+/// variant names, and appends the batch again.
 #[derive(Debug)]
 pub enum AppendOutcome {
     /// The batch is in the log, perhaps since an earlier append.
     Appended(Appended),
-    /// A stored batch has the same sequences and another checksum, so the records have to be compared.
+    /// A stored batch has the same sequences and another checksum, so the records have to be compared, without the lock
+    /// of the log.
     NeedsComparison(Box<Repetition>),
+    /// The batch would begin a transaction, so it has to be [permitted](super::CheckedBatch::permitted).
+    NeedsPermit,
+    /// An earlier epoch of the producer has left a transaction that no coordinator knows, which has to be
+    /// [aborted](super::Log::abort_orphan).
+    NeedsAbort(OpenTransaction),
 }
 
 impl AppendOutcome {
@@ -32,5 +39,17 @@ pub struct Appended {
     pub log_append_time: Option<TimestampMs>,
     /// The batch is a duplicate, and the offsets are those of the original. It must be acknowledged like the original:
     /// once the high watermark has passed it.
+    pub duplicate: bool,
+}
+
+/// The last marker of a producer after an append of a marker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AppendedMarker {
+    /// Confirm the marker once the high watermark has passed this offset.
+    pub offset: Offset,
+    pub number: TransactionNumber,
+    /// The producer's epoch in this log.
+    pub epoch: ProducerEpoch,
+    /// Nothing was written, because the log has a marker with that number or a higher one.
     pub duplicate: bool,
 }

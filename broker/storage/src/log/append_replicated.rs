@@ -12,6 +12,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{Batch, BatchError, BatchHeader, BatchReader};
 use thalweg_protocol::{Offset, TimestampMs};
 
@@ -107,8 +108,12 @@ impl Log {
     ) -> Result<(), AppendError> {
         self.reserve(u64::try_from(bytes.len()).unwrap_or(u64::MAX))?;
         self.write(&[bytes])?;
+        let mut position = 0;
         for header in run {
-            self.publish(header, now);
+            let is_control = header.attributes.is_control();
+            let marker = is_control.then(|| marker_in(&bytes.slice(position..))).flatten();
+            self.publish(header, marker, now);
+            position += header.total_bytes();
         }
         Ok(())
     }
@@ -158,9 +163,15 @@ impl Log {
         self.store_segments(Segments::new(vec![Arc::clone(&segment)]));
         self.active = ActiveSegment::new(segment, 0);
         older.iter().chain([&empty]).for_each(|segment| drop(segment.remove()));
-        self.publish(&first.header, now);
+        // A marker has one offset, so the log cannot begin inside it.
+        self.publish(&first.header, None, now);
         Ok(())
     }
+}
+
+/// The marker at the start of `batches`. Other control batches have no effect.
+fn marker_in(batches: &Bytes) -> Option<ControlRecord> {
+    ControlRecord::from_batch(&Batch::decode(batches).ok()?).ok()?
 }
 
 /// Rejects a batch that does not begin at `expected` or whose header is inconsistent.

@@ -1,9 +1,10 @@
 //! A producer's batch that was validated and is ready to append.
 
 use bytes::Bytes;
+use thalweg_protocol::TransactionNumber;
 use thalweg_protocol::batch::BatchHeader;
 
-use crate::producer::{Continuation, ProducerBatch};
+use crate::producer::{Continuation, Membership, ProducerBatch, producer_batch};
 
 /// A batch that has passed [`check_produced`](thalweg_protocol::batch::check_produced), with its header.
 #[derive(Clone, Debug)]
@@ -11,6 +12,7 @@ pub struct CheckedBatch {
     header: BatchHeader,
     bytes: Bytes,
     continuation: Continuation,
+    permit: Option<TransactionNumber>,
     /// The stored batch that is known to have the same records.
     original: Option<BatchHeader>,
 }
@@ -22,7 +24,7 @@ impl CheckedBatch {
     /// If `header` does not describe exactly `bytes`.
     pub fn new(header: BatchHeader, bytes: Bytes) -> Self {
         assert_eq!(header.total_bytes(), bytes.len(), "a checked batch is exactly its bytes");
-        Self { header, bytes, continuation: Continuation::Never, original: None }
+        Self { header, bytes, continuation: Continuation::Never, permit: None, original: None }
     }
 
     /// The batch of a producer that continues its sequence after a pause, however long, like those of Kafka.
@@ -35,6 +37,12 @@ impl CheckedBatch {
     #[must_use]
     pub fn resuming(self) -> Self {
         Self { continuation: Continuation::Always, ..self }
+    }
+
+    /// The batch, admitted by the coordinator to the transaction with this number.
+    #[must_use]
+    pub fn permitted(self, number: TransactionNumber) -> Self {
+        Self { permit: Some(number), ..self }
     }
 
     /// The batch, known to have the same records as `original` in the log.
@@ -53,7 +61,9 @@ impl CheckedBatch {
     /// The producer and the sequence numbers, unless the producer is not idempotent.
     pub fn producer(&self) -> Option<ProducerBatch> {
         let batch = producer_batch(&self.header)?;
-        Some(ProducerBatch { continuation: self.continuation, ..batch })
+        let permit = self.permit.filter(|_| batch.membership != Membership::Plain);
+        let membership = permit.map_or(batch.membership, Membership::Permitted);
+        Some(ProducerBatch { continuation: self.continuation, membership, ..batch })
     }
 
     pub const fn header(&self) -> &BatchHeader {
@@ -63,17 +73,4 @@ impl CheckedBatch {
     pub const fn bytes(&self) -> &Bytes {
         &self.bytes
     }
-}
-
-/// The sequence numbers of a batch. `None` for a producer that is not idempotent, and for the marker of a transaction:
-/// it has a producer id, but no sequence.
-pub(crate) fn producer_batch(header: &BatchHeader) -> Option<ProducerBatch> {
-    let has_sequence = header.is_idempotent() && !header.attributes.is_control();
-    has_sequence.then(|| ProducerBatch {
-        producer: header.producer,
-        epoch: header.producer_epoch,
-        first: header.base_sequence,
-        last: header.last_sequence(),
-        continuation: Continuation::Never,
-    })
 }

@@ -5,17 +5,13 @@
 //! removed, and stays until a later deletion replaces it. It is the oldest one in the folder.
 
 use std::io;
-use std::ops::ControlFlow;
-use std::sync::atomic::Ordering;
 
-use thalweg_protocol::{Offset, ProducerId, TimestampMs};
+use thalweg_protocol::{Offset, ProducerId};
 
-use super::checked_batch::producer_batch;
 use super::log::{Log, SNAPSHOTS_KEPT};
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::producer::ProducerTable;
-use crate::read::visit;
 use crate::state::{FileKind, checkpoint};
 
 impl Log {
@@ -42,35 +38,22 @@ impl Log {
     /// The table in memory may have only later batches of them. If these are lost, those below `end` count. They are in the
     /// snapshot that the roll at `end` has left, or in an older one and the batches after it.
     pub(super) fn producers_below(&self, end: Offset) -> io::Result<ProducerTable> {
-        let snapshots = self.snapshot_offsets()?;
+        let snapshots = self.shared.snapshot_offsets()?;
         let (older, later) = snapshots.split_at(snapshots.partition_point(|at| *at < end));
         // Earlier releases kept only the last snapshots. While appends wait, do not read a whole segment for them.
-        let next = later.first().filter(|at| **at == end || later.len() >= SNAPSHOTS_KEPT);
-        let mut found = match next.and_then(|at| self.read_snapshot(*at)) {
-            Some(producers) => producers.below(end),
-            None => self.rebuild_producers(older, end)?,
+        // A later snapshot lacks the transactions that were open at `end`, and the markers that later ones displaced.
+        let later_suffices = later.len() >= SNAPSHOTS_KEPT && !self.producers.has_transactions();
+        let next = later.first().filter(|at| **at == end || later_suffices);
+        let mut found = if let Some(producers) = next.and_then(|at| self.shared.read_snapshot(*at))
+        {
+            producers.below(end)
+        } else {
+            let segments = self.shared.segments.load();
+            self.shared.replay_from_snapshot(&segments, older, end..end)?.producers
         };
         found.retain_known(&self.producers);
         let mut producers = self.producers.below(end);
         producers.merge(found);
-        Ok(producers)
-    }
-
-    /// Rebuilds the state at `end` from the last of these snapshots that can be read, and the batches after it.
-    fn rebuild_producers(&self, snapshots: &[Offset], end: Offset) -> io::Result<ProducerTable> {
-        let mut newest_first = snapshots.iter().rev();
-        let found = newest_first.find_map(|at| Some((*at, self.read_snapshot(*at)?)));
-        let (from, mut producers) = found.unwrap_or((Offset::ZERO, ProducerTable::new()));
-        let appended = TimestampMs::new(self.shared.last_append.load(Ordering::Acquire));
-        visit(&self.shared.segments.load(), from, end, |_, found| {
-            if found.header.last_offset() >= end {
-                return ControlFlow::Break(());
-            }
-            if let Some(batch) = producer_batch(&found.header) {
-                producers.record(&batch, found.header.last_offset(), appended, usize::MAX);
-            }
-            ControlFlow::Continue(())
-        })?;
         Ok(producers)
     }
 

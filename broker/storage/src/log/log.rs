@@ -158,11 +158,19 @@ impl Log {
             for (old, new) in epochs.entries().iter().zip(epochs.entries().iter().skip(1)) {
                 invariant!(old.epoch < new.epoch && old.start < new.start, "epochs rise", old, new);
             }
+            let mut open: Vec<_> =
+                self.producers.open_transactions().map(|it| it.first_offset).collect();
+            open.sort_unstable();
+            let published: Vec<_> =
+                self.reader().open_transactions().iter().map(|it| it.first_offset).collect();
+            invariant!(open == published, "open transactions are published", open, published);
             for producer in self.producers.ids() {
                 let last = self.producers.batches(producer).and_then(|(_, batches)| batches.last());
                 // Not the last offset: a start takes it from a header that the disk may have damaged.
                 let is_below = last.is_none_or(|last| last.base_offset() < log_end);
                 invariant!(is_below, "batches of producers < log end", producer, last, log_end);
+                let marker = self.producers.last_marker(producer).map(|marker| marker.offset);
+                invariant!(marker < Some(log_end), "markers < log end", producer, marker, log_end);
             }
         }
         Ok(())
@@ -203,6 +211,10 @@ impl Log {
     pub(crate) fn snapshot_producers(&mut self) {
         let end = self.log_end();
         self.since_snapshot = 0;
+        if self.producers.first_aborted().is_some() && self.active.position > 0 {
+            // A start finds only the aborts after the snapshot in the batches.
+            self.active.segment.save_aborts(end);
+        }
         let path = self.path_of(end, FileKind::Snapshot);
         let fs = &*self.shared.partition_dir.fs;
         let bytes = self.producers.encode_snapshot();
@@ -223,7 +235,7 @@ impl Log {
 
     fn remove_old_snapshots(&self) {
         // Old snapshots do no harm.
-        let snapshots = self.snapshot_offsets().unwrap_or_default();
+        let snapshots = self.shared.snapshot_offsets().unwrap_or_default();
         let segments = self.shared.segments.load();
         let begins_segment = |offset: Offset| {
             let segment = segments.place_of(offset).and_then(|place| segments.get(place));
@@ -237,18 +249,10 @@ impl Log {
         }
     }
 
-    /// The offsets of the existing snapshots, in ascending order.
-    pub(crate) fn snapshot_offsets(&self) -> io::Result<Vec<Offset>> {
-        let partition_dir = &self.shared.partition_dir;
-        let listed = partition_dir.fs.list(&partition_dir.path)?;
-        let names = listed.iter().filter_map(|path| FileName::parse(path.file_name()?.to_str()?));
-        let snapshots = names.filter(|name| name.kind == FileKind::Snapshot && !name.deleted);
-        Ok(snapshots.map(|name| name.offset).collect())
-    }
-
     /// Removes the snapshots at the offsets that `picks` selects.
-    pub(super) fn remove_snapshots(&self, picks: impl Fn(Offset) -> bool) -> io::Result<()> {
-        let mut picked = self.snapshot_offsets()?.into_iter().filter(|offset| picks(*offset));
+    pub(crate) fn remove_snapshots(&self, picks: impl Fn(Offset) -> bool) -> io::Result<()> {
+        let mut picked =
+            self.shared.snapshot_offsets()?.into_iter().filter(|offset| picks(*offset));
         let fs = &self.shared.partition_dir.fs;
         picked.try_for_each(|offset| fs.remove(&self.path_of(offset, FileKind::Snapshot)))
     }

@@ -36,7 +36,7 @@ impl Log {
             self.roll().map_err(|error| self.as_append_error(error))?;
             self.make_ready(&header, now)?;
             self.write(&[&head])?;
-            self.publish(&header, now);
+            self.publish(&header, None, now);
         }
         Ok(())
     }

@@ -19,14 +19,14 @@ mod repetition;
 mod retention;
 mod roll;
 mod start_state;
+mod transactions;
 mod truncate;
 mod truncation_plan;
 
 pub(crate) use active_segment::ActiveSegment;
 pub use append_error::AppendError;
-pub use append_outcome::{AppendOutcome, Appended};
+pub use append_outcome::{AppendOutcome, Appended, AppendedMarker};
 pub use checked_batch::CheckedBatch;
-pub(crate) use checked_batch::producer_batch;
 pub use compaction_options::CompactionOptions;
 pub use deletion::DeletedSegments;
 pub use log::Log;

@@ -15,7 +15,7 @@ use super::truncation_plan::TruncationPlan;
 use crate::error::LogError;
 use crate::log_dir::LoweredPoints;
 use crate::producer::{AfterTruncation, ProducerTable};
-use crate::segment::{PartitionDir, Segment, Segments};
+use crate::segment::{AbortedIndex, PartitionDir, Segment, Segments};
 use crate::state::{COMPACTION_FILE, CompactionProgress, EpochTable, FileKind};
 
 /// An empty file: the names in the folder may not be on stable storage, because a truncation was interrupted.
@@ -70,6 +70,11 @@ impl<'a> OngoingTruncation<'a> {
         };
         log.change_compaction_progress(progress)?;
         log.mark_truncation()?;
+        let sealed = self.plan.sealed.as_ref().map(|sealed| &sealed.segment);
+        for segment in self.obsolete.iter().chain(sealed) {
+            let path = segment.path(FileKind::AbortedIndex);
+            segment.remove_aborts().map_err(|error| log.failed("remove", &path, error))?;
+        }
         let path = log.path_of(end, FileKind::Snapshot);
         if let Some(state) = start_state {
             log.remove_wrong_snapshots(|offset| offset == end)?;
@@ -182,7 +187,6 @@ impl<'a> OngoingTruncation<'a> {
         if let Some(state) = self.plan.start_state.take() {
             log.change_epochs(|epochs| std::mem::take(epochs) != EpochTable::new());
             log.producers = state.producers;
-            log.publish_discarded_producers();
             log.since_snapshot = 0;
         } else {
             let log_start = log.log_start();
@@ -195,6 +199,15 @@ impl<'a> OngoingTruncation<'a> {
                 // Producers whose batches were deleted are not in the log any more, but still valid.
                 log.producers.add_missing(known);
             }
+        }
+        log.publish_producers();
+        if let Some(sealed) = &self.plan.sealed
+            && let Some(shortened) = log.shared.segments.load().get(self.plan.kept)
+            && let Some(mut index) = sealed.segment.aborted().with(AbortedIndex::clone)
+        {
+            index.aborts.retain(|abort| abort.marker_offset < end);
+            shortened.aborted().set(Some(index));
+            log.close_aborts(shortened);
         }
         for segment in self.obsolete.iter().filter(|segment| segment.base_offset() != end) {
             // If this fails, the next start removes the file.

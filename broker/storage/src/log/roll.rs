@@ -20,6 +20,9 @@ use crate::state::FileKind;
 /// Space needed in the offset index: one entry for the batch and one at the segment's end.
 const INDEX_ROOM_BYTES: u64 = 16;
 
+/// The number of aborted transactions at which a segment is closed. A read may have to scan all of them.
+const ABORTS_MAX: usize = 100_000;
+
 /// Why the active segment is closed before a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RollCause {
@@ -36,6 +39,7 @@ pub(crate) enum RollCause {
 pub(crate) struct SegmentFill {
     pub(crate) bytes: u64,
     pub(crate) index_bytes: u64,
+    pub(crate) aborts: usize,
     /// When the first batch was appended; `None` in an empty segment.
     pub(crate) first_append: Option<TimestampMs>,
     pub(crate) base_offset: Offset,
@@ -58,7 +62,9 @@ pub(crate) fn roll_cause(
     if fill.bytes + total_bytes(next) > u64::from(options.segment_bytes) {
         return Some(RollCause::Size);
     }
-    if fill.index_bytes + INDEX_ROOM_BYTES > u64::from(options.segment_index_bytes) {
+    let is_index_full =
+        fill.index_bytes + INDEX_ROOM_BYTES > u64::from(options.segment_index_bytes);
+    if is_index_full || fill.aborts >= ABORTS_MAX {
         return Some(RollCause::IndexFull);
     }
     // The age is negative if the clock was set back; that is no reason to roll.
@@ -122,6 +128,7 @@ impl Log {
         SegmentFill {
             bytes: self.active.position,
             index_bytes: self.active.segment.offsets().bytes(),
+            aborts: self.active.aborts,
             first_append: self.active.first_append,
             base_offset: self.active.segment.base_offset(),
         }
@@ -144,6 +151,7 @@ impl Log {
             self.shared.dir.fail(&format!("cannot close {}: {error}", path.display()));
         }
         self.shared.dir.check_online()?;
+        self.close_aborts(&self.active.segment);
         let mut list = self.shared.segments.load().as_slice().to_vec();
         list.push(Arc::clone(&next));
         self.shared.segments.store(Arc::new(Segments::new(list)));
@@ -248,6 +256,7 @@ mod tests {
         let fill = SegmentFill {
             bytes,
             index_bytes,
+            aborts: 0,
             first_append: (bytes > 0).then_some(TimestampMs::new(100)),
             base_offset: Offset::new(10),
         };
@@ -273,6 +282,17 @@ mod tests {
     fn roll_when_index_is_full() {
         assert_eq!(check(100, 48, 0, &batch(20, 100, 1)), None);
         assert_eq!(check(100, 56, 0, &batch(20, 100, 1)), Some(RollCause::IndexFull));
+    }
+
+    #[test]
+    fn roll_when_many_transactions_are_aborted() {
+        let cause = |aborts| {
+            let (first_append, base_offset) = (None, Offset::ZERO);
+            let fill =
+                SegmentFill { bytes: 100, index_bytes: 0, aborts, first_append, base_offset };
+            roll_cause(&fill, &batch(20, 100, 1), &LogOptions::default(), TimestampMs::new(0))
+        };
+        assert_eq!([cause(ABORTS_MAX - 1), cause(ABORTS_MAX)], [None, Some(RollCause::IndexFull)]);
     }
 
     #[test]

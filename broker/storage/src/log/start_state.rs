@@ -1,13 +1,15 @@
 //! Starting over at an offset, with the leader's state for the records below it.
 //!
 //! A follower that begins at its leader's log start has never seen the earlier batches. Without the sequence numbers of
-//! their producers it would, once it leads, reject valid batches or store duplicates. It also has to know up to where
-//! tombstones were removed, because another follower may have been away for longer.
+//! their producers it would, once it leads, reject valid batches or store duplicates. Without their open transactions and
+//! last markers it would accept late batches and markers. It also has to know up to where tombstones were removed,
+//! because another follower may have been away for longer.
 
 use bytes::Bytes;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::log::Log;
+use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::producer::ProducerTable;
 use crate::state::CompactionProgress;
@@ -61,7 +63,13 @@ impl Log {
     ) -> Result<(), LogError> {
         let decoded =
             if state.is_empty() { Ok(StartState::default()) } else { StartState::decode(state) };
-        let state = decoded.map_err(|reason| LogError::StartState { at, reason })?;
+        let mut state = decoded.map_err(|reason| LogError::StartState { at, reason })?;
+        if at.get() < state.removed_tombstones_end {
+            state.producers.forget_open_transactions();
+        }
+        if planted(Defect::StartOverWithoutMarkers) {
+            state.producers.forget_markers();
+        }
         self.shared.dir.before_delete()?;
         self.begin_at(at, Some(state), now)
     }

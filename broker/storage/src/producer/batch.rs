@@ -1,9 +1,15 @@
 //! The producer and the sequence numbers of a batch.
 
-use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::{
+    Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
+};
 
 /// How many batches are kept of each producer: as many as it may have in flight.
 pub(super) const REMEMBERED_MAX: usize = 5;
+
+/// A sequence up to this far behind is a duplicate, any other one a gap: half of the range of sequences.
+const BEHIND_MAX: i64 = 1 << 30;
 
 /// The producer and the sequence numbers of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +22,34 @@ pub struct ProducerBatch {
     /// The sequence of the last record.
     pub last: Sequence,
     pub continuation: Continuation,
+    pub membership: Membership,
+}
+
+/// The sequence numbers of a batch. `None` for a producer that is not idempotent, and for the marker of a transaction:
+/// it has a producer id, but no sequence.
+pub(crate) fn producer_batch(header: &BatchHeader) -> Option<ProducerBatch> {
+    let has_sequence = header.is_idempotent() && !header.attributes.is_control();
+    let is_transactional = header.attributes.is_transactional();
+    has_sequence.then(|| ProducerBatch {
+        producer: header.producer,
+        epoch: header.producer_epoch,
+        first: header.base_sequence,
+        last: header.last_sequence(),
+        continuation: Continuation::Never,
+        membership: if is_transactional { Membership::Unpermitted } else { Membership::Plain },
+    })
+}
+
+/// Whether a batch belongs to a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+pub enum Membership {
+    /// It belongs to no transaction.
+    #[default]
+    Plain,
+    /// It may continue an open transaction, but not begin one.
+    Unpermitted,
+    /// The coordinator has confirmed that the partition takes part in the transaction with this number.
+    Permitted(TransactionNumber),
 }
 
 /// Whether a producer that the partition does not know may continue its sequence, instead of beginning at 0.
@@ -65,4 +99,10 @@ pub(super) const fn before(sequence: Sequence, count: i32) -> Sequence {
         below if below < 0 => Sequence::new(below + i32::MAX + 1),
         found => Sequence::new(found),
     }
+}
+
+/// Whether `earlier` comes before `later`, taking the shorter way around the range of sequences.
+pub(super) const fn is_before(earlier: Sequence, later: Sequence) -> bool {
+    let behind = distance(earlier, later);
+    behind > 0 && behind <= BEHIND_MAX
 }

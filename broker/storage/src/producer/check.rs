@@ -1,6 +1,10 @@
 //! The results of comparing a batch with the state of its producer.
 
-use thalweg_protocol::{ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_protocol::{
+    ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
+};
+
+use super::transaction::OpenTransaction;
 
 /// A producer that appended within this time is never removed to make space for another. Its last batch may still be in
 /// flight or may be retried because the response was lost, and would then not be recognized. No request waits for more
@@ -10,7 +14,7 @@ pub const PRODUCER_KEPT_MS: i64 = 5 * 60 * 1000;
 /// The result of checking a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SequenceCheck {
-    /// Append the batch, then [`record`](super::ProducerTable::record) it.
+    /// Append the batch, then [`apply`](super::ProducerTable::apply) it.
     New,
     /// The batch is already stored. Respond like for the original, once the high watermark has passed it.
     Duplicate(Duplicate),
@@ -19,6 +23,10 @@ pub enum SequenceCheck {
         /// An upper bound of its offset: the start of the oldest batch that is still known.
         below: Offset,
     },
+    /// The batch would begin a transaction, and has no permit.
+    NeedsPermit,
+    /// The batch has a permit, so the coordinator no longer knows this transaction of an earlier epoch.
+    NeedsAbort(OpenTransaction),
 }
 
 /// The original of a duplicate batch.
@@ -95,6 +103,26 @@ pub enum SequenceError {
          appended within the last {} minutes", PRODUCER_KEPT_MS / 60_000
     )]
     TooMany { producer: ProducerId, producers_max: usize },
+    /// An abort has overtaken the batch, or the coordinator that gave the permit is deposed.
+    #[error(
+        "producer {producer}: the batch was admitted to transaction {permit}, but transaction {last} has ended here; \
+         send the batch again"
+    )]
+    OutdatedPermit { producer: ProducerId, permit: TransactionNumber, last: TransactionNumber },
+    /// The batch repeats the sequences of a batch whose transaction has its marker.
+    #[error(
+        "producer {producer} epoch {epoch}: sequence {found} belongs to a transaction that has ended; \
+         abort the current transaction and begin another"
+    )]
+    EndedTransaction {
+        producer: ProducerId,
+        epoch: ProducerEpoch,
+        /// The batch's first sequence.
+        found: Sequence,
+    },
+    /// The producer has an open transaction or a marker, but the batch is not transactional.
+    #[error("producer {producer} is transactional; send its batches within a transaction")]
+    NotTransactional { producer: ProducerId },
 }
 
 impl SequenceError {
@@ -108,6 +136,9 @@ impl SequenceError {
             // Nothing was written, and every client tries again.
             Self::Unconfirmed { .. } => ErrorCode::LeaderNotAvailable,
             Self::TooMany { .. } => ErrorCode::TooManyProducers,
+            Self::OutdatedPermit { .. } => ErrorCode::CoordinatorNotAvailable,
+            Self::EndedTransaction { .. } => ErrorCode::TransactionAbortable,
+            Self::NotTransactional { .. } => ErrorCode::InvalidTransactionState,
         }
     }
 }

@@ -4,9 +4,8 @@ use std::collections::HashMap;
 
 use thalweg_protocol::{LeaderEpoch, ProducerEpoch, ProducerId, Sequence};
 
-use super::batch::ProducerBatch;
+use super::batch::{ProducerBatch, is_before};
 use super::check::SequenceError;
-use super::table::is_before;
 
 /// How often a producer has to send the batch at which it continues. Twice would do if every client repeated its batches in
 /// their order.
@@ -84,7 +83,7 @@ impl ResumedSequences {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::producer::Continuation;
+    use crate::producer::{Continuation, Membership};
 
     fn batch(producer: i64, first: i32) -> ProducerBatch {
         ProducerBatch {
@@ -93,6 +92,7 @@ mod tests {
             first: Sequence::new(first),
             last: Sequence::new(first),
             continuation: Continuation::AfterDiscard,
+            membership: Membership::Plain,
         }
     }
 

@@ -5,19 +5,25 @@
 //!     2  4   CRC-32C of everything from byte 6 on
 //!     6  4   number of rows
 //!    10  46  row: producer id 8, epoch 2, last sequence 4, last offset 8, offset delta 4, timestamp 8,
-//!            coordinator epoch 4 (-1), first offset of the open transaction 8 (-1)
+//!            number of the last marker 4 (Kafka: coordinator epoch), first offset of the open transaction 8
 //! ```
 //!
-//! A producer has up to five rows, oldest first. Kafka writes one, and uses the last if there are several. Producers
-//! are sorted by id, so that equal tables have equal files.
+//! A producer has a row for each of its batches, oldest first. Kafka writes one, and uses the last if there are several.
+//! Before them comes a row with sequence -1 for its last marker. Producers are sorted by id, so that equal tables have
+//! equal files. Values that do not exist are -1.
 //!
-//! The first row is that of the *discarded end*: the producer id is this end, the timestamp is -1, and there is no batch. Kafka
-//! and earlier releases ignore it. Kafka also writes rows without a batch, but with a timestamp.
+//! The first row describes the log. Its producer id is the *discarded end*, its sequence and timestamp are -1, its last
+//! offset is that of the newest marker, and its last field is the lowest offset that was ever aborted. Kafka also writes
+//! rows without a batch, but with a timestamp.
 
-use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_protocol::{
+    Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
+};
 
-use super::batch::{REMEMBERED_MAX, RememberedBatch, before};
-use super::table::{Producer, ProducerTable};
+use super::batch::{RememberedBatch, before};
+use super::entry::Producer;
+use super::table::ProducerTable;
+use super::transaction::LastMarker;
 use crate::defects::{self, Defect};
 
 const VERSION: i16 = 1;
@@ -25,14 +31,20 @@ const VERSION: i16 = 1;
 const HEAD_BYTES: usize = 6;
 const ROW_BYTES: usize = 46;
 
-/// The content of a row without a batch.
-const NO_BATCH: RememberedBatch = RememberedBatch {
-    first: Sequence::NONE,
-    last: Sequence::NONE,
-    last_offset: Offset::NONE,
-    offset_delta: 0,
-    appended: TimestampMs::NONE,
-};
+/// The number in the rows of a producer without a marker.
+const NO_NUMBER: TransactionNumber = TransactionNumber::new(-1);
+
+#[derive(Clone, Copy, Debug)]
+struct Row {
+    id: ProducerId,
+    epoch: ProducerEpoch,
+    last: Sequence,
+    last_offset: Option<Offset>,
+    offset_delta: i32,
+    appended: TimestampMs,
+    number: TransactionNumber,
+    first_offset: Option<Offset>,
+}
 
 /// Why a `.snapshot` file cannot be used. The table is then rebuilt from the log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -72,21 +84,13 @@ impl ProducerTable {
     /// # Panics
     /// With more than 2^31 rows, far above every limit on producers.
     pub fn encode_snapshot(&self) -> Vec<u8> {
-        let mut producers: Vec<_> = self.producers.iter().collect();
-        producers.sort_unstable_by_key(|(id, _)| **id);
-        let rows = producers.iter().map(|(_, known)| known.batches.len()).sum::<usize>()
-            + usize::from(self.discarded_end.is_some());
-        let mut bytes = Vec::with_capacity(HEAD_BYTES + 4 + rows * ROW_BYTES);
+        let rows = self.rows();
+        let mut bytes = Vec::with_capacity(HEAD_BYTES + 4 + rows.len() * ROW_BYTES);
         bytes.extend(VERSION.to_be_bytes());
         bytes.extend([0; 4]);
-        bytes.extend(i32::try_from(rows).expect("producers are bounded").to_be_bytes());
-        if let Some(end) = self.discarded_end {
-            put_row(&mut bytes, end, ProducerEpoch::new(0), &NO_BATCH);
-        }
-        for (id, known) in producers {
-            for batch in &known.batches {
-                put_row(&mut bytes, *id, known.epoch, batch);
-            }
+        bytes.extend(i32::try_from(rows.len()).expect("producers are bounded").to_be_bytes());
+        for row in &rows {
+            row.encode(&mut bytes);
         }
         let crc = checksum(&bytes);
         if let Some(place) = bytes.get_mut(2..HEAD_BYTES) {
@@ -114,21 +118,87 @@ impl ProducerTable {
             return Err(length(rows.saturating_mul(ROW_BYTES).saturating_add(HEAD_BYTES + 4)));
         }
         let mut table = Self::new();
-        for row in 0..rows {
-            let (id, epoch, batch) = cursor.row(row)?;
-            if batch.last_offset == Offset::NONE {
-                // Kafka writes such a row for a producer whose last transaction has ended.
-                let is_end = batch.appended == TimestampMs::NONE;
-                table.raise_discarded_end(is_end.then_some(id));
-                continue;
-            }
-            let fresh = Producer { epoch, batches: Vec::with_capacity(REMEMBERED_MAX) };
-            table.producers.entry(id).or_insert(fresh).remember(epoch, batch);
+        for index in 0..rows {
+            table.add_row(cursor.row(index)?);
         }
         if defects::planted(Defect::ForgetProducerState) {
             table.clear();
         }
         Ok(table)
+    }
+
+    fn rows(&self) -> Vec<Row> {
+        let mut rows = Vec::new();
+        if self.discarded_end.is_some() || self.has_transactions() {
+            rows.push(Row {
+                id: self.discarded_end.unwrap_or(ProducerId::new(0)),
+                epoch: ProducerEpoch::new(0),
+                last: Sequence::NONE,
+                last_offset: self.newest_marker.filter(|offset| *offset >= Offset::ZERO),
+                offset_delta: 0,
+                appended: TimestampMs::NONE,
+                number: NO_NUMBER,
+                first_offset: self.first_aborted,
+            });
+        }
+        let mut producers: Vec<_> = self.producers.iter().collect();
+        producers.sort_unstable_by_key(|(id, _)| **id);
+        for (id, known) in producers {
+            let marker = Row {
+                id: *id,
+                epoch: known.epoch,
+                last: Sequence::NONE,
+                last_offset: known.marker.map(|marker| marker.offset),
+                offset_delta: 0,
+                // Never -1, which marks the first row.
+                appended: TimestampMs::new(known.marker.map_or(0, |it| it.appended.get().max(0))),
+                number: known.marker.map_or(NO_NUMBER, |marker| marker.number),
+                first_offset: known.open,
+            };
+            if known.marker.is_some() || known.batches.is_empty() {
+                rows.push(marker);
+            }
+            rows.extend(known.batches.iter().map(|batch| Row {
+                last: batch.last,
+                last_offset: Some(batch.last_offset),
+                offset_delta: batch.offset_delta,
+                appended: batch.appended,
+                ..marker
+            }));
+        }
+        rows
+    }
+
+    fn add_row(&mut self, row: Row) {
+        let Row { id, epoch, last, offset_delta, appended, number, .. } = row;
+        if last == Sequence::NONE && appended == TimestampMs::NONE {
+            self.raise_discarded_end(Some(id));
+            (self.newest_marker, self.first_aborted) = (row.last_offset, row.first_offset);
+            return;
+        }
+        if self.discarded_end.is_none() && number != NO_NUMBER {
+            // Kafka has seen a marker of this producer, and does not tell whether the log has aborted transactions.
+            self.lower_first_aborted(Offset::ZERO);
+        }
+        if row.last_offset.or(row.first_offset).is_none() {
+            // Kafka writes such a row for a producer whose last transaction has ended.
+            return;
+        }
+        let known = self.producers.entry(id).or_insert(Producer::new(epoch));
+        known.open = row.first_offset;
+        match row.last_offset {
+            Some(offset) if last == Sequence::NONE => {
+                known.marker = Some(LastMarker { number, offset, appended });
+            }
+            Some(last_offset) => {
+                let first = before(last, offset_delta);
+                known.remember(
+                    epoch,
+                    RememberedBatch { first, last, last_offset, offset_delta, appended },
+                );
+            }
+            None => {}
+        }
     }
 }
 
@@ -139,16 +209,17 @@ fn checksum(bytes: &[u8]) -> u32 {
     u32::try_from(crc).expect("a CRC-32C has 32 bits")
 }
 
-fn put_row(bytes: &mut Vec<u8>, id: ProducerId, epoch: ProducerEpoch, batch: &RememberedBatch) {
-    bytes.extend(id.get().to_be_bytes());
-    bytes.extend(epoch.get().to_be_bytes());
-    bytes.extend(batch.last.get().to_be_bytes());
-    bytes.extend(batch.last_offset.get().to_be_bytes());
-    bytes.extend(batch.offset_delta.to_be_bytes());
-    bytes.extend(batch.appended.get().to_be_bytes());
-    // No transaction is open, so coordinator epoch and first offset are -1.
-    bytes.extend((-1_i32).to_be_bytes());
-    bytes.extend((-1_i64).to_be_bytes());
+impl Row {
+    fn encode(&self, bytes: &mut Vec<u8>) {
+        bytes.extend(self.id.get().to_be_bytes());
+        bytes.extend(self.epoch.get().to_be_bytes());
+        bytes.extend(self.last.get().to_be_bytes());
+        bytes.extend(self.last_offset.unwrap_or(Offset::NONE).get().to_be_bytes());
+        bytes.extend(self.offset_delta.to_be_bytes());
+        bytes.extend(self.appended.get().to_be_bytes());
+        bytes.extend(self.number.get().to_be_bytes());
+        bytes.extend(self.first_offset.unwrap_or(Offset::NONE).get().to_be_bytes());
+    }
 }
 
 fn row_error(row: usize, what: &'static str, found: i64) -> SnapshotError {
@@ -183,41 +254,38 @@ impl Cursor<'_> {
         self.array().map(i64::from_be_bytes)
     }
 
-    /// The last offset is [`Offset::NONE`] if there is no batch.
-    fn row(
-        &mut self,
-        row: usize,
-    ) -> Result<(ProducerId, ProducerEpoch, RememberedBatch), SnapshotError> {
+    fn row(&mut self, index: usize) -> Result<Row, SnapshotError> {
+        let offset = |value| (value != -1).then(|| Offset::new(value));
         let mut fields = || {
-            let id = self.i64()?;
-            let (epoch, last, last_offset) = (self.i16()?, self.i32()?, self.i64()?);
-            let (delta, appended) = (self.i32()?, self.i64()?);
-            // The two fields of a transaction, which are not used yet.
-            self.array::<12>()?;
-            Some((id, epoch, last, last_offset, delta, appended))
+            Some(Row {
+                id: ProducerId::new(self.i64()?),
+                epoch: ProducerEpoch::new(self.i16()?),
+                last: Sequence::new(self.i32()?),
+                last_offset: offset(self.i64()?),
+                offset_delta: self.i32()?,
+                appended: TimestampMs::new(self.i64()?),
+                number: TransactionNumber::new(self.i32()?),
+                first_offset: offset(self.i64()?),
+            })
         };
-        let Some((id, epoch, last, last_offset, offset_delta, appended)) = fields() else {
-            return Err(row_error(row, "length", 0));
-        };
-        let has_batch = (last, last_offset, offset_delta) != (-1, -1, 0);
-        let checks = [
-            ("producer id", id, id >= 0),
-            ("epoch", epoch.into(), epoch >= 0),
-            ("last sequence", last.into(), last >= 0 || !has_batch),
-            ("offset delta", offset_delta.into(), offset_delta >= 0),
-            ("last offset", last_offset, last_offset >= i64::from(offset_delta) || !has_batch),
+        let row = fields().ok_or_else(|| row_error(index, "length", 0))?;
+        let (last, delta) = (i64::from(row.last.get()), i64::from(row.offset_delta));
+        let has_batch = (last, delta) != (-1, 0);
+        let minimums = [
+            ("producer id", row.id.get(), 0),
+            ("epoch", row.epoch.get().into(), 0),
+            ("last sequence", last, if has_batch { 0 } else { -1 }),
+            ("offset delta", delta, 0),
+            (
+                "last offset",
+                row.last_offset.map_or(-1, Offset::get),
+                if has_batch { delta } else { -1 },
+            ),
+            ("first offset", row.first_offset.map_or(-1, Offset::get), -1),
         ];
-        if let Some((what, found, _)) = checks.into_iter().find(|(_, _, good)| !good) {
-            return Err(row_error(row, what, found));
+        match minimums.into_iter().find(|(_, found, minimum)| found < minimum) {
+            Some((what, found, _)) => Err(row_error(index, what, found)),
+            None => Ok(row),
         }
-        let last = Sequence::new(last);
-        let batch = RememberedBatch {
-            first: before(last, offset_delta),
-            last,
-            last_offset: Offset::new(last_offset),
-            offset_delta,
-            appended: TimestampMs::new(appended),
-        };
-        Ok((ProducerId::new(id), ProducerEpoch::new(epoch), batch))
     }
 }

@@ -2,14 +2,19 @@
 
 use std::collections::HashMap;
 
-use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::batch::control::{ControlRecord, Marker};
+use thalweg_protocol::{
+    Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
+};
 
-use super::batch::{Continuation, ProducerBatch, REMEMBERED_MAX, RememberedBatch, distance};
-use super::check::{Duplicate, PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
+use super::batch::{
+    Continuation, Membership, ProducerBatch, RememberedBatch, distance, producer_batch,
+};
+use super::check::{PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
+use super::entry::Producer;
+use super::transaction::{LastMarker, OpenTransaction, TransactionChange};
 use crate::defects::{self, Defect};
-
-/// A sequence up to this far behind is a duplicate, any other one a gap: half of the range of sequences.
-const BEHIND_MAX: i64 = 1 << 30;
 
 /// The limits of a partition's producer state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,19 +29,11 @@ pub struct ProducerLimits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub enum AfterTruncation {
-    /// No batch of an idempotent producer was truncated.
+    /// No marker and no batch of an idempotent producer was truncated.
     Unchanged,
     /// Some batches were truncated. Older ones that they had displaced are not known, so the table is empty now: load
     /// the newest snapshot at or below the new end and record the batches from there.
     Rebuild,
-}
-
-/// The state of one producer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Producer {
-    pub(super) epoch: ProducerEpoch,
-    /// One to five batches of this epoch, oldest first.
-    pub(super) batches: Vec<RememberedBatch>,
 }
 
 /// The state of a partition's idempotent producers.
@@ -45,6 +42,10 @@ pub struct ProducerTable {
     pub(super) producers: HashMap<ProducerId, Producer>,
     /// The id after the largest one of which state was ever discarded; 0 if there is none, `None` if that is not known.
     pub(super) discarded_end: Option<ProducerId>,
+    /// No aborted transaction begins below this offset; `None` if the log has never had one.
+    pub(super) first_aborted: Option<Offset>,
+    /// No marker lies above this offset, also of discarded producers; `None` if the log has never had one.
+    pub(super) newest_marker: Option<Offset>,
 }
 
 impl ProducerTable {
@@ -75,10 +76,47 @@ impl ProducerTable {
         self.producers.keys().copied()
     }
 
-    /// The known batches of `producer` and their epoch, oldest first.
+    /// The epoch of `producer` and its known batches, oldest first. After a marker there may be none.
     pub fn batches(&self, producer: ProducerId) -> Option<(ProducerEpoch, &[RememberedBatch])> {
         let found = self.producers.get(&producer)?;
         Some((found.epoch, &found.batches))
+    }
+
+    pub fn open_transaction(&self, producer: ProducerId) -> Option<OpenTransaction> {
+        self.producers.get(&producer)?.open_transaction(producer)
+    }
+
+    /// The open transactions, in no particular order.
+    pub fn open_transactions(&self) -> impl Iterator<Item = OpenTransaction> {
+        self.producers.iter().filter_map(|(id, known)| known.open_transaction(*id))
+    }
+
+    pub fn last_marker(&self, producer: ProducerId) -> Option<LastMarker> {
+        self.producers.get(&producer)?.marker
+    }
+
+    /// The time of the producer's newest batch or marker.
+    pub fn last_append(&self, producer: ProducerId) -> Option<TimestampMs> {
+        self.producers.get(&producer)?.last_activity().map(|(_, appended)| appended)
+    }
+
+    /// No aborted transaction begins below this offset; `None` if the log has never had one.
+    pub const fn first_aborted(&self) -> Option<Offset> {
+        self.first_aborted
+    }
+
+    pub(crate) fn lower_first_aborted(&mut self, to: Offset) {
+        self.first_aborted = Some(self.first_aborted.map_or(to, |first| first.min(to)));
+    }
+
+    /// The first offset of the oldest open transaction.
+    pub(crate) fn oldest_open(&self) -> Option<Offset> {
+        self.producers.values().filter_map(|known| known.open).min()
+    }
+
+    /// Whether the log has ever had a transaction.
+    pub(crate) fn has_transactions(&self) -> bool {
+        self.newest_marker.or(self.first_aborted).is_some() || self.oldest_open().is_some()
     }
 
     /// Decides whether a batch is new, without changing the table.
@@ -88,18 +126,36 @@ impl ProducerTable {
         limits: &ProducerLimits,
         now: TimestampMs,
     ) -> Result<SequenceCheck, SequenceError> {
-        match self.producers.get(&batch.producer) {
-            None => self.check_unknown(batch, limits, now),
-            Some(known) => known.check(batch),
+        let found = self.producers.get(&batch.producer);
+        // Plain batches need no permit, so anybody may have sent them under the id of a transactional producer.
+        let is_plain = batch.membership == Membership::Plain;
+        let unknown = Producer::new(batch.epoch);
+        let known = found.filter(|known| is_plain || known.is_transactional()).unwrap_or(&unknown);
+        if batch.membership == Membership::Unpermitted && batch.epoch < known.epoch {
+            // Ask the coordinator first. If it has lost records, only the marker for this enlistment tells it the epoch.
+            return Ok(SequenceCheck::NeedsPermit);
         }
+        known.check_writer(batch)?;
+        match known.check_sequence(batch) {
+            Some(Ok(SequenceCheck::New)) => return known.check_permit(batch),
+            Some(other) => return other,
+            None => {}
+        }
+        let permitted = known.check_permit(batch)?;
+        if permitted == SequenceCheck::NeedsPermit {
+            // The coordinator tells a fenced producer more than an unknown sequence would.
+            return Ok(permitted);
+        }
+        self.check_first_sequence(batch)?;
+        let producers_max = limits.producers_max;
+        if found.is_none() && self.producers.len() >= producers_max && !self.can_make_room(now) {
+            return Err(SequenceError::TooMany { producer: batch.producer, producers_max });
+        }
+        Ok(permitted)
     }
 
-    fn check_unknown(
-        &self,
-        batch: &ProducerBatch,
-        limits: &ProducerLimits,
-        now: TimestampMs,
-    ) -> Result<SequenceCheck, SequenceError> {
+    /// Checks the sequence of a producer of which no batch is known.
+    fn check_first_sequence(&self, batch: &ProducerBatch) -> Result<(), SequenceError> {
         let ProducerBatch { producer, epoch, first: found, continuation, .. } = *batch;
         let mut may_continue = match continuation {
             Continuation::Never => false,
@@ -112,57 +168,100 @@ impl ProducerTable {
         if found != Sequence::FIRST && !may_continue {
             return Err(SequenceError::UnknownProducer { producer, epoch, found });
         }
-        let producers_max = limits.producers_max;
-        if self.producers.len() >= producers_max && !self.can_make_room(now) {
-            return Err(SequenceError::TooMany { producer, producers_max });
-        }
-        Ok(SequenceCheck::New)
+        Ok(())
     }
 
-    /// Records a batch that was appended or found in the log. `last_offset` is the offset of its last record.
-    /// `appended` is the time of the append by the broker's clock, or the time of the restart when the table is
-    /// rebuilt.
+    /// Applies a batch that was appended or found in the log; `marker` is its content if it is a marker. `appended` is
+    /// the time of the append by the broker's clock, or the time of the restart when the table is rebuilt.
     ///
-    /// Does not check the batch, because it is already in the log. If there are `producers_max` producers, the one that
-    /// has been idle longest is replaced. Only offsets decide which one that is, so that a restart or a follower builds
-    /// the same table as the leader.
+    /// Does not check the batch, because it is already in the log.
+    pub fn apply(
+        &mut self,
+        header: &BatchHeader,
+        marker: Option<ControlRecord>,
+        appended: TimestampMs,
+        producers_max: usize,
+    ) -> Option<TransactionChange> {
+        if let Some(marker) = marker.filter(|_| header.is_idempotent()) {
+            return self.record_marker(header, marker, appended);
+        }
+        let batch = producer_batch(header)?;
+        let opened = self.record(&batch, header.last_offset(), appended, producers_max);
+        opened.map(TransactionChange::Opened)
+    }
+
+    /// Like [`apply`](Self::apply), for a batch with sequences whose last record has the offset `last_offset`. Returns the
+    /// transaction that the batch opens.
+    ///
+    /// If there are `producers_max` producers, a new one replaces the one that has been idle longest. Among producers
+    /// without transactions only offsets decide, so that a restart or a follower builds the same table as the leader.
     pub fn record(
         &mut self,
         batch: &ProducerBatch,
         last_offset: Offset,
         appended: TimestampMs,
         producers_max: usize,
-    ) {
+    ) -> Option<OpenTransaction> {
         let ProducerBatch { producer, epoch, first, last, .. } = *batch;
         if !self.producers.contains_key(&producer) {
-            self.make_room(producers_max);
+            self.make_room(producers_max, appended);
         }
         let offset_delta = i32::try_from(distance(first, last)).unwrap_or(i32::MAX);
         let remembered = RememberedBatch { first, last, last_offset, offset_delta, appended };
-        let known =
-            self.producers.entry(producer).or_insert(Producer { epoch, batches: Vec::new() });
+        let known = self.producers.entry(producer).or_insert(Producer::new(epoch));
         known.remember(epoch, remembered);
+        if batch.membership == Membership::Plain || known.open.is_some() {
+            return None;
+        }
+        known.open = Some(remembered.base_offset());
+        known.open_transaction(producer)
     }
 
-    /// The producer whose last batch has the lowest offset, and that batch.
-    fn longest_idle(&self) -> Option<(ProducerId, &RememberedBatch)> {
-        let newest =
-            self.producers.iter().filter_map(|(id, known)| Some((*id, known.batches.last()?)));
-        newest.min_by_key(|(_, batch)| batch.last_offset)
+    /// A marker needs no room: without it a transaction would never end. The coordinators limit the number of ids.
+    fn record_marker(
+        &mut self,
+        header: &BatchHeader,
+        record: ControlRecord,
+        appended: TimestampMs,
+    ) -> Option<TransactionChange> {
+        let (epoch, offset) = (header.producer_epoch, header.base_offset);
+        let known = self.producers.entry(header.producer).or_insert(Producer::new(epoch));
+        // The epoch of plain batches does not count, as in `check`.
+        if epoch > known.epoch || !known.is_transactional() {
+            known.set_epoch(epoch);
+        }
+        let number = TransactionNumber::new(record.coordinator_epoch);
+        known.marker = Some(LastMarker { number, offset, appended });
+        self.newest_marker = Some(offset);
+        let first_offset = known.open.take()?;
+        if record.marker == Marker::Abort {
+            self.lower_first_aborted(first_offset);
+        }
+        Some(TransactionChange::Ended { first_offset, marker: record.marker })
+    }
+
+    /// The producer that may be removed and whose last batch or marker has the lowest offset, and the time of that.
+    fn longest_idle(&self, now: TimestampMs) -> Option<(ProducerId, TimestampMs)> {
+        let unpinned = self.producers.iter().filter(|(_, known)| !known.is_pinned(now));
+        let newest = unpinned.filter_map(|(id, known)| Some((known.last_activity()?, *id)));
+        newest.min().map(|((_, appended), id)| (id, appended))
     }
 
     /// Whether the producer that has been idle longest can be removed.
     fn can_make_room(&self, now: TimestampMs) -> bool {
-        let longest = self.longest_idle();
-        longest.is_some_and(|(_, batch)| now.since(batch.appended) >= PRODUCER_KEPT_MS)
+        self.longest_idle(now).is_some_and(|(_, appended)| now.since(appended) >= PRODUCER_KEPT_MS)
     }
 
     /// Removes the producers that have been idle longest until there is space for one more.
-    fn make_room(&mut self, producers_max: usize) {
+    fn make_room(&mut self, producers_max: usize, now: TimestampMs) {
         while self.producers.len() >= producers_max
-            && let Some((producer, _)) = self.longest_idle()
+            && let Some((producer, _)) = self.longest_idle(now)
         {
             self.discard(producer);
+            // Markers may have filled the table beyond its limit. Active producers do not pay for that.
+            if self.newest_marker.is_some() && !self.can_make_room(now) {
+                break;
+            }
         }
     }
 
@@ -174,8 +273,8 @@ impl ProducerTable {
     /// Removes producers that appended nothing for `expiration_ms`, and returns how many.
     pub fn expire(&mut self, now: TimestampMs, limits: &ProducerLimits) -> usize {
         let is_expired = |known: &Producer| {
-            let idle_ms = known.batches.last().map_or(i64::MAX, |last| now.since(last.appended));
-            idle_ms >= limits.expiration_ms
+            let idle_ms = known.last_activity().map_or(i64::MAX, |(_, last)| now.since(last));
+            idle_ms >= limits.expiration_ms && !known.is_pinned(now)
         };
         let expired = self.producers.iter().filter(|(_, known)| is_expired(known));
         let expired: Vec<_> = expired.map(|(id, _)| *id).collect();
@@ -186,31 +285,44 @@ impl ProducerTable {
     }
 
     pub fn clear(&mut self) {
-        self.producers.clear();
+        *self = Self { discarded_end: self.discarded_end, ..Self::new() };
     }
 
     /// Call this after the log was truncated to `end`.
     pub fn truncate_to(&mut self, end: Offset) -> AfterTruncation {
-        let is_truncated =
-            |known: &Producer| known.batches.last().is_some_and(|b| b.last_offset >= end);
-        if !self.producers.values().any(is_truncated) {
+        let is_truncated = |known: &Producer| known.last_activity().is_some_and(|it| it.0 >= end);
+        if self.newest_marker < Some(end) && !self.producers.values().any(is_truncated) {
             return AfterTruncation::Unchanged;
         }
         self.clear();
         AfterTruncation::Rebuild
     }
 
-    /// A copy with only the batches below `end`.
+    /// A copy with only the batches, open transactions and markers below `end`. It lacks what later ones have displaced.
     pub(crate) fn below(&self, end: Offset) -> Self {
-        let below = |known: &Producer| {
-            let batches = known.batches.iter().filter(|batch| batch.last_offset < end);
-            Producer { epoch: known.epoch, batches: batches.copied().collect() }
-        };
-        let producers = self.producers.iter().map(|(id, known)| (*id, below(known)));
+        let producers = self.producers.iter().map(|(id, known)| (*id, known.below(end)));
         Self {
-            producers: producers.filter(|(_, known)| !known.batches.is_empty()).collect(),
+            producers: producers.filter(|(_, known)| !known.is_empty()).collect(),
             discarded_end: self.discarded_end,
+            first_aborted: self.first_aborted.filter(|first| *first < end),
+            newest_marker: self.newest_marker.map(|marker| marker.min(end.plus(-1))),
         }
+    }
+
+    /// Forgets the open transactions, for a state from which compaction may have removed the markers that followed.
+    pub(crate) fn forget_open_transactions(&mut self) {
+        self.producers.retain(|_, known| {
+            known.open = None;
+            !known.is_empty()
+        });
+    }
+
+    /// Only for a planted defect.
+    pub(crate) fn forget_markers(&mut self) {
+        self.producers.retain(|_, known| {
+            known.marker = None;
+            !known.is_empty()
+        });
     }
 
     /// Removes the producers that `others` does not have.
@@ -220,11 +332,9 @@ impl ProducerTable {
 
     /// Adds what `others`, the state at the same offset, remembers in addition.
     pub(crate) fn merge(&mut self, others: Self) {
-        for (id, producer) in others.producers {
-            let known = self.producers.get(&id).map_or(0, |known| known.batches.len());
-            if known < producer.batches.len() {
-                self.producers.insert(id, producer);
-            }
+        (self.first_aborted, self.newest_marker) = (others.first_aborted, others.newest_marker);
+        for (id, other) in others.producers {
+            self.producers.entry(id).or_insert(Producer::new(other.epoch)).merge(other);
         }
     }
 
@@ -235,67 +345,4 @@ impl ProducerTable {
             self.producers.entry(id).or_insert(producer);
         }
     }
-}
-
-impl Producer {
-    fn check(&self, batch: &ProducerBatch) -> Result<SequenceCheck, SequenceError> {
-        let ProducerBatch { producer, epoch, first: found, .. } = *batch;
-        let current = self.epoch;
-        let mut is_fenced = epoch < current;
-        if defects::planted(Defect::IgnoreProducerEpoch) {
-            is_fenced = false;
-        }
-        if is_fenced {
-            return Err(SequenceError::FencedEpoch { producer, current, found: epoch });
-        }
-        let (Some(oldest), Some(newest)) = (self.batches.first(), self.batches.last()) else {
-            return Ok(SequenceCheck::New);
-        };
-        let expected = if epoch > current { Sequence::FIRST } else { newest.last.plus(1) };
-        if found == expected {
-            return Ok(SequenceCheck::New);
-        }
-        if epoch == current {
-            if let Some(original) = self.original(batch) {
-                return Ok(SequenceCheck::Duplicate(original));
-            }
-            // If fewer batches are known, nothing older was ever stored, so this batch is no duplicate. It failed before, and
-            // the one after it was accepted because a Kafka producer may continue at any sequence.
-            let has_older = self.batches.len() == REMEMBERED_MAX;
-            if has_older && is_before(batch.last, oldest.first) && is_before(found, oldest.first) {
-                return Ok(SequenceCheck::Forgotten { below: oldest.base_offset() });
-            }
-        }
-        if defects::planted(Defect::IgnoreSequenceGap) {
-            return Ok(SequenceCheck::New);
-        }
-        Err(SequenceError::OutOfOrder { producer, epoch, expected, found })
-    }
-
-    fn original(&self, batch: &ProducerBatch) -> Option<Duplicate> {
-        let mut newest_first = self.batches.iter().rev();
-        let found = newest_first.find(|it| it.first == batch.first && it.last == batch.last)?;
-        Some(Duplicate {
-            base_offset: found.base_offset(),
-            last_offset: found.last_offset,
-            appended: found.appended,
-        })
-    }
-
-    pub(super) fn remember(&mut self, epoch: ProducerEpoch, batch: RememberedBatch) {
-        if epoch != self.epoch {
-            self.epoch = epoch;
-            self.batches.clear();
-        }
-        if self.batches.len() == REMEMBERED_MAX {
-            self.batches.remove(0);
-        }
-        self.batches.push(batch);
-    }
-}
-
-/// Whether `earlier` comes before `later`, taking the shorter way around the range of sequences.
-pub(super) const fn is_before(earlier: Sequence, later: Sequence) -> bool {
-    let behind = distance(earlier, later);
-    behind > 0 && behind <= BEHIND_MAX
 }

@@ -1,23 +1,29 @@
-//! Reading a log without the writer's lock: by offset without a copy, by time, for replicas, for scrubs and syncs.
+//! Reading a log without the writer's lock: by offset without a copy, by time, with the aborted transactions, for
+//! replicas, for scrubs and syncs.
 
+mod aborts;
 mod prepare;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod read;
 mod reader;
+mod replay;
 mod replica;
 mod scrub;
 mod segment_pin;
 mod sync;
 mod time_lookup;
+mod unstable;
 mod verify;
 mod visit;
 
 pub use read::Read;
 pub use reader::LogReader;
 pub(crate) use reader::Shared;
+pub(crate) use replay::Replay;
 pub(crate) use replica::is_as_written;
 pub use scrub::{ScrubPosition, ScrubResult};
 pub use segment_pin::SegmentPin;
 pub use time_lookup::TimedOffset;
+pub(crate) use unstable::Unstable;
 pub(crate) use verify::is_good;
 pub(crate) use visit::visit;

@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use bytes::Bytes;
-use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{BatchHeader, without_records};
+use thalweg_protocol::{AbortedTransaction, Offset};
 
 use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
@@ -20,7 +20,7 @@ use super::verify::{first_damage, first_damage_in_file, has_right_epoch, is_good
 use crate::defects::{Defect, planted};
 use crate::error::ReadError;
 use crate::fs::{self, File, Map, Resident, Salvaging, would_block};
-use crate::segment::{BadRange, Damage, LocatedBatch, Lookup, Segment, Walk, WalkStep};
+use crate::segment::{BadRange, Damage, LocatedBatch, Lookup, Segment, Segments, Walk, WalkStep};
 use crate::state::EpochTable;
 
 /// The most bytes that a read verifies on a thread that must not block: a matter of microseconds.
@@ -41,6 +41,7 @@ pub struct Read {
     was_cold: bool,
     begins_with_records: bool,
     pin: Option<SegmentPin>,
+    aborted: Vec<AbortedTransaction>,
 }
 
 impl Read {
@@ -54,6 +55,7 @@ impl Read {
             was_cold,
             begins_with_records,
             pin: None,
+            aborted: Vec::new(),
         }
     }
 
@@ -74,6 +76,12 @@ impl Read {
 
     pub fn into_bytes(self) -> Bytes {
         self.bytes
+    }
+
+    /// The aborted transactions that overlap the batches, ordered by first offset. Only
+    /// [`read_committed`](LogReader::read_committed) looks for them.
+    pub fn aborted(&self) -> &[AbortedTransaction] {
+        &self.aborted
     }
 
     /// The offset after the last record, where the next read begins.
@@ -116,18 +124,30 @@ pub(super) struct Bounds {
     bytes_max: u64,
     below: Offset,
     at_least_one: bool,
-    /// Set for a follower whose log ends at the requested offset: see [`LogReader::read_replica`].
-    is_replica: bool,
+    reader: ReaderKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ReaderKind {
+    Uncommitted,
+    /// Needs the aborted transactions.
+    Committed,
+    /// A follower whose log ends at the requested offset: see [`LogReader::read_replica`].
+    Replica,
 }
 
 impl Bounds {
     fn new(bytes_max: usize, below: Offset, at_least_one: bool) -> Self {
         let bytes_max = u64::try_from(bytes_max).unwrap_or(u64::MAX);
-        Self { bytes_max, below, at_least_one, is_replica: false }
+        Self { bytes_max, below, at_least_one, reader: ReaderKind::Uncommitted }
+    }
+
+    fn committed(bytes_max: usize, below: Offset, at_least_one: bool) -> Self {
+        Self { reader: ReaderKind::Committed, ..Self::new(bytes_max, below, at_least_one) }
     }
 
     pub(super) fn for_replica(bytes_max: usize, below: Offset, at_least_one: bool) -> Self {
-        Self { is_replica: true, ..Self::new(bytes_max, below, at_least_one) }
+        Self { reader: ReaderKind::Replica, ..Self::new(bytes_max, below, at_least_one) }
     }
 }
 
@@ -154,6 +174,29 @@ impl LogReader {
         at_least_one: bool,
     ) -> Result<Option<Read>, ReadError> {
         self.read_resident(from, Bounds::new(bytes_max, below, at_least_one))
+    }
+
+    /// Like [`read`](Self::read), and also returns the [aborted transactions](Read::aborted). `below` is at most the
+    /// [last stable offset](Self::last_stable_offset).
+    pub fn read_committed(
+        &self,
+        from: Offset,
+        bytes_max: usize,
+        below: Offset,
+        at_least_one: bool,
+    ) -> Result<Read, ReadError> {
+        self.read_blocking(from, Bounds::committed(bytes_max, below, at_least_one))
+    }
+
+    /// Like [`read_committed`](Self::read_committed), but returns `None` instead of blocking on the disk.
+    pub fn read_committed_nonblocking(
+        &self,
+        from: Offset,
+        bytes_max: usize,
+        below: Offset,
+        at_least_one: bool,
+    ) -> Result<Option<Read>, ReadError> {
+        self.read_resident(from, Bounds::committed(bytes_max, below, at_least_one))
     }
 
     pub(super) fn read_blocking(&self, from: Offset, bounds: Bounds) -> Result<Read, ReadError> {
@@ -237,6 +280,9 @@ impl LogReader {
         match read {
             InSegment::Read(mut read, map) => {
                 read.pin = Some(SegmentPin::new(segment, self.dir(), map));
+                if bounds.reader == ReaderKind::Committed && !read.bytes.is_empty() {
+                    return self.add_aborted(read, &segments, from, bounds, log_end, blocking);
+                }
                 Ok(InLog::Read(read))
             }
             InSegment::Nothing => Ok(InLog::Nothing),
@@ -246,6 +292,40 @@ impl LogReader {
             InSegment::Bad(range) => Err(corrupt(range, false)),
             InSegment::Lost(range) => Err(corrupt(range, true)),
         }
+    }
+
+    /// Takes the aborted transactions from the segments that the batches came from. In a newer list, compaction may have
+    /// removed both the aborted batches and their entries.
+    fn add_aborted(
+        &self,
+        read: Read,
+        segments: &Segments,
+        from: Offset,
+        bounds: &Bounds,
+        log_end: Offset,
+        blocking: Blocking,
+    ) -> Result<InLog, ReadError> {
+        let may_block = blocking == Blocking::Allowed;
+        let found = match self.find_aborts(segments, &(from..read.next), may_block) {
+            Ok(found) => found,
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(InLog::Cold),
+            Err(_) if segments.as_slice().iter().any(|it| it.is_retired()) => {
+                return Ok(InLog::Nothing);
+            }
+            Err(error) => return Err(self.aborts_unreadable(error)),
+        };
+        match found.doubt {
+            Some(doubt) if doubt.from <= from => return Err(self.doubted(from, doubt)),
+            Some(doubt) => {
+                let bounds = Bounds { below: doubt.from, ..*bounds };
+                return self.read_within(from, &bounds, log_end, blocking);
+            }
+            None => {}
+        }
+        let aborts = found.by_first_offset().into_iter();
+        let aborted = aborts
+            .map(|it| AbortedTransaction { producer: it.producer, first_offset: it.first_offset });
+        Ok(InLog::Read(Read { aborted: aborted.collect(), ..read }))
     }
 }
 
@@ -321,7 +401,7 @@ impl SegmentRead<'_> {
         let limit = first.position.saturating_add(bounds.bytes_max);
         let too_large = first.end() > limit && !bounds.at_least_one;
         let is_within = header.base_offset < from && is_empty_batch(header);
-        let mut is_shortened = bounds.is_replica && is_within;
+        let mut is_shortened = bounds.reader == ReaderKind::Replica && is_within;
         if planted(Defect::SendMergedBatchAsIs) {
             is_shortened = false;
         }
@@ -378,7 +458,8 @@ impl SegmentRead<'_> {
         let was_cold = file.may_block();
         let is_fresh = !was_cold && self.segment.is_fresh(position);
         // Spare followers that keep up the system calls: their bytes were just written.
-        let is_newest = is_fresh && self.bounds.is_replica && last.end() == self.visible;
+        let is_newest =
+            is_fresh && self.bounds.reader == ReaderKind::Replica && last.end() == self.visible;
         if was_cold {
             if let Err(error) = map.populate(at, count) {
                 // The bytes must not be touched: an unreadable page of a map raises a signal.
@@ -405,7 +486,7 @@ impl SegmentRead<'_> {
         }
         let (base, next) = (first.header.base_offset, last.header.next_offset());
         let begins_with_records = first.header.record_count > 0;
-        let read = Read { bytes, base, next, was_cold, begins_with_records, pin: None };
+        let read = Read { bytes, next, was_cold, begins_with_records, ..Read::empty(base) };
         Ok(InSegment::Read(read, map))
     }
 

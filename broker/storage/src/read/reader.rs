@@ -1,7 +1,7 @@
 //! The view of a log for fetches, the flusher and timers. It needs no lock of the writer.
 //!
-//! Owns the values that the writer publishes: segment list, log start, log end, synced end, epochs. Never writes a
-//! batch.
+//! Owns the values that the writer publishes: segment list, log start, log end, synced end, epochs, unstable
+//! transactions. Never writes a batch.
 //!
 //! The writer publishes in the order *segment list, visible length, log end*. Readers load in the opposite order, so
 //! that the segments they see contain everything below the log end they see.
@@ -11,10 +11,12 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
-use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, ProducerPair, TopicPartition};
 
+use super::unstable::Unstable;
 use crate::locks::MutexExt;
 use crate::log_dir::LogDir;
+use crate::producer::OpenTransaction;
 use crate::segment::{BadRange, PartitionDir, Preallocation, Segment, Segments};
 use crate::state::{CompactionProgress, EpochEnd, EpochTable};
 use crate::sync::{FolderNames, LogEnds};
@@ -49,6 +51,11 @@ pub(crate) struct Shared {
     pub(crate) removed_tombstones_end: AtomicI64,
     /// See [`ProducerTable::discarded_end`](crate::ProducerTable::discarded_end).
     pub(crate) discarded_producers_end: AtomicI64,
+    pub(crate) unstable: Unstable,
+    /// See [`ProducerTable::first_aborted`](crate::ProducerTable::first_aborted); the largest offset if there is none.
+    pub(crate) first_aborted: AtomicI64,
+    /// The lowest offset from which a replay may have missed transactions at damage; the largest offset if there is none.
+    pub(crate) doubted_from: AtomicI64,
     /// Locked while compaction replaces files, and by truncations and deletions. Lock order: after the writer's lock.
     pub(crate) exchange: Mutex<()>,
 }
@@ -115,6 +122,25 @@ impl LogReader {
     /// The offset after the last record that is on stable storage.
     pub fn synced_end(&self) -> Offset {
         self.shared.ends.synced_end()
+    }
+
+    /// The first offset of the oldest transaction that is open or whose marker is not committed; at most
+    /// `high_watermark`, and at least the log start.
+    ///
+    /// Forgets the markers below `high_watermark`, so call it whenever the high watermark rises.
+    pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
+        let unstable = self.shared.unstable.first_offset(high_watermark);
+        unstable.map_or(high_watermark, |first| first.min(high_watermark)).max(self.log_start())
+    }
+
+    /// The open transactions, oldest first.
+    pub fn open_transactions(&self) -> Vec<OpenTransaction> {
+        self.shared.unstable.open_where(|_| true)
+    }
+
+    /// Whether a batch of this producer needs no permit at the moment. Only an append can tell for certain.
+    pub fn has_open_transaction(&self, pair: ProducerPair) -> bool {
+        !self.shared.unstable.open_where(|open| open.pair == pair).is_empty()
     }
 
     /// The size of all batches in the segments.
@@ -205,10 +231,15 @@ impl LogReader {
         found
     }
 
-    /// Has reads verify the records that were appended before the previous call. Call it at regular intervals.
+    /// Has reads verify the records that were appended before the previous call, and frees large aborted indexes. Call it
+    /// at regular intervals.
     pub fn expire_freshness(&self) {
-        for segment in self.segments().as_slice() {
+        let segments = self.segments();
+        for segment in segments.as_slice() {
             segment.expire_freshness();
+        }
+        for closed in segments.as_slice().iter().rev().skip(1) {
+            closed.aborted().unload();
         }
     }
 

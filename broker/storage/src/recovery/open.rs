@@ -19,7 +19,7 @@ use crate::error::LogError;
 use crate::log::{ActiveSegment, Log, LogOptions, TRUNCATION_FILE};
 use crate::log_dir::{LastStop, LogDir};
 use crate::producer::ProducerTable;
-use crate::read::Shared;
+use crate::read::{Shared, Unstable};
 use crate::segment::{PartitionDir, Preallocation, Segment, Segments};
 use crate::state::{
     CompactionProgress, EPOCH_FILE, EpochTable, FileKind, FileName, METADATA_FILE,
@@ -114,6 +114,8 @@ impl Log {
         }
         let mut log = Self::around(shared, options, checkpointed, now);
         log.load_producers(now).map_err(failed)?;
+        log.publish_producers();
+        log.hold_uncommitted_aborts().map_err(failed)?;
         log.reader().save_epochs().map_err(failed)?;
         for segment in log.shared.segments.load().as_slice() {
             // So that thousands of quiet partitions keep no file open.
@@ -359,6 +361,9 @@ fn share(
         cleaned_end: AtomicI64::new(0),
         removed_tombstones_end: AtomicI64::new(0),
         discarded_producers_end: AtomicI64::new(0),
+        unstable: Unstable::default(),
+        first_aborted: AtomicI64::new(i64::MAX),
+        doubted_from: AtomicI64::new(i64::MAX),
         exchange: Mutex::new(()),
     })
 }

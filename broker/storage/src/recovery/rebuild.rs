@@ -1,4 +1,4 @@
-//! Rebuilds the state of producers and epochs from the batches.
+//! Rebuilds the state of producers, transactions and epochs from the batches.
 //!
 //! Used at a start and after a truncation. Begins with the newest valid producer snapshot and reads the batch headers
 //! after it.
@@ -6,76 +6,157 @@
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
 use crate::defects::{Defect, planted};
-use crate::log::{Log, producer_batch};
+use crate::error::LogError;
+use crate::log::Log;
 use crate::producer::ProducerTable;
-use crate::read::visit;
-use crate::segment::Segments;
+use crate::read::{Replay, visit};
+use crate::segment::{AbortedIndex, BadRange, Segments};
 use crate::state::{CompactionProgress, EpochTable, FileKind};
 
-/// The largest producer snapshot that is loaded.
-const SNAPSHOT_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// A bound above all offsets.
+const ANY: Offset = Offset::new(i64::MAX);
 
 impl Log {
-    /// Loads the newest snapshot at or below the log end and adds the batches after it. Damaged snapshots and those
-    /// above the end are deleted durably: if one reappeared after the log has grown past it again, it would contain
-    /// truncated batches.
+    /// Loads the newest snapshot at or below the log end and adds the batches after it. Also restores the aborted index of
+    /// the active segment. The caller publishes the producers.
     pub(crate) fn load_producers(&mut self, now: TimestampMs) -> io::Result<()> {
         let log_end = self.log_end();
-        let fs = Arc::clone(&self.shared.partition_dir.fs);
-        let (mut from, mut removed) = (None, false);
-        let discarded_end = self.producers.discarded_end();
-        self.producers = ProducerTable::new();
-        for offset in self.snapshot_offsets()?.into_iter().rev() {
-            if offset <= log_end
-                && let Some(table) = self.read_snapshot(offset)
-            {
-                self.producers = table;
-                from = Some(offset);
-                break;
-            }
-            removed = true;
-            fs.remove(&self.path_of(offset, FileKind::Snapshot))?;
-        }
-        if removed {
-            fs.sync_folder(&self.shared.partition_dir.path)?;
-        }
         let segments = self.shared.segments.load_full();
+        let (from, mut producers) = self.load_snapshot(&segments)?;
         // Includes records below the log start that still exist, because their producers may continue.
         let first = segments.as_slice().first().map(|segment| segment.base_offset());
         // Without a snapshot, all batches restore all producers.
         let is_whole = from.is_none()
             && first == Some(Offset::ZERO)
             && self.shared.compaction_progress() == CompactionProgress::NOTHING;
-        let known = self.producers.discarded_end().max(discarded_end);
+        let known = producers.discarded_end().max(self.producers.discarded_end());
         let lost = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
-        self.producers.raise_discarded_end(known.or_else(|| Some(lost())));
+        producers.raise_discarded_end(known.or_else(|| Some(lost())));
         let from = from.or(first).unwrap_or_else(|| self.log_start());
-        let (producers, producers_max) = (&mut self.producers, self.options.producers_max);
-        let mut walked = 0;
-        visit(&segments, from, log_end, |_, found| {
-            walked += found.end() - found.position;
-            if planted(Defect::ForgetProducerState) {
-                return ControlFlow::Continue(());
-            }
-            if let Some(batch) = producer_batch(&found.header) {
-                producers.record(&batch, found.header.last_offset(), now, producers_max);
-            }
-            ControlFlow::Continue(())
-        })?;
-        self.since_snapshot = walked;
-        self.publish_discarded_producers();
+        let mut index = self.active_aborts_below(from, &producers, &segments)?;
+        let replay = Replay {
+            producers,
+            appended: now,
+            producers_max: self.options.producers_max,
+            aborts_from: self.active.segment.base_offset(),
+        };
+        let replayed = self.shared.replay(&segments, from..ANY, log_end, replay)?;
+        index.aborts.extend(replayed.aborts);
+        let doubts = index.doubt.into_iter().chain(replayed.doubt);
+        index.doubt = doubts
+            .reduce(|earlier, later| BadRange { from: earlier.from.min(later.from), ..later });
+        self.active.aborts = index.aborts.len();
+        self.active.segment.aborted().set(Some(index));
+        (self.producers, self.since_snapshot) = (replayed.producers, replayed.bytes);
+        if planted(Defect::ForgetProducerState) {
+            self.producers.clear();
+        }
         Ok(())
     }
 
-    /// The snapshot at `offset`, unless it is missing or damaged.
-    pub(crate) fn read_snapshot(&self, offset: Offset) -> Option<ProducerTable> {
-        let path = self.path_of(offset, FileKind::Snapshot);
-        let bytes = self.shared.partition_dir.fs.read_small(&path, SNAPSHOT_BYTES_MAX).ok()?;
-        ProducerTable::decode_snapshot(&bytes).ok()
+    /// The newest snapshot at or below the log end, and its offset.
+    ///
+    /// Damaged snapshots are deleted durably, and so are snapshots and aborted indexes that reach above the end: if one
+    /// reappeared after the log has grown past it again, it would contain truncated batches.
+    fn load_snapshot(&self, segments: &Segments) -> io::Result<(Option<Offset>, ProducerTable)> {
+        let (log_end, active) = (self.log_end(), &self.active.segment);
+        let partition_dir = &self.shared.partition_dir;
+        let (mut found, mut removed) = (None, false);
+        for name in self.shared.file_names()?.into_iter().rev() {
+            let is_valid = match name.kind {
+                FileKind::Snapshot if found.is_none() => {
+                    let table =
+                        (name.offset <= log_end).then(|| self.shared.read_snapshot(name.offset));
+                    found = table.flatten().map(|table| (Some(name.offset), table));
+                    found.is_some()
+                }
+                FileKind::AbortedIndex if name.offset == active.base_offset() => {
+                    active.read_aborts().is_some_and(|file| file.end <= log_end)
+                }
+                FileKind::AbortedIndex => segments
+                    .as_slice()
+                    .binary_search_by_key(&name.offset, |it| it.base_offset())
+                    .is_ok(),
+                _ => true,
+            };
+            if !is_valid {
+                removed = true;
+                partition_dir.fs.remove(&name.path(&partition_dir.path))?;
+            }
+        }
+        if removed {
+            partition_dir.fs.sync_folder(&partition_dir.path)?;
+        }
+        Ok(found.unwrap_or_default())
+    }
+
+    /// The aborted index of the active segment up to the snapshot `producers` at `end`.
+    fn active_aborts_below(
+        &self,
+        end: Offset,
+        producers: &ProducerTable,
+        segments: &Segments,
+    ) -> io::Result<AbortedIndex> {
+        let (active, mut index) =
+            (&self.active.segment, AbortedIndex::new(Vec::new(), Offset::ZERO, None));
+        if end <= active.base_offset() || producers.first_aborted().is_none() {
+            return Ok(index);
+        }
+        if let Some(file) = active.read_aborts().filter(|file| file.end >= end) {
+            index.aborts.extend(file.aborts.into_iter().filter(|it| it.marker_offset < end));
+        } else {
+            let rebuilt = self.reader().rebuild_aborts(segments, active.base_offset()..end)?;
+            (index.aborts, index.doubt) = (rebuilt.aborts, rebuilt.doubt);
+        }
+        Ok(index)
+    }
+
+    /// Lets the abort markers that may be uncommitted hold back the last stable offset, as they did before the start. A
+    /// deposed leader may have aborted a transaction that then commits. Commit markers need not hold: they are final.
+    pub(super) fn hold_uncommitted_aborts(&self) -> io::Result<()> {
+        let committed = self.shared.dir.high_watermark(self.partition()).unwrap_or(Offset::ZERO);
+        let uncommitted = committed.max(self.log_start())..self.log_end();
+        if uncommitted.is_empty() {
+            return Ok(());
+        }
+        let segments = self.shared.segments.load();
+        for abort in self.reader().find_aborts(&segments, &uncommitted, true)?.aborts {
+            self.shared.unstable.end(abort.first_offset, abort.marker_offset);
+        }
+        Ok(())
+    }
+
+    /// Replays the log again if a replay has skipped damage among transactions, because a repair may have brought back
+    /// markers and first batches. Snapshots and aborted indexes that were made since are dropped.
+    pub(crate) fn reload_after_repair(&mut self) -> Result<(), LogError> {
+        let shared = Arc::clone(&self.shared);
+        let doubted = Offset::new(shared.doubted_from.swap(ANY.get(), Ordering::AcqRel));
+        if doubted == ANY {
+            return Ok(());
+        }
+        let _exclusive = shared.exchange();
+        let (folder, from) = (&shared.partition_dir.path, doubted.max(self.log_start()));
+        let segments = shared.segments.load_full();
+        let later = segments.as_slice().iter().skip(segments.place_of(from).unwrap_or(0));
+        let reload = || {
+            self.remove_snapshots(|offset| offset > from)?;
+            for segment in later {
+                segment.remove_aborts()?;
+                if !Arc::ptr_eq(segment, &self.active.segment) {
+                    segment.aborted().set(None);
+                }
+            }
+            shared.partition_dir.fs.sync_folder(folder)?;
+            self.load_producers(TimestampMs::new(shared.last_append.load(Ordering::Acquire)))
+        };
+        reload().map_err(|error| self.failed("read the producers of", folder, error))?;
+        self.publish_producers();
+        Ok(())
     }
 }
 

@@ -1,13 +1,15 @@
-//! The two indexes of one segment: adding entries and searching them.
+//! The indexes of one segment: adding entries, searching them, and their files.
 
 use std::io;
 
-use thalweg_protocol::TimestampMs;
+use thalweg_protocol::{Offset, TimestampMs};
 
 use super::segment::Segment;
 use super::walk::LocatedBatch;
 use crate::fs::File;
-use crate::index::{IndexFile, IndexSearch, OffsetEntry, TimeEntry, search, search_nonblocking};
+use crate::index::{
+    AbortedFile, IndexFile, IndexSearch, OffsetEntry, TimeEntry, search, search_nonblocking,
+};
 use crate::state::{FileKind, FileName};
 
 impl Segment {
@@ -112,5 +114,23 @@ impl Segment {
         for kind in [FileKind::OffsetIndex, FileKind::TimeIndex] {
             drop(self.fs().remove(&self.path(kind)));
         }
+    }
+
+    /// Writes the aborted index if it is in memory. `end` is the offset after the segment's last batch.
+    pub(crate) fn save_aborts(&self, end: Offset) {
+        self.aborted().save(self.fs(), &self.path(FileKind::AbortedIndex), end, self.visible());
+    }
+
+    /// The file of the aborted index, unless it is missing or damaged. It may cover only a part of the segment.
+    pub(crate) fn read_aborts(&self) -> Option<AbortedFile> {
+        let path = self.path(FileKind::AbortedIndex);
+        AbortedFile::decode(&self.fs().read_small(&path, AbortedFile::BYTES_MAX).ok()?).ok()
+    }
+
+    /// Unlike the other indexes, an outdated aborted index changes what readers see. So remove it, and sync the folder,
+    /// before other batches take the place of this segment's.
+    pub(crate) fn remove_aborts(&self) -> io::Result<()> {
+        let path = self.path(FileKind::AbortedIndex);
+        if self.fs().exists(&path) { self.fs().remove(&path) } else { Ok(()) }
     }
 }

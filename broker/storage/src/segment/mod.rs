@@ -1,5 +1,6 @@
 //! One data file with its indexes: how far it is written, how batches are found in it, and how it is removed.
 
+mod aborted;
 mod companions;
 mod deleted;
 mod extent;
@@ -18,6 +19,7 @@ mod walk;
 // `extent.rs` takes its locks and atomics from `super`, so that a test can compile the same text over loom.
 use crate::primitives;
 
+pub(crate) use aborted::AbortedIndex;
 pub(crate) use deleted::DeletedFiles;
 pub(crate) use find::{IndexBuilder, Lookup};
 pub(crate) use list::Segments;

@@ -14,7 +14,7 @@ impl Segment {
         self.reserved.close();
         self.slot.rename(&deleted(&self.log_path()))?;
         self.remove_indexes();
-        Ok(())
+        self.remove_aborts()
     }
 
     /// Replaces this segment by an empty one of the same name. Readers keep the old file: its descriptor and map stay

@@ -1,4 +1,4 @@
-//! One data file of a log and its two indexes.
+//! One data file of a log and its indexes.
 //!
 //! ```text
 //!     |batch|batch|batch|batch|          |
@@ -19,6 +19,7 @@ use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use thalweg_protocol::{Offset, TimestampMs};
 
+use super::aborted::AbortedSlot;
 use super::deleted::DeletedFiles;
 use super::extent::Extent;
 use super::freshness::Freshness;
@@ -61,6 +62,7 @@ pub(crate) struct Segment {
     last_append: AtomicI64,
     offsets: RwLock<Sparse<OffsetEntry>>,
     times: RwLock<Sparse<TimeEntry>>,
+    aborted: AbortedSlot,
     bad: Quarantine,
     /// True if the time index is complete: each entry has the largest timestamp up to its batch, and `newest` that of
     /// all batches. False after a start that skipped the batches after the last entry.
@@ -136,6 +138,7 @@ impl Segment {
             slot,
             map_bytes: AtomicU64::new(map_bytes),
             freshness: Freshness::after(extent.visible()),
+            aborted: AbortedSlot::new(extent.visible()),
             extent,
             reserved: ReservedBlocks::new(0),
             newest: AtomicI64::new(TimestampMs::NONE.get()),
@@ -204,6 +207,7 @@ impl Segment {
     pub(crate) fn publish_recovered(&self, bytes: u64) {
         self.extent.recovered(bytes);
         self.freshness.recovered(bytes);
+        self.aborted.set(None);
     }
 
     /// Whether the bytes from `position` on may be sent without verifying them; see `freshness.rs`.
@@ -363,6 +367,10 @@ impl Segment {
 
     pub(crate) fn times_mut(&self) -> RwLockWriteGuard<'_, Sparse<TimeEntry>> {
         self.times.write_locked()
+    }
+
+    pub(crate) const fn aborted(&self) -> &AbortedSlot {
+        &self.aborted
     }
 
     /// Whether the time index and [`newest`](Self::newest) are complete.

@@ -38,6 +38,8 @@ pub enum FileKind {
     /// The time index of the log file of the same name.
     TimeIndex,
     /// The aborted transactions of the log file of the same name.
+    AbortedIndex,
+    /// The same in Kafka's format. Thalweg does not use it.
     TransactionIndex,
     /// The producer state for everything below the offset in the name.
     Snapshot,
@@ -46,10 +48,11 @@ pub enum FileKind {
 }
 
 impl FileKind {
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Log,
         Self::OffsetIndex,
         Self::TimeIndex,
+        Self::AbortedIndex,
         Self::TransactionIndex,
         Self::Snapshot,
         Self::TruncatedTail,
@@ -61,6 +64,7 @@ impl FileKind {
             Self::Log => ".log",
             Self::OffsetIndex => ".index",
             Self::TimeIndex => ".timeindex",
+            Self::AbortedIndex => ".aborted",
             Self::TransactionIndex => ".txnindex",
             Self::Snapshot => ".snapshot",
             Self::TruncatedTail => ".cut",

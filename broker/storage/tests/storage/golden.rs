@@ -21,8 +21,8 @@ use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{
     CheckedBatch, Continuation, EpochTable, FileKind, FileName, Identity, LastStop, Log, LogDir,
-    LogDirOptions, LogOptions, OpenFiles, Owner, PartitionMetadata, ProducerBatch, ProducerTable,
-    RecoveryMark, SegmentAppend,
+    LogDirOptions, LogOptions, Membership, OpenFiles, Owner, PartitionMetadata, ProducerBatch,
+    ProducerTable, RecoveryMark, SegmentAppend,
 };
 
 const DIR: &str = "/data";
@@ -78,6 +78,7 @@ fn producers() -> ProducerTable {
             first: Sequence::new(first),
             last: Sequence::new(last),
             continuation: Continuation::Never,
+            membership: Membership::Plain,
         };
         table.record(&batch, Offset::new(last_offset), TimestampMs::new(ms), 10);
     };

@@ -9,7 +9,7 @@ use thalweg_protocol::{
     TopicPartition,
 };
 use thalweg_storage::{
-    AppendOutcome, Appended, CheckedBatch, Continuation, Log, LogReader, ProducerBatch,
+    AppendOutcome, Appended, CheckedBatch, Continuation, Log, LogReader, Membership, ProducerBatch,
     ProducerLimits, SequenceCheck,
 };
 
@@ -332,6 +332,7 @@ fn check_sequence(
         first: Sequence::new(it.first),
         last: Sequence::new(it.first + records - 1),
         continuation: Continuation::Never,
+        membership: Membership::Plain,
     };
     let limits = ProducerLimits { producers_max: 1000, expiration_ms: i64::MAX };
     log.producers().check(&batch, &limits, TimestampMs::new(0))

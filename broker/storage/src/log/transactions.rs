@@ -1,0 +1,121 @@
+//! Appending markers, and publishing to readers what batches and markers change about transactions.
+
+use std::sync::atomic::Ordering;
+
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::batch::control::{ControlRecord, Marker};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerPair, TimestampMs, TransactionNumber};
+
+use super::append_error::AppendError;
+use super::append_outcome::AppendedMarker;
+use super::checked_batch::CheckedBatch;
+use super::log::Log;
+use crate::defects::{Defect, planted};
+use crate::producer::{LastMarker, OpenTransaction, TransactionChange};
+use crate::segment::Segment;
+
+impl Log {
+    /// Ends the transaction `number` of a producer, and raises the producer's epoch to that of `pair`. Appends nothing if
+    /// the producer has a marker with that number or a higher one: a late copy would end the next transaction.
+    ///
+    /// Appends the marker even if no transaction is open, because the first batch may still be on its way.
+    pub fn append_marker(
+        &mut self,
+        pair: ProducerPair,
+        number: TransactionNumber,
+        marker: Marker,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<AppendedMarker, AppendError> {
+        let mut known = self.producers.last_marker(pair.id).filter(|last| last.number >= number);
+        if planted(Defect::IgnoreMarkerNumber) {
+            known = None;
+        }
+        if planted(Defect::SkipEmptyMarker) {
+            let unwritten = LastMarker { number, offset: self.log_end().plus(-1), appended: now };
+            let is_empty = self.producers.open_transaction(pair.id).is_none();
+            known = known.or(is_empty.then_some(unwritten));
+        }
+        match known {
+            Some(last) => Ok(self.appended_marker(pair, last.offset, last.number, true)),
+            None => self.store_marker(pair, number, marker, epoch, now),
+        }
+    }
+
+    /// Aborts a transaction that no coordinator knows, unless it has ended meanwhile. The marker repeats the number of the
+    /// last one, so that it refuses no later permit or marker.
+    pub fn abort_orphan(
+        &mut self,
+        orphan: OpenTransaction,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<Option<AppendedMarker>, AppendError> {
+        let pair = orphan.pair;
+        if self.producers.open_transaction(pair.id) != Some(orphan) {
+            return Ok(None);
+        }
+        let last = self.producers.last_marker(pair.id);
+        let number = last.map_or(TransactionNumber::new(0), |last| last.number);
+        self.store_marker(pair, number, Marker::Abort, epoch, now).map(Some)
+    }
+
+    fn store_marker(
+        &mut self,
+        pair: ProducerPair,
+        number: TransactionNumber,
+        marker: Marker,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<AppendedMarker, AppendError> {
+        self.check_writable()?;
+        let record = ControlRecord { marker, coordinator_epoch: number.get() };
+        let bytes = record.to_batch(pair.id, pair.epoch, now);
+        let batch = CheckedBatch::new(BatchHeader::decode(&bytes)?, bytes);
+        let appended = self.store(&batch, Some(record), epoch, now)?;
+        Ok(self.appended_marker(pair, appended.base_offset, number, false))
+    }
+
+    fn appended_marker(
+        &self,
+        pair: ProducerPair,
+        offset: Offset,
+        number: TransactionNumber,
+        duplicate: bool,
+    ) -> AppendedMarker {
+        let epoch = self.producers.batches(pair.id).map_or(pair.epoch, |(epoch, _)| epoch);
+        AppendedMarker { offset, number, epoch, duplicate }
+    }
+
+    /// Publishes the effect of a batch in the active segment. Call this before the log end is published.
+    pub(super) fn publish_transaction(&mut self, header: &BatchHeader, change: TransactionChange) {
+        if let Some(abort) = change.abort(header.producer, header.base_offset) {
+            self.active.segment.aborted().push(abort);
+            self.active.aborts += 1;
+            self.shared.first_aborted.fetch_min(abort.first_offset.get(), Ordering::AcqRel);
+        }
+        match change {
+            TransactionChange::Opened(transaction) => self.shared.unstable.open(transaction),
+            TransactionChange::Ended { first_offset, .. } => {
+                self.shared.unstable.end(first_offset, header.base_offset);
+            }
+        }
+    }
+
+    /// Publishes a table of producers that was replaced as a whole.
+    pub(crate) fn publish_producers(&self) {
+        self.publish_discarded_producers();
+        let first_aborted = self.producers.first_aborted().map_or(i64::MAX, Offset::get);
+        self.shared.first_aborted.store(first_aborted, Ordering::Release);
+        self.shared.unstable.reset(self.producers.open_transactions(), self.log_end());
+    }
+
+    /// Completes and writes the aborted index of a segment that ends at the log end and gets no more batches.
+    pub(super) fn close_aborts(&self, segment: &Segment) {
+        let (end, oldest_open) = (self.log_end(), self.producers.oldest_open());
+        segment.aborted().close(oldest_open.unwrap_or(end));
+        // Reads consult no segment that ends before the first aborted transaction begins.
+        if self.producers.first_aborted().or(oldest_open).is_some() {
+            segment.save_aborts(end);
+        }
+    }
+}

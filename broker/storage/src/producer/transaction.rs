@@ -1,0 +1,53 @@
+//! What a partition knows about the transactions of its producers.
+//!
+//! ```text
+//!     none -> open: a transactional batch; the leader appends it only with a permit
+//!     open -> none: a marker; an abort marker adds an entry to the aborted index
+//!     none -> none: a marker; its number refuses the permit of a batch that the marker has overtaken
+//! ```
+
+use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::{Offset, ProducerId, ProducerPair, TimestampMs, TransactionNumber};
+
+/// A transaction that has batches in the log, but no marker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct OpenTransaction {
+    pub pair: ProducerPair,
+    pub first_offset: Offset,
+}
+
+/// The newest marker of a producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastMarker {
+    pub number: TransactionNumber,
+    pub offset: Offset,
+    /// The time of the append, by the broker's clock.
+    pub appended: TimestampMs,
+}
+
+/// An aborted transaction that has batches in the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Abort {
+    pub producer: ProducerId,
+    pub first_offset: Offset,
+    pub marker_offset: Offset,
+}
+
+/// The effect of a batch on the open transactions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TransactionChange {
+    Opened(OpenTransaction),
+    Ended { first_offset: Offset, marker: Marker },
+}
+
+impl TransactionChange {
+    /// The entry for the aborted index, if the batch of `producer` at `offset` has aborted a transaction.
+    pub(crate) const fn abort(self, producer: ProducerId, offset: Offset) -> Option<Abort> {
+        match self {
+            Self::Ended { first_offset, marker: Marker::Abort } => {
+                Some(Abort { producer, first_offset, marker_offset: offset })
+            }
+            _ => None,
+        }
+    }
+}
