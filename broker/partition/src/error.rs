@@ -3,7 +3,7 @@
 use thalweg_protocol::batch::BatchError;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::checkpoint::CheckpointError;
-use thalweg_storage::{AppendError, AppendOutcome, LogError, ReadError, SequenceError};
+use thalweg_storage::{AppendError, LogError, ReadError, SequenceError};
 
 /// The reason why a partition refused a request or failed.
 #[derive(Debug, thiserror::Error)]
@@ -169,9 +169,9 @@ pub enum PartitionError {
     /// The batch could not be appended.
     #[error("{name}: {error}")]
     Append { name: String, error: AppendError },
-    /// Nothing was written, because the batch needs another step first.
-    #[error("{name}: the batch cannot be appended yet; send it again")]
-    Deferred { name: String, outcome: AppendOutcome },
+    /// The batch needs a step that its caller has not taken.
+    #[error("{name}: the batch needs {needs}; nothing was written, send it again")]
+    Unchecked { name: String, needs: &'static str },
     /// The batch was written, but no other replica had to confirm it, and the disk may have blocked the write for long.
     #[error("{name}: written, but another broker may lead by now, and lack the records")]
     MaybeLost { name: String },
@@ -203,9 +203,10 @@ impl PartitionError {
         match self {
             Self::UnknownTopic { .. } => ErrorCode::UnknownTopic,
             Self::UnknownPartition { .. } => ErrorCode::UnknownPartition,
-            Self::HighWatermarkUnknown { .. } | Self::DiskHangs { .. } | Self::Repairing { .. } => {
-                ErrorCode::LeaderNotAvailable
-            }
+            Self::HighWatermarkUnknown { .. }
+            | Self::DiskHangs { .. }
+            | Self::Repairing { .. }
+            | Self::Unchecked { .. } => ErrorCode::LeaderNotAvailable,
             Self::NotLeader { leader, .. } if *leader == BrokerId::NONE => {
                 ErrorCode::LeaderNotAvailable
             }
@@ -224,7 +225,6 @@ impl PartitionError {
             | Self::DecompressorBusy { .. } => ErrorCode::Overloaded,
             Self::Stopping { .. } => ErrorCode::ShuttingDown,
             Self::Append { error, .. } => error.code(),
-            Self::Deferred { .. } => ErrorCode::LeaderNotAvailable,
             Self::MaybeLost { .. } => ErrorCode::OutcomeUnknown,
             Self::Read { error, .. } => error.code(),
             Self::Log { error, .. } => error.code(),

@@ -5,13 +5,13 @@
 //! fetches, the flusher and timers never take `log`.
 //!
 //! ```text
-//!     40 41 42 43 44 45 46 47 48 | 49 50 51 52 | 53
-//!     ^ log start                  ^ high watermark
-//!                                                ^ log end
+//!     40 41 42 43 44 | 45 46 47 48 | 49 50 51 52 | 53
+//!     ^ log start      ^ last stable offset        ^ log end
+//!                                    ^ high watermark
 //! ```
 //!
-//! Invariants: log start <= high watermark <= log end; consumers read only below the high watermark; an
-//! append under an older leader epoch than the current one changes nothing.
+//! Invariants: log start <= last stable offset <= high watermark <= log end; consumers read only below the high watermark,
+//! and with `read_committed` only below the last stable offset; an append under an older leader epoch than the current one changes nothing.
 
 mod background;
 mod disk;
@@ -35,7 +35,7 @@ pub use disk::directory::{
 pub use disk::flusher::{DueSync, Flusher, SteppedFlusher, Worker as FlusherWorker, WrittenSync};
 pub use disk::preparer::{Preparer, PreparerWorker, SteppedPreparer};
 pub use driver::active_producers::ActiveProducer;
-pub use driver::append::Accepted;
+pub use driver::append::{Accepted, AppendAttempt};
 pub use driver::decompressor::{Decompressor, DecompressorWorker};
 pub use driver::deletion::{Deletion, delete_as_leaders, delete_records};
 pub use driver::doubts::{Doubted, Doubts};
@@ -45,6 +45,7 @@ pub use driver::read::{Fetched, Found, OffsetQuery, ReadFrom, ReadRequest};
 pub use driver::reader::Reader;
 pub use driver::recompression::Recompression;
 pub use driver::table::Table;
+pub use driver::transactions::AcceptedMarker;
 pub use driver::truncation::{Divergence, truncate_diverged};
 pub use driver::waiters::{Commit, Outcome, Waiters};
 pub use error::PartitionError;
@@ -59,3 +60,4 @@ pub use state::isr::{IsrProposal, Member, RemovalReason};
 pub use state::leader::{FollowerStatus, Leader, Progress};
 pub use state::leadership::Leadership;
 pub use state::replica::{Input, Replica};
+pub use thalweg_storage::OpenTransaction;

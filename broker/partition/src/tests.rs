@@ -4,6 +4,7 @@ pub(crate) mod caught;
 mod follower_reads;
 mod hanging;
 mod node;
+mod transactions;
 
 use std::sync::Arc;
 

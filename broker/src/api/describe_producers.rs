@@ -1,4 +1,4 @@
-//! Describes the idempotent producers of partitions that have a replica on this broker.
+//! Describes the idempotent and transactional producers of partitions that have a replica on this broker.
 
 use std::sync::Arc;
 

@@ -176,7 +176,7 @@ fn attempt(table: &Table, request: &Request, reading: Reading) -> Option<Attempt
         });
         let outcome = outcome.transpose()?.map_err(Failure::from).and_then(|mut fetched| {
             // Committed records are valid whoever leads now, but later ones may be on another broker.
-            if item.offset >= fetched.high_watermark {
+            if item.offset >= fetched.readable_end() {
                 refuse_doubted(table, item.partition)?;
             }
             fetched.preferred_replica = item.preferred_replica;
@@ -201,7 +201,7 @@ fn skip_emptied(
     mut fetched: Fetched,
 ) -> Option<Fetched> {
     for _ in 0..EMPTIED_READS_MAX {
-        let next = fetched.next_if_emptied().filter(|next| *next < fetched.high_watermark);
+        let next = fetched.next_if_emptied().filter(|next| *next < fetched.readable_end());
         let Some(offset) = next else { break };
         let wanted = ReadRequest { offset, last_epoch: LeaderEpoch::UNCHECKED, ..wanted };
         // The client gets the error when it fetches from that offset.

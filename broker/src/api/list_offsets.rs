@@ -68,14 +68,15 @@ impl Call for Request {
         })
     }
 
-    /// Finds offsets for the coordinator of a group that reads partitions led here.
+    /// Finds offsets for the coordinator of a group that reads partitions led here. The coordinator computes the group's lag,
+    /// so the latest offset is the end of the records that a consumer can get.
     fn begin_for_broker(self, session: &Session, _: &Context) -> Started<Response> {
         let Session::Replicas(session) = session else {
             return Started::not_authorized(NO_CLIENTS.to_owned());
         };
         let table = session.table();
         let find_all = move || {
-            let found = |item: &Item| (item.partition, find(&table, item));
+            let found = |item: &Item| (item.partition, find_for_lag(&table, item));
             Ok(Response { items: self.items.iter().map(found).collect() })
         };
         Started::pending(run_blocking(find_all))
@@ -95,4 +96,12 @@ fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
     Ok(table.ask(item.partition, |partition| {
         partition.find_offset(query, from, isolation, leader_epoch)
     })?)
+}
+
+fn find_for_lag(table: &Table, item: &Item) -> Result<Found, Failure> {
+    let found = find(table, item)?;
+    if item.query != OffsetQuery::Latest {
+        return Ok(found);
+    }
+    Ok(Found { offset: table.get(item.partition)?.records_end(), ..found })
 }

@@ -7,11 +7,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_protocol::batch::Scratch;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
-use thalweg_storage::{AppendOutcome, CheckedBatch, Repetition};
+use thalweg_storage::{CheckedBatch, Repetition};
 
 use super::superseded::{may_have_other_leader, refuse_doubted};
 use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
-use crate::partition::{Accepted, Commit, Outcome, Partition, PartitionError};
+use crate::partition::{Accepted, AppendAttempt, Commit, Outcome, Partition, PartitionError};
 
 /// More producer ids than other brokers reserve within a second.
 const IDS_AHEAD_MAX: i64 = 1_000_000;
@@ -154,13 +154,7 @@ impl From<Failure> for NotAppended {
 
 impl From<PartitionError> for NotAppended {
     fn from(error: PartitionError) -> Self {
-        match error {
-            PartitionError::Deferred {
-                outcome: AppendOutcome::NeedsComparison(repetition),
-                ..
-            } => Self::Repeated(repetition),
-            error => Self::Refused(error.into()),
-        }
+        Self::Refused(error.into())
     }
 }
 
@@ -282,7 +276,16 @@ impl Appending {
         if !waits {
             check_still_leads(services, partition)?;
         }
-        let accepted = partition.append(&batch, leader_epoch, waits, now)?;
+        let accepted = match partition.try_append(&batch, leader_epoch, waits, now)? {
+            AppendAttempt::Accepted(accepted) => accepted,
+            AppendAttempt::NeedsComparison(repetition) => {
+                return Err(NotAppended::Repeated(repetition));
+            }
+            AppendAttempt::NeedsPermit(_) => {
+                let message = format!("{partition}: transactional batches are not supported");
+                return Err(Failure::new(ErrorCode::InvalidRequest, message).into());
+            }
+        };
         if !waits && may_have_other_leader(services, partition.at()) {
             // The disk may have blocked the write for long.
             return Err(PartitionError::MaybeLost { name: partition.to_string() }.into());

@@ -260,7 +260,7 @@ metrics! {
     LOG_START = Gauge, "thalweg_partition_log_start_offset", Count, ["topic", "partition"],
         "The first offset that can be read.";
     LAST_STABLE = Gauge, "thalweg_partition_last_stable_offset", Count, ["topic", "partition"],
-        "Consumers with read_committed read below this offset. An open transaction holds it below the high watermark.";
+        "Consumers of committed transactions read below this offset. An open transaction holds it below the high watermark.";
     HIGH_WATERMARK = Gauge, "thalweg_partition_high_watermark_offset", Count, ["topic", "partition"],
         "Consumers read below this offset.";
     LOG_END = Gauge, "thalweg_partition_log_end_offset", Count, ["topic", "partition"],

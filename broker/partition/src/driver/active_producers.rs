@@ -8,13 +8,14 @@ use super::partition::Partition;
 use super::read::ReadFrom;
 use crate::error::PartitionError;
 
-/// The last batch of a producer.
+/// The state of a producer in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ActiveProducer {
     pub id: ProducerId,
     pub epoch: ProducerEpoch,
+    /// -1 if the producer has only a marker in this epoch.
     pub last_sequence: Sequence,
-    /// The time of the append, by the broker's clock.
+    /// The time of its last batch or marker, by the broker's clock.
     pub last_append: TimestampMs,
     /// The number of its last transaction that has ended here.
     pub last_marker: Option<TransactionNumber>,
@@ -31,14 +32,13 @@ impl Partition {
         let known = self.open(&mut log)?.producers();
         let active = |id| {
             let (epoch, batches) = known.batches(id)?;
-            let last = batches.last()?;
             Some(ActiveProducer {
                 id,
                 epoch,
-                last_sequence: last.last,
-                last_append: last.appended,
-                last_marker: None,
-                open_since: None,
+                last_sequence: batches.last().map_or(Sequence::NONE, |batch| batch.last),
+                last_append: known.last_append(id)?,
+                last_marker: known.last_marker(id).map(|marker| marker.number),
+                open_since: known.open_transaction(id).map(|open| open.first_offset),
             })
         };
         let mut producers: Vec<_> = known.ids().filter_map(active).collect();

@@ -3,16 +3,15 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use thalweg_protocol::batch::{BatchError, BatchHeader, BatchLimits, Scratch, check_produced};
+use thalweg_protocol::batch::{BatchError, BatchHeader, BatchLimits, Scratch, check_transactional};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{AppendOutcome, CheckedBatch, Continuation, MutexExt};
+use thalweg_storage::{AppendOutcome, CheckedBatch, Continuation, MutexExt, Repetition};
 
 use super::decompressor::SMALL_BYTES_MAX;
 use super::partition::Partition;
 use super::waiters::Commit;
 use crate::error::PartitionError;
-use crate::state::replica::Input;
 
 /// The result of an append.
 #[derive(Debug)]
@@ -27,6 +26,17 @@ pub struct Accepted {
     pub commit: Option<Commit>,
 }
 
+/// The outcome of an attempt to append a valid batch. Only an accepted batch was written.
+#[derive(Debug)]
+pub enum AppendAttempt {
+    Accepted(Accepted),
+    /// The batch has the sequences of a stored batch and another checksum. Compare their records, and append it again.
+    NeedsComparison(Box<Repetition>),
+    /// The batch is the first of a transaction in this partition. Get a permit, and append this batch as
+    /// [`permitted`](CheckedBatch::permitted).
+    NeedsPermit(Box<CheckedBatch>),
+}
+
 impl Partition {
     /// Validates a producer's batch. Takes no lock; the bytes are still in the CPU's cache.
     pub fn check(
@@ -35,7 +45,7 @@ impl Partition {
         now: TimestampMs,
         scratch: &mut Scratch,
     ) -> Result<BatchHeader, PartitionError> {
-        check_produced(records, &self.limits(now), scratch)
+        check_transactional(records, &self.limits(now), scratch)
             .map_err(|error| self.refused(records, error))
     }
 
@@ -53,7 +63,7 @@ impl Partition {
         }
         let limits = self.limits(now);
         let inflated_bytes_max = limits.inflated_bytes_max.min(SMALL_BYTES_MAX);
-        match check_produced(records, &BatchLimits { inflated_bytes_max, ..limits }, scratch) {
+        match check_transactional(records, &BatchLimits { inflated_bytes_max, ..limits }, scratch) {
             Err(BatchError::Inflated { inflated_bytes_max: SMALL_BYTES_MAX, .. })
                 if limits.inflated_bytes_max > SMALL_BYTES_MAX =>
             {
@@ -93,12 +103,7 @@ impl Partition {
         }
     }
 
-    /// Appends a batch that has passed [`Partition::check`]. With `wait` the result has a future that completes when the
-    /// batch is committed.
-    ///
-    /// An unknown producer that seems to continue an older sequence has to repeat its batch first: see `ResumedSequences`.
-    /// A batch that seems to be a duplicate may have to be compared with the stored one first: see
-    /// [`Repetition`](thalweg_storage::Repetition).
+    /// Like [`Partition::try_append`], but fails with a retriable error if the batch needs another step.
     pub fn append(
         self: &Arc<Self>,
         batch: &CheckedBatch,
@@ -106,8 +111,27 @@ impl Partition {
         wait: bool,
         now: TimestampMs,
     ) -> Result<Accepted, PartitionError> {
+        let needs = match self.try_append(batch, leader_epoch, wait, now)? {
+            AppendAttempt::Accepted(accepted) => return Ok(accepted),
+            AppendAttempt::NeedsComparison(_) => "a comparison with a stored batch",
+            AppendAttempt::NeedsPermit(_) => "a permit from the coordinator of its transaction",
+        };
+        Err(PartitionError::Unchecked { name: self.to_string(), needs })
+    }
+
+    /// Appends a batch that has passed [`Partition::check`]. With `wait` the result has a future that completes when the
+    /// batch is committed.
+    ///
+    /// An unknown producer that seems to continue an older sequence has to repeat its batch first: see `ResumedSequences`.
+    pub fn try_append(
+        self: &Arc<Self>,
+        batch: &CheckedBatch,
+        leader_epoch: LeaderEpoch,
+        wait: bool,
+        now: TimestampMs,
+    ) -> Result<AppendAttempt, PartitionError> {
         let refused = match self.append_known(batch, leader_epoch, wait, now) {
-            Ok(accepted) => return Ok(accepted),
+            Ok(attempt) => return Ok(attempt),
             Err(refused) => refused,
         };
         let Some(sequences) = batch.producer() else { return Err(refused) };
@@ -117,9 +141,8 @@ impl Partition {
         }
         let leading = LeaderEpoch::new(self.leading.load(Ordering::Acquire));
         let producers_max = self.settings.load().log.producers_max;
-        self.resumed_sequences.locked().check(&sequences, leading, producers_max).map_err(
-            |error| PartitionError::Append { name: self.to_string(), error: error.into() },
-        )?;
+        let resumes = self.resumed_sequences.locked().check(&sequences, leading, producers_max);
+        resumes.map_err(|error| self.append_failed(error.into()))?;
         self.append_known(&batch.clone().resuming(), leader_epoch, wait, now)
     }
 
@@ -129,82 +152,55 @@ impl Partition {
         leader_epoch: LeaderEpoch,
         wait: bool,
         now: TimestampMs,
-    ) -> Result<Accepted, PartitionError> {
-        if !self.log.is_poisoned() {
-            // Check before waiting for the lock: a hanging disk may block it long after another broker has taken over.
-            self.check_leads(leader_epoch)?;
-        }
-        let mut log = self.lock_log()?;
-        let epoch = self.check_leads(leader_epoch)?;
-        if wait {
-            self.check_in_sync()?;
-        }
-        let open = self.open(&mut log)?;
-        let outcome = open
-            .append(batch, epoch, now)
-            .map_err(|error| PartitionError::Append { name: self.to_string(), error })?;
-        let AppendOutcome::Appended(appended) = outcome else {
-            return Err(PartitionError::Deferred { name: self.to_string(), outcome });
+    ) -> Result<AppendAttempt, PartitionError> {
+        let (mut log, epoch) = self.lock_for_append(leader_epoch, wait)?;
+        let outcome = self.open(&mut log)?.append(batch, epoch, now);
+        let appended = match outcome.map_err(|error| self.append_failed(error))? {
+            AppendOutcome::Appended(appended) => appended,
+            AppendOutcome::NeedsComparison(repetition) => {
+                return Ok(AppendAttempt::NeedsComparison(repetition));
+            }
+            AppendOutcome::NeedsPermit => {
+                drop(log);
+                self.note_failed(batch.bytes());
+                return Ok(AppendAttempt::NeedsPermit(Box::new(batch.clone())));
+            }
+            AppendOutcome::NeedsAbort(orphan) => {
+                drop(log);
+                // The batch follows the marker in the log, so its commit includes that of the marker.
+                self.abort_orphan(orphan, now)?;
+                return self.append_known(batch, leader_epoch, wait, now);
+            }
         };
-        let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
-        log.check()?;
-        let end = appended.last_offset.next();
-        let (mut commit, mut waits) = (None, wait);
+        let mut waits = wait;
         if planted(Defect::AckBeforeSync) {
             waits = false;
         }
         if planted(Defect::AckDuplicateEarly) {
             waits &= !appended.duplicate;
         }
-        self.step(&Input::Appended { epoch, log_end: self.reader.log_end() }, |_| {
-            // Under the replica's lock, so that the high watermark cannot pass `end` in between. A duplicate waits
-            // for the commit of its original.
-            if waits && self.high_watermark() < end {
-                commit = Some(self.waiters.wait_for_commit(end));
-            }
-        })?;
-        drop(log);
+        if planted(Defect::AckTransactionalEarly) {
+            waits &= !batch.header().attributes.is_transactional();
+        }
+        // A duplicate waits for the commit of its original.
+        let awaited = waits.then(|| appended.last_offset.next());
+        let commit = self.finish_append(log, epoch, awaited, !appended.duplicate)?;
         if appended.duplicate {
             self.traffic.duplicate_batches.increment(1);
         } else {
-            let header = batch.header();
-            let records = u64::try_from(header.record_count).unwrap_or_default();
+            let records = u64::try_from(batch.header().record_count).unwrap_or_default();
             self.traffic.produced(batch.bytes().len() as u64, records);
-            self.directory.flusher().dirty(self);
-            if self.has_followers.load(Ordering::Acquire) {
-                self.waiters.wake_replicas();
-            }
-        }
-        if wants_preparation {
-            self.directory.preparer().wanted(self);
-        }
-        if made > 0 {
-            self.directory.metrics().made_in_append.increment(made);
         }
         if !wait {
             // Others may lead since the disk has blocked the write. They do not have the record.
             self.check_leads(epoch)
                 .map_err(|_| PartitionError::MaybeLost { name: self.to_string() })?;
         }
-        if wait && commit.is_none() {
-            self.traffic.acknowledged_batches.increment(1);
-        }
-        Ok(Accepted {
+        Ok(AppendAttempt::Accepted(Accepted {
             base_offset: appended.base_offset,
             log_append_time: appended.log_append_time.unwrap_or(TimestampMs::NONE),
             log_start: self.reader.log_start(),
             commit,
-        })
-    }
-
-    fn check_in_sync(&self) -> Result<(), PartitionError> {
-        let replica = self.replica.lock().map_err(|_| self.poisoned())?;
-        match replica.leader() {
-            Some(leader) if !leader.has_enough_in_sync() => {
-                let (in_sync, needed) = leader.in_sync();
-                Err(PartitionError::NotEnoughReplicas { name: self.to_string(), in_sync, needed })
-            }
-            _ => Ok(()),
-        }
+        }))
     }
 }

@@ -90,7 +90,7 @@ impl Partition {
         if made > 0 {
             self.directory.metrics().made_in_append.increment(made);
         }
-        appended.map_err(|error| PartitionError::Append { name: self.to_string(), error })?;
+        appended.map_err(|error| self.append_failed(error))?;
         Ok(self.position())
     }
 

@@ -1,6 +1,6 @@
 //! The driver of one replica: its log and the pure [`Replica`], each under a mutex, and the values that they publish.
 //!
-//! Its operations are in `append.rs`, `read.rs` and `role.rs`.
+//! Its operations are in `append.rs`, `read.rs`, `role.rs` and `transactions.rs`.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicI64, Ordering};
@@ -33,6 +33,8 @@ use crate::state::replica::{Input, Replica};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Description {
     pub log_start: Offset,
+    /// Consumers with `read_committed` read below it.
+    pub last_stable_offset: Offset,
     /// Consumers read below it.
     pub high_watermark: Offset,
     pub log_end: Offset,
@@ -240,9 +242,11 @@ impl Partition {
     }
 
     pub fn describe(&self) -> Description {
+        let (log_start, high_watermark) = (self.reader.log_start(), self.high_watermark());
         Description {
-            log_start: self.reader.log_start(),
-            high_watermark: self.high_watermark(),
+            log_start,
+            last_stable_offset: self.reader.last_stable_offset(high_watermark),
+            high_watermark,
             log_end: self.reader.log_end(),
             bytes: self.reader.bytes_on_disk(),
         }
@@ -382,10 +386,16 @@ impl Partition {
 
     /// Updates the metrics; returns the size of the log.
     pub fn show(&self) -> u64 {
-        let Description { log_start, high_watermark, log_end, bytes: log_bytes } = self.describe();
+        let Description {
+            log_start,
+            last_stable_offset,
+            high_watermark,
+            log_end,
+            bytes: log_bytes,
+        } = self.describe();
         self.figures.show(&PartitionFigures {
             log_start,
-            last_stable_offset: high_watermark,
+            last_stable_offset,
             high_watermark,
             log_end,
             log_bytes,

@@ -1,6 +1,6 @@
 //! Reads from one partition: records from an offset on, offsets by time, ends of epochs.
 //!
-//! A leader takes no lock: it uses only the log's reader and the published high watermark.
+//! A leader takes no lock of the partition: it uses only the log's reader and the published high watermark.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use thalweg_base::metrics::TopicMetrics;
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::{AbortedTransaction, BrokerId, Isolation, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{DirState, Read, ReadError, SegmentPin};
+use thalweg_storage::{DirState, LogReader, Read, ReadError, SegmentPin};
 
 use super::partition::Partition;
 use crate::error::PartitionError;
@@ -54,6 +54,8 @@ pub struct Fetched {
     pub log_start: Offset,
     /// The follower from which the consumer should read instead, as chosen by [`Partition::choose_read_replica`].
     pub preferred_replica: Option<BrokerId>,
+    /// The offset below which this reader may read.
+    readable_end: Offset,
     /// Whether a follower has served a consumer.
     is_from_follower: bool,
     read: Option<Read>,
@@ -65,7 +67,8 @@ pub struct Fetched {
 pub enum OffsetQuery {
     /// The log start.
     Earliest,
-    /// The high watermark; the log end if [any replica](ReadFrom::AnyReplica) may answer.
+    /// The high watermark or the last stable offset, by the isolation. The log end if [any replica](ReadFrom::AnyReplica)
+    /// may answer.
     Latest,
     /// The record with the largest timestamp.
     MaxTimestamp,
@@ -90,7 +93,11 @@ impl Partition {
     pub fn fetch(&self, request: &ReadRequest) -> Result<Fetched, PartitionError> {
         self.fetch_by(request, |below| {
             let ReadRequest { offset, bytes_max, at_least_one, .. } = *request;
-            self.reader.read(offset, bytes_max, below, at_least_one)
+            let read = match request.isolation {
+                Isolation::ReadUncommitted => LogReader::read,
+                Isolation::ReadCommitted => LogReader::read_committed,
+            };
+            read(&self.reader, offset, bytes_max, below, at_least_one)
         })
     }
 
@@ -99,7 +106,11 @@ impl Partition {
         let mut is_cold = false;
         let fetched = self.fetch_by(request, |below| {
             let ReadRequest { offset, bytes_max, at_least_one, .. } = *request;
-            let read = self.reader.read_nonblocking(offset, bytes_max, below, at_least_one)?;
+            let read = match request.isolation {
+                Isolation::ReadUncommitted => LogReader::read_nonblocking,
+                Isolation::ReadCommitted => LogReader::read_committed_nonblocking,
+            };
+            let read = read(&self.reader, offset, bytes_max, below, at_least_one)?;
             is_cold = read.is_none();
             Ok(read.unwrap_or_else(|| Read::empty(offset)))
         })?;
@@ -114,20 +125,20 @@ impl Partition {
         if request.from == ReadFrom::InSyncReplica
             && let Some(epoch) = self.serves_as_follower(request.leader_epoch)
         {
-            let fetched = self.check_follower_read(epoch, self.read_committed(request, read))?;
+            let fetched = self.check_follower_read(epoch, self.read_records(request, read))?;
             return Ok(Fetched { is_from_follower: true, ..fetched });
         }
         self.check_serves(request.from, request.leader_epoch)?;
-        self.read_committed(request, read)
+        self.read_records(request, read)
     }
 
-    fn read_committed(
+    fn read_records(
         &self,
         request: &ReadRequest,
         read: impl FnOnce(Offset) -> Result<Read, ReadError>,
     ) -> Result<Fetched, PartitionError> {
         self.check_history(request)?;
-        let mut high_watermark = self.readable_end();
+        let mut high_watermark = self.committed_end();
         if planted(Defect::ReadAboveHighWatermark) {
             high_watermark = self.reader.log_end();
         }
@@ -145,17 +156,24 @@ impl Partition {
                 high_watermark,
             });
         }
+        let last_stable_offset = self.reader.last_stable_offset(high_watermark);
+        let readable_end = readable_end(request.isolation, last_stable_offset, high_watermark);
         let wanted =
-            request.offset < high_watermark && (request.bytes_max > 0 || request.at_least_one);
-        let read = wanted.then(|| read(high_watermark)).transpose();
+            request.offset < readable_end && (request.bytes_max > 0 || request.at_least_one);
+        let read = wanted.then(|| read(readable_end)).transpose();
         let read = read.map_err(|error| self.read_failed(error))?;
+        let mut aborted = read.as_ref().map_or_else(Vec::new, |read| read.aborted().to_vec());
+        if planted(Defect::FetchOmitsAborts) {
+            aborted.clear();
+        }
         let traffic = Arc::clone(self.traffic.figures());
         Ok(Fetched {
             high_watermark,
-            last_stable_offset: high_watermark,
-            aborted: Vec::new(),
+            last_stable_offset,
+            aborted,
             log_start,
             preferred_replica: None,
+            readable_end,
             is_from_follower: false,
             read,
             traffic,
@@ -167,13 +185,16 @@ impl Partition {
         &self,
         query: OffsetQuery,
         from: ReadFrom,
-        _isolation: Isolation,
+        isolation: Isolation,
         leader_epoch: LeaderEpoch,
     ) -> Result<Found, PartitionError> {
         let current = self.check_serves(from, leader_epoch)?;
         if query != OffsetQuery::Earliest && !self.knows_high_watermark() {
             return Err(PartitionError::HighWatermarkUnknown { name: self.to_string() });
         }
+        let high_watermark = self.committed_end();
+        let last_stable_offset = self.reader.last_stable_offset(high_watermark);
+        let below = readable_end(isolation, last_stable_offset, high_watermark);
         let end = |offset| Found {
             offset,
             timestamp: TimestampMs::NONE,
@@ -185,9 +206,9 @@ impl Partition {
             OffsetQuery::Latest if from == ReadFrom::AnyReplica => {
                 return Ok(end(self.reader.log_end()));
             }
-            OffsetQuery::Latest => return Ok(end(self.readable_end())),
-            OffsetQuery::MaxTimestamp => self.reader.max_timestamp(self.readable_end()),
-            OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, self.readable_end()),
+            OffsetQuery::Latest => return Ok(end(below)),
+            OffsetQuery::MaxTimestamp => self.reader.max_timestamp(below),
+            OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, below),
         };
         if let Err(ReadError::Corrupt { from, .. }) = &found {
             // Record the damage for its repair. The search has failed in any case.
@@ -197,7 +218,7 @@ impl Partition {
         // The search skips damaged ranges, and one of them may have the record that it should find.
         let skipped_end = match (query, found) {
             (OffsetQuery::AtOrAfter(_), Some(found)) => found.offset,
-            _ => self.readable_end(),
+            _ => below,
         };
         let mut damaged = self.damage().into_iter().map(|range| range.from);
         if let Some(offset) = damaged.find(|it| *it < skipped_end && self.may_repair_at(*it)) {
@@ -281,8 +302,8 @@ impl Partition {
         }
     }
 
-    /// The end for readers. A failed directory is trusted only up to its last sync.
-    fn readable_end(&self) -> Offset {
+    /// The high watermark for readers. A failed directory is trusted only up to its last sync.
+    fn committed_end(&self) -> Offset {
         let high_watermark = self.high_watermark();
         match self.dir().state() {
             DirState::Offline { .. } => high_watermark.min(self.reader.synced_end()),
@@ -305,7 +326,28 @@ impl Partition {
     }
 }
 
+/// The offset below which a reader may read.
+fn readable_end(
+    isolation: Isolation,
+    last_stable_offset: Offset,
+    high_watermark: Offset,
+) -> Offset {
+    if planted(Defect::ReadAboveLastStable) {
+        return high_watermark;
+    }
+    match isolation {
+        Isolation::ReadUncommitted => high_watermark,
+        // The log start of a follower may be above its high watermark for a moment, and then so is the last stable offset.
+        Isolation::ReadCommitted => last_stable_offset.min(high_watermark),
+    }
+}
+
 impl Fetched {
+    /// The high watermark or the last stable offset, by the isolation of the request.
+    pub const fn readable_end(&self) -> Offset {
+        self.readable_end
+    }
+
     /// The size of the records.
     pub fn bytes(&self) -> usize {
         self.read.as_ref().map_or(0, |read| read.bytes().len())

@@ -86,7 +86,7 @@ impl Partition {
         recompressor: &mut Recompressor,
     ) -> Result<CheckedBatch, PartitionError> {
         let (header, bytes) = recompressor
-            .recompress(records, &self.limits(now))
+            .recompress_transactional(records, &self.limits(now))
             .map_err(|error| self.refused(records, error))?;
         Ok(CheckedBatch::new(header, bytes))
     }

@@ -206,6 +206,8 @@ impl Partition {
         }
         if high_watermark != self.high_watermark() {
             self.high_watermark.store(high_watermark.get(), Ordering::Release);
+            // The log forgets the markers that are committed now, even if no consumer ever asks.
+            self.reader.last_stable_offset(high_watermark);
             let read_in = self.follower_read_epoch.load(Ordering::Acquire);
             if replica.follower().is_some_and(|it| it.following().epoch.get() == read_in) {
                 self.waiters.wake_readers();

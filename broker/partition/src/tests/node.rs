@@ -22,10 +22,12 @@ use thalweg_storage::{
 use crate::{
     Accepted, Deletion, Directory, Durability, Follower, FollowerEvents, Following, HistoryCheck,
     IsrProposal, IsrRequests, Leadership, Member, Partition, PartitionError, Parts, Replica,
-    Settings, SteppedDirectory, delete_as_leaders,
+    Settings, SteppedDirectory, Table, delete_as_leaders,
 };
 
 pub(super) const NOW: TimestampMs = TimestampMs::new(1_000_000);
+
+const TOPIC: &str = "events";
 
 /// One broker with its replica.
 #[derive(Debug)]
@@ -85,6 +87,19 @@ impl Node {
         old.delete().unwrap();
         old.dir().delete_folder(old.at()).unwrap();
         self.partition = replica(self.me, 0, durability, &old.directory, &self.told);
+    }
+
+    /// Closes the log and opens it again, as a restart does. The replica has no role afterwards.
+    pub(super) fn restart(&mut self) {
+        let old = Arc::clone(&self.partition);
+        let table = Table::new(self.me.broker, Vec::new());
+        table.insert(Arc::clone(&old));
+        old.close().unwrap();
+        table.checkpoint(&old.directory);
+        let settings = Settings::clone(&old.settings());
+        let (log, _) = Log::open(old.dir(), old.at(), settings.log.clone(), NOW).unwrap();
+        let opened = (log, old.high_watermark());
+        self.partition = serve(self.me, opened, settings, &old.directory, &self.told);
     }
 
     /// The sole replica of another partition, in the same directory.
@@ -220,23 +235,32 @@ fn replica(
     directory: &Arc<Directory>,
     told: &Arc<Told>,
 ) -> Arc<Partition> {
-    let config = BrokerConfig::default();
-    let metrics = Metrics::new(&config);
     let at = TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(index));
-    let topic = TopicName::new("events").unwrap();
-    let metadata = PartitionMetadata { topic: at.topic, name: topic.to_string() };
-    let mut settings = Settings::of_topic(&config, &BTreeMap::new());
+    let metadata = PartitionMetadata { topic: at.topic, name: TOPIC.to_owned() };
+    let mut settings = Settings::of_topic(&BrokerConfig::default(), &BTreeMap::new());
     settings.durability = durability;
     let log = Log::create(directory.dir(), at, &metadata, settings.log.clone(), NOW).unwrap();
+    serve(me, (log, Offset::ZERO), settings, directory, told)
+}
+
+fn serve(
+    me: Follower,
+    (log, high_watermark): (Log, Offset),
+    settings: Settings,
+    directory: &Arc<Directory>,
+    told: &Arc<Told>,
+) -> Arc<Partition> {
+    let metrics = Metrics::new(&BrokerConfig::default());
+    let (at, topic) = (log.reader().partition(), TopicName::new(TOPIC).unwrap());
     let me = Member { broker: me.broker, broker_epoch: me.epoch };
     Arc::new(Partition::new(Parts {
         at,
         topic: topic.clone(),
         log,
-        replica: Replica::new(me, durability),
+        replica: Replica::new(me, settings.durability),
         settings,
         directory: Arc::clone(directory),
-        high_watermark: Offset::ZERO,
+        high_watermark,
         traffic: metrics.topic(&topic),
         figures: metrics.partition(&topic, at.partition),
         isr_requests: Arc::clone(told) as _,

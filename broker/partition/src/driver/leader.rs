@@ -1,0 +1,86 @@
+//! The steps before and after each append of a leader, for batches and markers alike.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_storage::AppendError;
+
+use super::log_lock::LockedLog;
+use super::partition::Partition;
+use super::waiters::Commit;
+use crate::error::PartitionError;
+use crate::state::replica::Input;
+
+impl Partition {
+    /// Locks the log if this replica leads, and returns its epoch. An append that `waits` for its commit also needs enough
+    /// in-sync replicas.
+    pub(crate) fn lock_for_append(
+        &self,
+        leader_epoch: LeaderEpoch,
+        waits: bool,
+    ) -> Result<(LockedLog<'_>, LeaderEpoch), PartitionError> {
+        if !self.log.is_poisoned() {
+            // Check before waiting for the lock: a hanging disk may block it long after another broker has taken over.
+            self.check_leads(leader_epoch)?;
+        }
+        let log = self.lock_log()?;
+        let epoch = self.check_leads(leader_epoch)?;
+        if waits {
+            self.check_in_sync()?;
+        }
+        Ok((log, epoch))
+    }
+
+    /// Reports the log end to the replica, unlocks the log, and has new records synced and copied. Returns a future that
+    /// completes when the high watermark reaches `awaited`, unless it has done so already.
+    pub(crate) fn finish_append(
+        self: &Arc<Self>,
+        mut log: LockedLog<'_>,
+        epoch: LeaderEpoch,
+        awaited: Option<Offset>,
+        has_grown: bool,
+    ) -> Result<Option<Commit>, PartitionError> {
+        let open = self.open(&mut log)?;
+        let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
+        log.check()?;
+        let mut commit = None;
+        self.step(&Input::Appended { epoch, log_end: self.reader.log_end() }, |_| {
+            // Under the replica's lock, so that the high watermark cannot pass the offset in between.
+            let uncommitted = awaited.filter(|end| self.high_watermark() < *end);
+            commit = uncommitted.map(|end| self.waiters.wait_for_commit(end));
+        })?;
+        drop(log);
+        if has_grown {
+            self.directory.flusher().dirty(self);
+            if self.has_followers.load(Ordering::Acquire) {
+                self.waiters.wake_replicas();
+            }
+        }
+        if wants_preparation {
+            self.directory.preparer().wanted(self);
+        }
+        if made > 0 {
+            self.directory.metrics().made_in_append.increment(made);
+        }
+        if awaited.is_some() && commit.is_none() {
+            self.traffic.acknowledged_batches.increment(1);
+        }
+        Ok(commit)
+    }
+
+    pub(crate) fn append_failed(&self, error: AppendError) -> PartitionError {
+        PartitionError::Append { name: self.to_string(), error }
+    }
+
+    fn check_in_sync(&self) -> Result<(), PartitionError> {
+        let replica = self.replica.lock().map_err(|_| self.poisoned())?;
+        match replica.leader() {
+            Some(leader) if !leader.has_enough_in_sync() => {
+                let (in_sync, needed) = leader.in_sync();
+                Err(PartitionError::NotEnoughReplicas { name: self.to_string(), in_sync, needed })
+            }
+            _ => Ok(()),
+        }
+    }
+}
