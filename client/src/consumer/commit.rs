@@ -103,8 +103,8 @@ pub enum CommitError {
     /// The topic name is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// The member was removed from the group. It rejoins automatically; records whose offsets were
-    /// not committed are read again.
+    /// The member was removed from the group, or has lost a partition after it read the offset. It
+    /// rejoins automatically; records whose offsets were not committed are read again.
     #[error("group {group}: the member was removed from the group before the commit: {message}")]
     NotMember {
         /// The group.

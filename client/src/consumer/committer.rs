@@ -133,9 +133,12 @@ impl Committer {
         let topic = TopicName::new(&wanted.topic).map_err(ConfigError::from)?;
         let known = {
             let buffer = self.shared.buffer();
-            let slot = buffer.find_assigned(&wanted.topic, wanted.partition);
+            let slot = buffer.find(&wanted.topic, wanted.partition);
             let state = slot.and_then(|slot| buffer.partitions.get(slot));
-            state.map(|state| (state.id, Some(state.progress.clone())))
+            state.map(|state| {
+                let progress = state.former_progress.as_ref().unwrap_or(&state.progress);
+                (state.id, Some(progress.clone()))
+            })
         };
         let (id, progress) = if let Some(known) = known {
             known

@@ -81,6 +81,9 @@ pub(crate) struct PartitionState {
     pub(crate) missing_since: Option<Instant>,
     /// The handle's progress; a new one for each assignment by a group.
     pub(crate) progress: Arc<Progress>,
+    /// The progress of an earlier assignment, until the handle has reached the current one. Offsets
+    /// that the application commits meanwhile come from that earlier assignment.
+    pub(crate) former_progress: Option<Arc<Progress>>,
     /// Whether the handle is reading data of this partition.
     pub(crate) is_being_read: bool,
     /// Whether the application has yet to handle the event that revokes the partition.
@@ -114,6 +117,7 @@ impl PartitionState {
             failing_since: None,
             missing_since: None,
             progress: Arc::new(Progress::new(at)),
+            former_progress: None,
             is_being_read: false,
             is_event_pending: false,
         }

@@ -1,12 +1,13 @@
 //! Tests group members from outside with a fake coordinator that moves, loads, forgets or fences
 //! them.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_client::{
-    Client, CommitError, Consumer, ConsumerBuilder, ErrorCode, Event, GroupEvent, Offset,
-    OnOutOfRange, Record, StartAt, Work,
+    Client, CommitError, ConsumedRecord, Consumer, ConsumerBuilder, ErrorCode, Event, GroupEvent,
+    Offset, OnOutOfRange, Record, StartAt, Work,
 };
 use thalweg_harness::{until, within};
 
@@ -122,6 +123,50 @@ async fn fenced_member_reports_loss_and_rejoins() {
     assert_eq!(consumer.member_id().unwrap(), id);
     consumer.commit().await.unwrap();
     assert_eq!(committed(&cluster), [1]);
+}
+
+/// Reads one record, and loses the partition. Another member commits offset 3, and the consumer gets
+/// the partition back while the application does not read.
+async fn reassigned() -> (Cluster, Consumer, ConsumedRecord) {
+    let (cluster, client) = cluster(1, 1, 4).await;
+    let assignments = Arc::new(AtomicUsize::new(0));
+    let counter = assignments.clone();
+    let builder = subscribed(&client).manual_commit().on_group_event(move |event| {
+        if matches!(event, GroupEvent::Assigned { .. }) {
+            counter.fetch_add(1, Ordering::SeqCst);
+        }
+    });
+    let mut consumer = builder.build().await.unwrap();
+    let record = within(consumer.next()).await.unwrap().unwrap();
+    consumer.commit().await.unwrap();
+    {
+        let groups = &mut cluster.state().groups;
+        groups.fence(&consumer.member_id().unwrap());
+        groups.offsets.values_mut().for_each(|(offset, _, _)| *offset = 3);
+    }
+    until("the second assignment", || assignments.load(Ordering::SeqCst) == 2).await;
+    (cluster, consumer, record)
+}
+
+/// Regression: the new membership committed the old offset, which moved the group back.
+#[tokio::test]
+async fn offset_read_before_an_unread_loss_is_refused() {
+    let (cluster, mut consumer, record) = reassigned().await;
+    let refused = within(consumer.commit_records([&record])).await;
+    assert!(matches!(refused, Err(CommitError::NotMember { .. })), "{refused:?}");
+    assert_eq!(committed(&cluster), [3]);
+    let record = within(consumer.next()).await.unwrap().unwrap();
+    within(consumer.commit_records([&record])).await.unwrap();
+    assert_eq!(committed(&cluster), [4]);
+}
+
+#[tokio::test]
+async fn seek_after_an_unread_loss_reads_and_commits() {
+    let (cluster, mut consumer, _) = reassigned().await;
+    consumer.seek("events", 0, StartAt::Offset(Offset::new(1))).await.unwrap();
+    assert_eq!(next(&mut consumer).await, 1);
+    within(consumer.commit()).await.unwrap();
+    assert_eq!(committed(&cluster), [2]);
 }
 
 #[tokio::test]

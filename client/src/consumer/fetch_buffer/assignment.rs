@@ -32,7 +32,8 @@ pub(crate) struct PartitionStart {
 impl FetchBuffer {
     /// Starts to read a partition. A partition that was assigned before keeps its slot.
     pub(crate) fn begin(&mut self, begin: &PartitionStart) -> usize {
-        let slot = self.find(begin.topic.as_str(), begin.partition).unwrap_or_else(|| {
+        let known = self.find(begin.topic.as_str(), begin.partition);
+        let slot = known.unwrap_or_else(|| {
             let (topic, partition) = (&begin.topic, begin.partition);
             self.partitions.push(PartitionState::new(
                 topic,
@@ -55,6 +56,7 @@ impl FetchBuffer {
                 last_epoch: begin.last_epoch,
                 stop: begin.stop,
                 progress: Arc::new(progress),
+                former_progress: known.map(|_| state.progress.clone()),
                 ..PartitionState::new(
                     &begin.topic,
                     begin.id,
@@ -91,6 +93,12 @@ impl FetchBuffer {
                 state.progress.end();
             }
         }
+    }
+
+    /// The start offset of a partition that was assigned again, until the handle has reached it.
+    pub(crate) fn unseen_start(&self, slot: usize) -> Option<Offset> {
+        let state = self.partitions.get(slot)?;
+        state.former_progress.is_some().then_some(state.begin)
     }
 
     /// Whether the application has finished with the partition's data and has handled the event.

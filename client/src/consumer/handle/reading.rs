@@ -250,12 +250,14 @@ impl Consumer {
     }
 
     /// Continues a partition at another offset; it may be new to this handle.
-    fn restart_cursor(&mut self, slot: usize, to: Offset) {
-        let buffer = self.shared.buffer();
-        let (Some(cursor), Some(now)) = (self.cursors.get_mut(slot), buffer.partitions.get(slot))
+    pub(super) fn restart_cursor(&mut self, slot: usize, to: Offset) {
+        let mut buffer = self.shared.buffer();
+        let (Some(cursor), Some(now)) =
+            (self.cursors.get_mut(slot), buffer.partitions.get_mut(slot))
         else {
             return;
         };
+        now.former_progress = None;
         cursor.position = to;
         cursor.stop = now.stop.unwrap_or(NO_STOP);
         cursor.progress = now.progress.clone();

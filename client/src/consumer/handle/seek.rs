@@ -26,10 +26,8 @@ impl Consumer {
             at => resolve(&self.router, &name, partition, at, self.options.isolation).await?,
         };
         let is_paused = self.activity(slot) == Some(Activity::Paused);
+        self.restart_cursor(slot, offset);
         self.restart(slot, offset, is_paused);
-        if let Some(cursor) = self.cursors.get(slot) {
-            cursor.progress.set_done(offset);
-        }
         Ok(())
     }
 
@@ -87,6 +85,13 @@ impl Consumer {
     fn slot_of(&mut self, topic: &str, partition: PartitionIndex) -> Result<usize, ConsumeError> {
         self.add_cursors();
         let found = self.shared.buffer().find_assigned(topic, partition);
-        found.ok_or_else(|| ConsumeError::NotAssigned { topic: topic.to_owned(), partition })
+        let slot = found
+            .ok_or_else(|| ConsumeError::NotAssigned { topic: topic.to_owned(), partition })?;
+        // A restart discards the queued item that would take the cursor to a new assignment.
+        let unseen = self.shared.buffer().unseen_start(slot);
+        if let Some(start) = unseen {
+            self.restart_cursor(slot, start);
+        }
+        Ok(slot)
     }
 }

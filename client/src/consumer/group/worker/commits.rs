@@ -27,7 +27,7 @@ pub(crate) struct CommitItem {
     pub(crate) offset: Offset,
     pub(crate) leader_epoch: LeaderEpoch,
     pub(crate) metadata: String,
-    /// Updated after the commit.
+    /// The assignment in which the offset was read. Updated after the commit.
     pub(crate) progress: Option<Arc<Progress>>,
 }
 

@@ -62,6 +62,11 @@ impl OwnedPartition {
         }
     }
 
+    /// Whether reading has yet to begin.
+    pub(super) const fn is_starting(&self) -> bool {
+        matches!(self.stage, Stage::New | Stage::LookingUp)
+    }
+
     fn group_partition(&self, at: TopicPartition) -> GroupPartition {
         GroupPartition { topic: self.topic.clone(), partition: at.partition }
     }

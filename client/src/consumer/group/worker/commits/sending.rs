@@ -1,6 +1,8 @@
 //! Sends commits one at a time. Retries after temporary errors, as long as the membership that made
 //! the commit lasts.
 
+use std::sync::Arc;
+
 use thalweg_protocol::native::{
     CommitOffsetsRequest, CommitOffsetsResponse, CommitPartition, CommitTopic,
 };
@@ -8,6 +10,7 @@ use thalweg_protocol::{ErrorCode, TopicPartition};
 
 use super::super::Worker;
 use super::super::calls::{Outcome, failure};
+use super::super::partitions::OwnedPartition;
 use super::{CommitItem, PendingCommit};
 use crate::clock::{Instant, millis, now};
 use crate::consumer::commit::{CommitError, FailedCommit};
@@ -60,8 +63,8 @@ impl Worker {
         }));
     }
 
-    /// Takes the first queued commit if it has nothing to send, its membership has ended, or its
-    /// deadline has passed.
+    /// Takes the first queued commit if it has nothing to send, its membership or one of its
+    /// assignments has ended, or its deadline has passed.
     fn take_settled(&mut self, now: Instant) -> Option<(PendingCommit, Result<(), CommitError>)> {
         let membership = self.membership();
         let first = self.commits.queue.pop_front()?;
@@ -74,6 +77,12 @@ impl Worker {
         } else if self.member.as_ref().is_some_and(Member::is_out) {
             let message = "the member has left until the application asks for records".to_owned();
             Err(CommitError::NotMember { group, message })
+        } else if let Some(item) = first.items.iter().find(|item| self.is_reassigned(item)) {
+            let message = format!(
+                "the offset in partition {} of topic {} was read before the member lost that partition",
+                item.at.partition, item.topic
+            );
+            Err(CommitError::NotMember { group, message })
         } else if now >= first.deadline {
             let waited_ms = u64::from(millis(now - first.started_at));
             Err(CommitError::Unreachable { group, waited_ms, last: first.last.clone() })
@@ -82,6 +91,19 @@ impl Worker {
             return None;
         };
         Some((first, outcome))
+    }
+
+    /// Whether the partition was assigned again after the offset was read. The coordinator would
+    /// accept that offset, although other members may have committed higher ones in between.
+    fn is_reassigned(&self, item: &CommitItem) -> bool {
+        let Some(progress) = item.progress.as_ref().filter(|progress| progress.is_over()) else {
+            return false;
+        };
+        let buffer = self.shared.buffer();
+        let slot = buffer.find(item.topic.as_str(), item.at.partition);
+        let state = slot.and_then(|slot| buffer.partitions.get(slot));
+        state.is_some_and(|state| !Arc::ptr_eq(&state.progress, progress))
+            || self.owned.get(&item.at).is_some_and(OwnedPartition::is_starting)
     }
 
     pub(in super::super) fn committed(
