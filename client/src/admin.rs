@@ -1,4 +1,4 @@
-//! Administration of topics, offsets, groups, access and the cluster.
+//! Administration of topics, offsets, groups, transactions, access and the cluster.
 
 mod access;
 mod backup;
@@ -9,6 +9,7 @@ mod membership;
 mod moves;
 mod survey;
 mod topic;
+mod transactions;
 
 use std::sync::Arc;
 
@@ -29,6 +30,7 @@ pub use membership::VoterChoice;
 pub use moves::{AlterCluster, PartitionMove};
 pub use survey::{BrokerClock, ClusterSurvey};
 pub use topic::{AlterTopic, CompactionStatus, CreatedTopic, ListedOffset, NewTopic, TopicListing};
+pub use transactions::TransactionListing;
 
 use crate::error::{AdminError, ConfigError};
 use crate::metadata::Topic;

@@ -39,14 +39,17 @@
 //! # }
 //! ```
 //!
+//! A [`TransactionalProducer`] commits records to several partitions together, also with a consumer's
+//! offsets.
+//!
 //! [`ClientBuilder::tls`] shows how to connect to a secured cluster.
 //!
 //! Descriptions such as [`DescribedTopic`] and [`ClusterDescription`] are the protocol's messages, which gain fields
 //! with new versions of the protocol. End a pattern for a description with `..`.
 //!
 //! More in the crate's `examples`: `worker_pool` (several processes, each record at least once),
-//! `exactly_once` (stores the offset with the result in an `SQLite` table), `replay_yesterday`
-//! (reads by time, independent of groups).
+//! `exactly_once` (stores the offset with the result in an `SQLite` table), `copy_exactly_once`
+//! (reads, transforms and writes in transactions), `replay_yesterday` (reads by time, independent of groups).
 //!
 //! Owns routing, batching, pipelining, retries and deadlines. Never blocks a thread after `build`, reads clocks
 //! only in `clock.rs`, and never waits without a deadline.
@@ -75,6 +78,7 @@ mod retry;
 mod router;
 mod system;
 mod tls;
+mod transaction;
 
 pub use thalweg_protocol::access;
 pub use thalweg_protocol::batch::{
@@ -86,13 +90,14 @@ pub use thalweg_protocol::native::{
     DescribeClusterResponse as ClusterDescription, DescribeMovesResponse as Moves, DescribedBroker,
     DescribedConfig, DescribedCredential, DescribedDirectory, DescribedDrain, DescribedGroup,
     DescribedMember, DescribedMove, DescribedOffset, DescribedPartition, DescribedTopic,
-    DescribedTopicOffsets, DescribedUser, DescribedVoter, Elected, EpochEnd,
+    DescribedTopicOffsets, DescribedTransaction, DescribedUser, DescribedVoter, Elected, EpochEnd,
     ExplainAccessResponse as AccessDecision, Finding, FollowerProgress, GroupCoordinator,
     GroupKind, GroupState, GroupSubscription, LastCopy, ListedGroup, ListenerSecurity,
     MissingShard, MovedPartition, Obstacle, OffsetQuery, RebuildReplicasResponse as Rebuild,
     RemoveBrokerResponse as BrokerRemoval, ReplicaMove, ReplicatedPartition, ReplicatedTopic,
     ReplicationFactor, SecurityStatusResponse as SecurityStatus, SeenClient, SeenDenial, StrayId,
-    StrayReplica, UpgradeClusterResponse as ClusterUpgrade, VotersResponse as Voters,
+    StrayReplica, TransactionState, TransactionTopic, UpgradeClusterResponse as ClusterUpgrade,
+    VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
     AbortedTransaction, BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch,
@@ -104,7 +109,7 @@ pub use admin::{
     Admin, AlterCluster, AlterTopic, AlteredAccess, BatchPosition, BrokerClock, BrokerSecurity,
     ClusterSurvey, CompactionStatus, CreatedTopic, GroupListing, LeaderChoice, ListedOffset,
     NewTopic, OfflineReplica, PartitionMove, PlannedReset, ResetTo, StoredBatches, TopicListing,
-    VoterChoice,
+    TransactionListing, VoterChoice,
 };
 pub use attendance::VoterAttendance;
 pub use auth::PasswordMechanism;
@@ -118,8 +123,10 @@ pub use consumer::{
 };
 pub use error::{
     AdminError, CallError, ConfigError, ConsumeError, FlushError, SecurityProblem, SendError,
+    TransactionError,
 };
 pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
 pub use record::{Partition, Record};
 pub use router::Waiting;
 pub use tls::Tls;
+pub use transaction::{Transaction, TransactionalProducer};

@@ -28,7 +28,8 @@ use crate::retry::Backoff;
 
 use attempts::Attempts;
 pub(crate) use attempts::UNKNOWN_TOPIC_GRACE;
-pub(crate) use failover::{Call, LedPartition, Role};
+pub(crate) use coordinator::CoordinatorLink;
+pub(crate) use failover::{Call, CoordinatorKey, LedPartition, Role};
 pub(crate) use offsets::only;
 pub(crate) use refresh::{Refresh, RefreshStep};
 pub use waiting::Waiting;

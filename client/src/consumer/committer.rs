@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use thalweg_protocol::native::TransactionalWriter;
 use thalweg_protocol::{PartitionIndex, TopicName, TopicPartition};
 use tokio::sync::oneshot;
 
 use super::commit::{CommitError, CommitOffset};
 use super::consumed::ConsumedRecord;
-use super::group::{Command, CommitItem, GroupCommands};
+use super::group::{Command, CommitItem, ExplicitCommit, GroupCommands};
 use super::options::ConsumerOptions;
 use super::shared::Shared;
 use super::unfinished::Unfinished;
@@ -126,7 +127,7 @@ impl Committer {
         for offset in offsets {
             items.push(self.item(offset).await?);
         }
-        self.send(items).await
+        self.send(items, None).await
     }
 
     async fn item(&self, wanted: CommitOffset) -> Result<CommitItem, CommitError> {
@@ -158,7 +159,11 @@ impl Committer {
         })
     }
 
-    pub(super) async fn send(&self, mut items: Vec<CommitItem>) -> Result<(), CommitError> {
+    pub(super) async fn send(
+        &self,
+        mut items: Vec<CommitItem>,
+        transaction: Option<TransactionalWriter>,
+    ) -> Result<(), CommitError> {
         let Some(commands) = &self.commands else {
             return Err(CommitError::NoGroup);
         };
@@ -167,7 +172,7 @@ impl Committer {
         }
         items.sort_by_key(|item| item.at);
         let (reply, outcome) = oneshot::channel();
-        if !commands.send(Command::Commit { items, reply }).await {
+        if !commands.send(Command::Commit(ExplicitCommit { items, transaction, reply })).await {
             return Err(CommitError::Closed);
         }
         outcome.await.unwrap_or(Err(CommitError::Closed))

@@ -4,6 +4,7 @@ mod committing;
 mod lag;
 mod reading;
 mod seek;
+mod transaction;
 
 use std::fmt;
 use std::pin::Pin;
@@ -12,13 +13,15 @@ use std::task::{Context, Poll};
 
 use futures_core::Stream;
 use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader, OwnedRecords, Scratch};
-use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicName};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicName, TopicPartition};
 use tokio_util::sync::{CancellationToken, DropGuard};
+
+pub(crate) use transaction::{CommitOutcome, Positions};
 
 use super::committer::WorkTracker;
 use super::consumed::{ConsumedBatch, ConsumedRecord};
 use super::fetcher::Fetcher;
-use super::group::{GroupEvent, GroupHandle, GroupStart};
+use super::group::{CommitItem, GroupEvent, GroupHandle, GroupStart};
 use super::options::ConsumerOptions;
 use super::progress::Progress;
 use super::shared::Shared;
@@ -64,6 +67,10 @@ pub struct Consumer {
     /// Slots that the next call releases: the application is handling their event.
     releasing: Vec<usize>,
     group: Option<GroupHandle>,
+    /// Whether a partition was assigned again while it had returned records that were not committed.
+    has_lost_records: bool,
+    /// The positions in a transaction whose commit was requested, until its outcome is applied.
+    committing: Option<(Vec<CommitItem>, CommitOutcome)>,
     /// Ends the fetcher and the group's task when this handle is dropped.
     _stop: DropGuard,
 }
@@ -75,6 +82,24 @@ struct PartitionCursor {
     position: Offset,
     stop: Offset,
     progress: Arc<Progress>,
+}
+
+impl PartitionCursor {
+    /// The position as an offset to commit.
+    fn commit_item(&self, topic: TopicId) -> CommitItem {
+        CommitItem {
+            at: TopicPartition::new(topic, self.partition),
+            topic: self.topic.clone(),
+            offset: self.position,
+            leader_epoch: self.progress.epoch(),
+            metadata: String::new(),
+            progress: Some(self.progress.clone()),
+        }
+    }
+
+    fn has_uncommitted(&self) -> bool {
+        self.position != self.progress.stable()
+    }
 }
 
 /// Fetched bytes whose batches are being returned.
@@ -127,6 +152,8 @@ impl Consumer {
             pending_event: None,
             releasing: Vec::new(),
             group: None,
+            has_lost_records: false,
+            committing: None,
             _stop: stop.drop_guard(),
         };
         consumer.add_cursors();

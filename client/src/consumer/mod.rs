@@ -28,6 +28,7 @@ pub use committer::{Committer, Work};
 pub use consumed::{BatchRecordIter, BatchRecords, ConsumedBatch, ConsumedRecord, Lag};
 pub use group::{AssignedPartition, Event, GroupEvent, GroupPartition};
 pub use handle::Consumer;
+pub(crate) use handle::{CommitOutcome, Positions};
 pub use options::{OnCorrupt, OnOutOfRange};
 pub(crate) use start::resolve;
 pub use start_at::StartAt;

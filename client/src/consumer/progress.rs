@@ -11,6 +11,8 @@ use thalweg_protocol::{LeaderEpoch, Offset};
 /// all but `over` use relaxed ordering.
 #[derive(Debug)]
 pub(crate) struct Progress {
+    /// The offset at which reading began.
+    begin: Offset,
     /// All records below were returned, and the call after the last of them was made.
     done: AtomicI64,
     /// The leader epoch of the last of these records, or a later one.
@@ -24,6 +26,7 @@ pub(crate) struct Progress {
 impl Progress {
     pub(crate) const fn new(begin: Offset) -> Self {
         Self {
+            begin,
             done: AtomicI64::new(begin.get()),
             epoch: AtomicI32::new(LeaderEpoch::UNCHECKED.get()),
             committed: AtomicI64::new(Offset::NONE.get()),
@@ -51,6 +54,11 @@ impl Progress {
 
     pub(crate) fn committed(&self) -> Offset {
         Offset::new(self.committed.load(Ordering::Relaxed))
+    }
+
+    /// The offset to which an aborted transaction returns.
+    pub(crate) fn stable(&self) -> Offset {
+        Some(self.committed()).filter(|offset| *offset != Offset::NONE).unwrap_or(self.begin)
     }
 
     pub(crate) fn commit(&self, offset: Offset) {

@@ -55,6 +55,16 @@ pub enum ConfigError {
         /// The requested acknowledgements: `leader` or `none`.
         acks: &'static str,
     },
+    /// Transactions were requested without idempotence or with weaker acknowledgements.
+    #[error(
+        "a transactional producer needs acks=all and idempotence: leave both at their defaults"
+    )]
+    TransactionsNeedIdempotence,
+    /// The consumer of a transaction has no group, or commits by itself.
+    #[error(
+        "only the transaction may commit the offsets of its consumer: build the consumer with `group` and `manual_commit`"
+    )]
+    TransactionNeedsManualCommit,
     /// A topic name is invalid.
     #[error(transparent)]
     TopicName(#[from] TopicNameError),

@@ -105,6 +105,12 @@ pub enum ConsumeError {
         /// The leader epoch of the last of them.
         epoch: LeaderEpoch,
     },
+    /// A transaction with this consumer's offsets may be committed or not, so the next record to
+    /// return is not known.
+    #[error(
+        "the outcome of the transaction with this consumer's offsets is unknown: call `retry_commit` of its producer, or create a new consumer"
+    )]
+    TransactionUnknown,
     /// The broker refused the request, and retrying would not help.
     #[error("{operation}: {message} ({code})")]
     Refused {
@@ -139,7 +145,10 @@ impl ConsumeError {
             Self::Corrupt { .. } => Some(ErrorCode::Corrupt),
             Self::LogTruncated { .. } => Some(ErrorCode::LogTruncated),
             Self::Unreachable { last, .. } => last.code(),
-            Self::Config(_) | Self::NotAssigned { .. } | Self::NothingCommitted { .. } => None,
+            Self::Config(_)
+            | Self::NotAssigned { .. }
+            | Self::NothingCommitted { .. }
+            | Self::TransactionUnknown => None,
         }
     }
 }

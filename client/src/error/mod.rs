@@ -9,6 +9,7 @@ mod config;
 mod consume;
 mod security;
 mod send;
+mod transaction;
 
 pub use admin::AdminError;
 pub use call::CallError;
@@ -16,3 +17,4 @@ pub use config::ConfigError;
 pub use consume::ConsumeError;
 pub use security::SecurityProblem;
 pub use send::{FlushError, SendError};
+pub use transaction::TransactionError;

@@ -108,6 +108,11 @@ pub enum SendError {
         /// The broker's message.
         message: String,
     },
+    /// The record was not sent, because its transaction cannot commit any more.
+    #[error(
+        "the record was not sent: an earlier batch of its transaction has failed, or the partition has lost the producer's state"
+    )]
+    TransactionFailed,
     /// The delivery deadline has passed.
     #[error(
         "partition {partition} of topic {topic}: not delivered after {attempts} attempts in {waited_ms} ms ({}); last: {last}",

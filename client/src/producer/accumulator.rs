@@ -12,15 +12,17 @@ use std::iter::Peekable;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
+use bytes::Bytes;
 use thalweg_protocol::batch::{BatchBuilder, Compression};
 use thalweg_protocol::native::KeyPartitioning;
-use thalweg_protocol::{PartitionIndex, TimestampMs, TopicId, TopicName};
+use thalweg_protocol::{PartitionIndex, Sequence, TimestampMs, TopicId, TopicName};
 use tokio::sync::Notify;
 
 use super::buffer::{BufferedBatches, OpenBatch, PartitionBuffer};
 use super::memory::Memory;
 use super::options::ProducerOptions;
 use super::receipt::{Outcome, Receipt, Receipts};
+use super::sequence::Identity;
 use super::stats::Counters;
 use super::topics::{Target, TopicBuffers, Topics};
 use crate::clock::{now, wall_clock};
@@ -61,6 +63,7 @@ pub(crate) struct Accumulator {
     spare_max: usize,
     /// The size of the last batch: the initial buffer size of a new builder.
     last_bytes: AtomicUsize,
+    is_transactional: bool,
     compression: Compression,
     batch_bytes: usize,
     closed: AtomicBool,
@@ -89,6 +92,7 @@ impl Accumulator {
             spare_max: (options.memory_bytes_max / options.batch_bytes)
                 .clamp(*SPARE_MAX.start(), *SPARE_MAX.end()),
             last_bytes: AtomicUsize::new(0),
+            is_transactional: options.is_transactional(),
             compression: options.compression,
             batch_bytes: options.batch_bytes,
             closed: AtomicBool::new(false),
@@ -395,6 +399,20 @@ impl Accumulator {
     /// A builder for the parts of a split batch.
     pub(crate) fn builder_of_parts(&self, bytes_max: usize) -> BatchBuilder {
         BatchBuilder::new(self.compression, bytes_max)
+    }
+
+    /// Encodes the records of `builder` as a batch of this producer.
+    pub(crate) fn build(
+        &self,
+        builder: &mut BatchBuilder,
+        identity: Identity,
+        first: Sequence,
+    ) -> Bytes {
+        if self.is_transactional {
+            builder.build_transactional(identity.producer, identity.epoch, first)
+        } else {
+            builder.build(identity.producer, identity.epoch, first)
+        }
     }
 
     /// Keeps the builder of a batch of `bytes` for later use.

@@ -40,7 +40,7 @@ impl Batch {
     ) -> Self {
         let records = batch.builder.record_count().unsigned_abs();
         let gathered_bytes = batch.builder.bytes();
-        let bytes = batch.builder.build(identity.producer, identity.epoch, first);
+        let bytes = accumulator.build(&mut batch.builder, identity, first);
         accumulator.recycle(batch.builder, gathered_bytes);
         Self {
             bytes,

@@ -10,7 +10,7 @@ use super::options::ProducerOptions;
 use crate::client::Client;
 use crate::error::SendError;
 
-/// Makes a [`Producer`].
+/// Makes a [`Producer`], or with [`Self::transactional`] a producer of transactions.
 ///
 /// ```no_run
 /// # async fn example(client: thalweg_client::Client) -> Result<(), thalweg_client::SendError> {
@@ -23,8 +23,8 @@ use crate::error::SendError;
 #[derive(Clone, Debug)]
 #[must_use = "`build` makes the producer"]
 pub struct ProducerBuilder {
-    client: Client,
-    options: ProducerOptions,
+    pub(crate) client: Client,
+    pub(crate) options: ProducerOptions,
 }
 
 impl Client {

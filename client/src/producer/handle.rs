@@ -3,8 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use thalweg_protocol::TopicName;
 use thalweg_protocol::native::{Acks, DescribeTopicsRequest};
+use thalweg_protocol::{ProducerPair, TopicName};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout_at;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -57,7 +57,7 @@ struct Shared {
 const COMMANDS_MAX: usize = 16;
 
 impl Producer {
-    pub(super) fn start(client: &Client, options: ProducerOptions) -> Self {
+    pub(crate) fn start(client: &Client, options: ProducerOptions) -> Self {
         let router = client.router().clone();
         let accumulator = Arc::new(Accumulator::new(&options));
         let failures = Arc::new(Failures::default());
@@ -81,6 +81,15 @@ impl Producer {
                 commands,
                 _stop: stop.drop_guard(),
             }),
+        }
+    }
+
+    /// Makes all later batches belong to the transaction of `pair`. No batch may be unresolved.
+    pub(crate) async fn begin_transaction(&self, pair: ProducerPair) {
+        let (reply, done) = oneshot::channel();
+        // The sender's task ends only after this handle.
+        if self.shared.commands.send(Command::BeginTransaction(pair, reply)).await.is_ok() {
+            let _ = done.await;
         }
     }
 
@@ -247,11 +256,11 @@ impl Shared {
         if partitions == 0 {
             return Err(no_metadata(CallError::NoLeader));
         }
-        let batch_bytes_max = match self.options.acks {
-            // Without responses, refusals cannot show the limit.
-            Acks::None => self.batch_bytes_max(&name, deadline).await,
-            Acks::Leader | Acks::All => None,
-        };
+        // Without responses, refusals cannot show the limit. In a transaction they come too late,
+        // because the parts of a refused batch would need a new epoch.
+        let needs_limit = self.options.acks == Acks::None || self.options.is_transactional();
+        let batch_bytes_max =
+            if needs_limit { self.batch_bytes_max(&name, deadline).await } else { None };
         self.accumulator.update_topic(&topic);
         if let Some(bytes) = batch_bytes_max {
             self.accumulator.limit_batches(&name, bytes);

@@ -25,5 +25,6 @@ mod topics;
 
 pub use builder::ProducerBuilder;
 pub use handle::Producer;
+pub(crate) use options::ProducerOptions;
 pub use receipt::{Delivered, Receipt, Receipts};
 pub use stats::ProducerStats;

@@ -20,6 +20,9 @@ pub(crate) struct ProducerOptions {
     pub(crate) delivery_timeout: Duration,
     pub(crate) send_timeout: Duration,
     pub(crate) in_flight_max: usize,
+    /// With an id, the producer gets its identity from the transaction and never renews it.
+    pub(crate) transactional_id: Option<String>,
+    pub(crate) transaction_timeout: Duration,
 }
 
 impl Default for ProducerOptions {
@@ -34,6 +37,8 @@ impl Default for ProducerOptions {
             delivery_timeout: Duration::from_mins(2),
             send_timeout: Duration::from_mins(1),
             in_flight_max: IN_FLIGHT_MAX,
+            transactional_id: None,
+            transaction_timeout: Duration::from_mins(1),
         }
     }
 }
@@ -42,13 +47,23 @@ impl Default for ProducerOptions {
 /// not be in flight.
 const IN_FLIGHT_MAX: usize = 5;
 
+/// The longest transactional id that brokers accept.
+const ID_BYTES_MAX: u64 = 1024;
+
 impl ProducerOptions {
     /// Whether batches carry sequences, so that retries neither duplicate nor reorder records.
     pub(crate) fn is_idempotent(&self) -> bool {
         self.idempotence.unwrap_or(self.acks == Acks::All)
     }
 
-    pub(super) fn check(&self) -> Result<(), ConfigError> {
+    pub(crate) const fn is_transactional(&self) -> bool {
+        self.transactional_id.is_some()
+    }
+
+    pub(crate) fn check(&self) -> Result<(), ConfigError> {
+        if self.is_transactional() && !self.is_idempotent() {
+            return Err(ConfigError::TransactionsNeedIdempotence);
+        }
         if self.is_idempotent() && self.acks != Acks::All {
             let acks = match self.acks {
                 Acks::Leader => "leader",
@@ -65,6 +80,10 @@ impl ProducerOptions {
             u64::MAX,
         )?;
         in_range("in_flight_max", bytes(self.in_flight_max), 1, bytes(IN_FLIGHT_MAX))?;
+        if let Some(id) = &self.transactional_id {
+            in_range("transactional (bytes of its id)", bytes(id.len()), 1, ID_BYTES_MAX)?;
+        }
+        duration("transaction_timeout", self.transaction_timeout, 1)?;
         duration("linger", self.linger.unwrap_or_default(), 0)?;
         duration("send_timeout", self.send_timeout, 1)?;
         duration("delivery_timeout", self.delivery_timeout, 1)

@@ -25,7 +25,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use thalweg_protocol::native::{InitProducerResponse, ProduceResponse};
-use thalweg_protocol::{LeaderEpoch, TopicId};
+use thalweg_protocol::{LeaderEpoch, ProducerPair, TopicId};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep_until;
 use tokio_util::sync::CancellationToken;
@@ -47,6 +47,8 @@ use crate::router::{Refresh, RefreshStep, Router};
 pub(super) enum Command {
     /// Close all open batches and return the outcomes of all undelivered ones.
     Flush(oneshot::Sender<Vec<Arc<Outcome>>>),
+    /// Start all sequences again, under the pair of the next transaction.
+    BeginTransaction(ProducerPair, oneshot::Sender<()>),
 }
 
 /// The outcome of an asynchronous operation.
@@ -264,6 +266,10 @@ impl Sender {
                 self.mark_all();
                 // The caller may have stopped waiting.
                 let _ = reply.send(outcomes);
+            }
+            Command::BeginTransaction(pair, reply) => {
+                self.adopt(Identity { producer: pair.id, epoch: pair.epoch });
+                let _ = reply.send(());
             }
         }
     }

@@ -142,6 +142,12 @@ impl<T> InflightBatches<T> {
         self.next = Sequence::FIRST;
     }
 
+    /// Ends the current sequences, so that the next batch needs an identity.
+    pub(crate) fn forget_identity(&mut self) {
+        assert!(self.entries.is_empty(), "the identity changes only when no batch is in flight");
+        self.identity = None;
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

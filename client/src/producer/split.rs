@@ -1,11 +1,12 @@
 //! Splits a batch that is larger than its topic allows.
 
+use thalweg_protocol::Sequence;
 use thalweg_protocol::batch::{Batch as WireBatch, BatchBuilder, RecordRef, Scratch};
-use thalweg_protocol::{ProducerEpoch, ProducerId, Sequence};
 
 use super::accumulator::Accumulator;
 use super::batch::Batch;
 use super::receipt::{Outcome, Part};
+use super::sequence::Identity;
 
 impl Batch {
     /// The same records in batches of at most `bytes_max` bytes before compression; a larger record
@@ -19,12 +20,12 @@ impl Batch {
         for record in &records {
             let record = record.expect("a batch that this producer has built is valid");
             if !append(&mut builder, &record) {
-                parts.push(self.part(&mut builder));
+                parts.push(self.part(&mut builder, accumulator));
                 let is_appended = append(&mut builder, &record);
                 assert!(is_appended, "an empty batch holds any record");
             }
         }
-        parts.push(self.part(&mut builder));
+        parts.push(self.part(&mut builder, accumulator));
         let mut first = 0;
         let mut reserved_bytes = self.reserved_bytes;
         let mut outcomes = Vec::with_capacity(parts.len());
@@ -41,11 +42,11 @@ impl Batch {
         parts
     }
 
-    fn part(&self, builder: &mut BatchBuilder) -> Self {
+    fn part(&self, builder: &mut BatchBuilder, accumulator: &Accumulator) -> Self {
         let (records, uncompressed_bytes) =
             (builder.record_count().unsigned_abs(), builder.bytes());
         Self {
-            bytes: builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE),
+            bytes: accumulator.build(builder, Identity::NONE, Sequence::NONE),
             records,
             uncompressed_bytes,
             outcome: Outcome::new(),

@@ -1,4 +1,4 @@
-//! Finds a group's coordinator, and sends requests to it wherever it moves.
+//! Finds the coordinator of a group or a transactional id, and sends requests to it wherever it moves.
 
 use std::sync::Arc;
 
@@ -6,21 +6,36 @@ use thalweg_protocol::native::{ApiError, FindCoordinatorRequest, GroupCoordinato
 use thalweg_protocol::{ErrorCode, Retry, TopicId, TopicName};
 
 use super::attempts::{Attempts, UNKNOWN_TOPIC_GRACE};
-use super::{Role, Router, Target, only};
+use super::{CoordinatorKey, Role, Router, Target, only};
 use crate::clock::now;
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 
+/// What a caller keeps between its operations at one coordinator.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CoordinatorLink {
+    /// The address that responded last, which saves a lookup.
+    address: Option<Arc<str>>,
+    /// The number of requests that may have reached a coordinator.
+    pub(crate) requests: u64,
+}
+
 impl Router {
-    /// Looks up the group's coordinator, without retries after the last broker.
-    pub(crate) async fn find_coordinator(&self, group: &str) -> Result<Arc<str>, CallError> {
-        let found = self.coordinator_of(group).await?;
+    /// Looks up a coordinator, without retries after the last broker.
+    pub(crate) async fn find_coordinator(
+        &self,
+        key: CoordinatorKey<'_>,
+    ) -> Result<Arc<str>, CallError> {
+        let found = self.coordinator_of(key).await?;
         Ok(address(&found.host, found.port))
     }
 
-    async fn coordinator_of(&self, group: &str) -> Result<GroupCoordinator, CallError> {
-        let request =
-            FindCoordinatorRequest { groups: vec![group.to_owned()], transactional: false };
+    async fn coordinator_of(&self, key: CoordinatorKey<'_>) -> Result<GroupCoordinator, CallError> {
+        let (name, transactional) = match key {
+            CoordinatorKey::Group(group) => (group, false),
+            CoordinatorKey::TransactionalId(id) => (id, true),
+        };
+        let request = FindCoordinatorRequest { groups: vec![name.to_owned()], transactional };
         let (asked, answer) = self.ask_any(&request).await?;
         let refused = |error| CallError::Refused {
             address: asked.to_string(),
@@ -65,7 +80,7 @@ impl Router {
         let operation = format!("find the coordinator of group {group}");
         let mut attempts = self.attempts(&operation);
         loop {
-            match attempts.run(self.coordinator_of(group)).await {
+            match attempts.run(self.coordinator_of(CoordinatorKey::Group(group))).await {
                 Ok(found) => return Ok(found),
                 Err(error) => {
                     let failure = attempts.failed(error)?;
@@ -83,22 +98,38 @@ impl Router {
         operation: &str,
         group: &str,
         request: &R,
+        judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
+    ) -> Result<T, AdminError> {
+        let (key, mut link) = (CoordinatorKey::Group(group), CoordinatorLink::default());
+        self.ask_coordinator_over(&mut link, operation, key, request, judge).await
+    }
+
+    /// Like [`Self::ask_coordinator`], for any key, and beginning at the address in `link`.
+    pub(crate) async fn ask_coordinator_over<R: Request, T>(
+        &self,
+        link: &mut CoordinatorLink,
+        operation: &str,
+        key: CoordinatorKey<'_>,
+        request: &R,
         mut judge: impl FnMut(R::Response, bool) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
         let mut attempts = self.attempts(operation);
-        let mut known: Option<Arc<str>> = None;
         loop {
-            let coordinator = match known.take() {
+            let coordinator = match link.address.take() {
                 Some(address) => Ok(address),
-                None => attempts.run(self.find_coordinator(group)).await,
+                None => attempts.run(self.find_coordinator(key)).await,
             };
             let failure = match coordinator {
                 Ok(address) => {
                     let timeout = attempts.timeout();
-                    let call = self.call_as(Role::Coordinator(group), &address, request, timeout);
+                    link.requests += 1;
+                    let call = self.call_as(Role::Coordinator(key), &address, request, timeout);
                     let failure = match attempts.run(call).await {
                         Ok(answer) => match judge(answer, attempts.maybe_done) {
-                            Ok(done) => return Ok(done),
+                            Ok(done) => {
+                                link.address = Some(address);
+                                return Ok(done);
+                            }
                             Err(error) => attempts.refused(&address, R::API.name(), error)?,
                         },
                         Err(error) => attempts.failed(error)?,
@@ -106,7 +137,7 @@ impl Router {
                     // After a temporary error, ask the same coordinator again; otherwise look it
                     // up.
                     if failure.retry() == Retry::Later {
-                        known = Some(address);
+                        link.address = Some(address);
                     }
                     failure
                 }

@@ -32,8 +32,15 @@ pub(crate) enum Role<'a> {
     Member,
     /// As the leader of these partitions.
     Leader(&'a [LedPartition]),
-    /// As the coordinator of this group.
-    Coordinator(&'a str),
+    /// As the coordinator of this group or transactional id.
+    Coordinator(CoordinatorKey<'a>),
+}
+
+/// The name that selects a coordinator.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum CoordinatorKey<'a> {
+    Group(&'a str),
+    TransactionalId(&'a str),
 }
 
 /// One call to one broker.
@@ -118,8 +125,8 @@ impl Router {
 
     /// Whether other brokers report that the role has moved to another broker.
     async fn is_replaced(&self, address: &Arc<str>, role: Role<'_>) -> bool {
-        if let Role::Coordinator(group) = role {
-            return self.find_coordinator(group).await.is_ok_and(|found| found != *address);
+        if let Role::Coordinator(key) = role {
+            return self.find_coordinator(key).await.is_ok_and(|found| found != *address);
         }
         let has_moved = |image: &Image| match role {
             Role::Leader(led) => led.iter().any(|led| image.has_moved(led, address)),

@@ -22,4 +22,6 @@ pub use event::{AssignedPartition, Event, GroupEvent};
 pub(crate) use initial_partitions::InitialPartitions;
 pub(crate) use options::GroupOptions;
 pub use partition::GroupPartition;
-pub(crate) use worker::{Command, CommitItem, GroupCommands, GroupHandle, GroupStart};
+pub(crate) use worker::{
+    Command, CommitItem, ExplicitCommit, GroupCommands, GroupHandle, GroupStart,
+};

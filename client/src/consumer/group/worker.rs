@@ -33,15 +33,15 @@ use crate::router::Router;
 
 use calls::Outcome;
 use closing::Closing;
-pub(crate) use commits::CommitItem;
 use commits::Commits;
+pub(crate) use commits::{CommitItem, ExplicitCommit};
 use partitions::OwnedPartition;
 
 /// A command from the handle to the worker.
 #[derive(Debug)]
 pub(crate) enum Command {
-    /// Commits these offsets.
-    Commit { items: Vec<CommitItem>, reply: oneshot::Sender<Result<(), CommitError>> },
+    /// Commits offsets.
+    Commit(ExplicitCommit),
     /// Commits the finished records, leaves the group and ends the task.
     Close { for_good: bool, reply: oneshot::Sender<Result<(), CommitError>> },
 }
@@ -247,7 +247,7 @@ impl Worker {
 
     fn handle_command(&mut self, command: Command) {
         match command {
-            Command::Commit { items, reply } => self.commit_explicitly(items, reply),
+            Command::Commit(commit) => self.commit_explicitly(commit),
             Command::Close { for_good, reply } => self.close(for_good, Some(reply)),
         }
     }

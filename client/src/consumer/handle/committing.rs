@@ -5,7 +5,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use thalweg_protocol::native::{FetchOffsetsRequest, GroupPartitions};
-use thalweg_protocol::{ErrorCode, MemberEpoch, Offset, PartitionIndex, TopicName, TopicPartition};
+use thalweg_protocol::{ErrorCode, MemberEpoch, Offset, PartitionIndex, TopicName};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
@@ -14,7 +14,7 @@ use super::super::committer::Committer;
 use super::super::consumed::ConsumedRecord;
 use super::super::fetch_buffer::Activity;
 use super::super::group::{
-    Command, CommitItem, Event, GroupHandle, GroupPartition, GroupStart, InitialPartitions,
+    Command, Event, GroupHandle, GroupPartition, GroupStart, InitialPartitions,
 };
 use super::super::start::consume_error;
 use super::super::start_at::StartAt;
@@ -96,18 +96,11 @@ impl Consumer {
                 if is_gone || cursor.position == cursor.progress.committed() {
                     continue;
                 }
-                items.push(CommitItem {
-                    at: TopicPartition::new(state.id, state.partition),
-                    topic: cursor.topic.clone(),
-                    offset: cursor.position,
-                    leader_epoch: cursor.progress.epoch(),
-                    metadata: String::new(),
-                    progress: Some(cursor.progress.clone()),
-                });
+                items.push(cursor.commit_item(state.id));
             }
             items
         };
-        self.committer().send(items).await
+        self.committer().send(items, None).await
     }
 
     /// Commits the given records as done, and with them all earlier records of their partitions.

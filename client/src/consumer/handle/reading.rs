@@ -17,7 +17,9 @@ impl Consumer {
         &mut self,
         context: &Context<'_>,
     ) -> Poll<Option<Result<ConsumedRecord, ConsumeError>>> {
-        self.finish_previous();
+        if let Err(error) = self.finish_previous() {
+            return Poll::Ready(Some(Err(error)));
+        }
         loop {
             if let Some(outcome) = self.take_record() {
                 return Poll::Ready(Some(outcome));
@@ -32,8 +34,11 @@ impl Consumer {
     }
 
     /// Marks what the previous call returned as done, and releases revoked partitions.
-    fn finish_previous(&mut self) {
+    fn finish_previous(&mut self) -> Result<(), ConsumeError> {
         self.shared.polled();
+        if self.committing.is_some() {
+            self.apply_commit_outcome()?;
+        }
         if let Some(cursor) = self.current_slot.take().and_then(|slot| self.cursors.get(slot)) {
             cursor.progress.set_done(cursor.position);
         }
@@ -42,6 +47,7 @@ impl Consumer {
             self.shared.buffer().event_handled(&slots);
             self.shared.released.notify_one();
         }
+        Ok(())
     }
 
     /// The next record of the open batch; `None` at its end.
@@ -87,7 +93,9 @@ impl Consumer {
         &mut self,
         context: &Context<'_>,
     ) -> Poll<Option<Result<ConsumedBatch, ConsumeError>>> {
-        self.finish_previous();
+        if let Err(error) = self.finish_previous() {
+            return Poll::Ready(Some(Err(error)));
+        }
         loop {
             if let Some(open) = self.batch.take()
                 && let Some(rest) = self.consumed_batch(open.slot, open.batch)
@@ -257,7 +265,7 @@ impl Consumer {
         else {
             return;
         };
-        now.former_progress = None;
+        self.has_lost_records |= now.former_progress.take().is_some() && cursor.has_uncommitted();
         cursor.position = to;
         cursor.stop = now.stop.unwrap_or(NO_STOP);
         cursor.progress = now.progress.clone();

@@ -33,7 +33,7 @@ impl Consumer {
 
     /// Continues at `offset`. Does not mark the last returned record as done: the application may
     /// pause because that record failed.
-    fn restart(&mut self, slot: usize, offset: Offset, is_paused: bool) {
+    pub(super) fn restart(&mut self, slot: usize, offset: Offset, is_paused: bool) {
         self.drop_chunk_of(slot);
         let Some(cursor) = self.cursors.get_mut(slot) else {
             return;
@@ -44,7 +44,12 @@ impl Consumer {
             true => Activity::Paused,
             false => Activity::Reading,
         };
-        self.shared.buffer().restart(slot, offset, activity);
+        let mut buffer = self.shared.buffer();
+        // The group's task revokes a partition under this lock.
+        if !cursor.progress.is_over() {
+            buffer.restart(slot, offset, activity);
+        }
+        drop(buffer);
         self.shared.wake.notify_one();
     }
 
@@ -77,7 +82,7 @@ impl Consumer {
         Ok(())
     }
 
-    fn activity(&self, slot: usize) -> Option<Activity> {
+    pub(super) fn activity(&self, slot: usize) -> Option<Activity> {
         let buffer = self.shared.buffer();
         buffer.partitions.get(slot).map(|state| state.activity)
     }

@@ -345,7 +345,7 @@ impl Sender {
                 }
             }
         }
-        ProduceRequest { acks, topics, transactional_id: None }
+        ProduceRequest { acks, topics, transactional_id: self.options.transactional_id.clone() }
     }
 
     /// Without acknowledgements, records would be lost unnoticed if they exceed the topic's limit,

@@ -1,5 +1,5 @@
 //! The producer's id and epoch: requested when first needed, and renewed when a partition needs a
-//! new epoch.
+//! new epoch. A transactional producer instead gets them with each transaction.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::native::{InitProducerRequest, InitProducerResponse};
@@ -60,6 +60,14 @@ impl IdentityState {
 }
 
 impl Sender {
+    /// Continues under the identity of a transaction. An empty transaction keeps its identity for
+    /// the next one.
+    pub(super) fn adopt(&mut self, identity: Identity) {
+        if self.identity.current.replace(identity) != Some(identity) {
+            self.queues.values_mut().for_each(|queue| queue.inflight.forget_identity());
+        }
+    }
+
     /// Requests an identity if a queue needs one.
     pub(super) fn identify(&mut self) {
         let state = &mut self.identity;
@@ -67,6 +75,12 @@ impl Sender {
             return;
         }
         state.wanted = false;
+        if self.options.is_transactional() {
+            // A new epoch would abort the earlier batches unnoticed, and the later ones would commit.
+            self.mark_all();
+            self.fail_unidentified(&SendError::TransactionFailed);
+            return;
+        }
         state.running = true;
         let previous = state.newest.unwrap_or(Identity::NONE);
         let request = InitProducerRequest {

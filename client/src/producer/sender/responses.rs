@@ -146,7 +146,9 @@ impl Sender {
                 queue.backoff.reset();
             }
             BatchResult::Error(error)
-                if error.code == ErrorCode::BatchTooLarge && queue.lower_limit(batch_id) =>
+                if error.code == ErrorCode::BatchTooLarge
+                    && !self.options.is_transactional()
+                    && queue.lower_limit(batch_id) =>
             {
                 verdict = Verdict::TooLarge;
                 tracing::debug!(

@@ -15,7 +15,7 @@ use super::commits::PendingCommit;
 use crate::clock::{Instant, millis, now};
 use crate::consumer::fetch_buffer::PartitionStart;
 use crate::error::{CallError, ConsumeError};
-use crate::router::Role;
+use crate::router::{CoordinatorKey, Role};
 
 /// The outcome of an asynchronous operation.
 pub(super) enum Outcome {
@@ -70,8 +70,9 @@ impl Worker {
         }
         self.is_finding = true;
         let (router, group) = (self.router.clone(), self.group.clone());
-        self.outcomes
-            .push(Box::pin(async move { Outcome::Found(router.find_coordinator(&group).await) }));
+        self.outcomes.push(Box::pin(async move {
+            Outcome::Found(router.find_coordinator(CoordinatorKey::Group(&group)).await)
+        }));
     }
 
     fn needs_coordinator(&self) -> bool {
@@ -125,7 +126,7 @@ impl Worker {
         let timeout = self.router.options().request_timeout.min(session / HEARTBEATS_PER_SESSION);
         let (router, membership) = (self.router.clone(), heartbeat.membership);
         self.outcomes.push(Box::pin(async move {
-            let role = Role::Coordinator(&request.group);
+            let role = Role::Coordinator(CoordinatorKey::Group(&request.group));
             let answer = router.call_as(role, &address, &request, timeout).await;
             Outcome::Heartbeat { membership, answer }
         }));

@@ -67,8 +67,8 @@ impl Worker {
         reply: Option<oneshot::Sender<Result<(), CommitError>>>,
     ) {
         // Earlier commands go first.
-        while let Ok(Command::Commit { items, reply }) = self.commands.try_recv() {
-            self.commit_explicitly(items, reply);
+        while let Ok(Command::Commit(commit)) = self.commands.try_recv() {
+            self.commit_explicitly(commit);
         }
         let items = self.last_items();
         {

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_protocol::native::TransactionalWriter;
 use thalweg_protocol::{LeaderEpoch, Offset, TopicName, TopicPartition};
 use tokio::sync::oneshot;
 
@@ -31,11 +32,22 @@ pub(crate) struct CommitItem {
     pub(crate) progress: Option<Arc<Progress>>,
 }
 
+/// A commit that the application has asked for.
+#[derive(Debug)]
+pub(crate) struct ExplicitCommit {
+    pub(crate) items: Vec<CommitItem>,
+    /// The producer with whose transaction the offsets take effect.
+    pub(crate) transaction: Option<TransactionalWriter>,
+    pub(crate) reply: oneshot::Sender<Result<(), CommitError>>,
+}
+
 /// The next step after a commit.
 #[derive(Debug)]
 pub(super) enum Purpose {
     Auto,
     Explicit(oneshot::Sender<Result<(), CommitError>>),
+    /// The offsets are pending until the transaction ends.
+    Transaction(TransactionalWriter, oneshot::Sender<Result<(), CommitError>>),
     /// These partitions are released afterwards.
     Revoking(Vec<TopicPartition>),
     /// The member leaves afterwards.
@@ -53,6 +65,15 @@ pub(super) struct PendingCommit {
     /// The membership at the time of the call. A later membership owns other partitions, and other
     /// members may have committed higher offsets for these.
     membership: Option<u64>,
+}
+
+impl PendingCommit {
+    const fn transaction(&self) -> Option<&TransactionalWriter> {
+        match &self.purpose {
+            Purpose::Transaction(writer, _) => Some(writer),
+            _ => None,
+        }
+    }
 }
 
 /// The queue of commits. It needs no limit: each explicit commit has a waiting caller, and there
@@ -143,13 +164,12 @@ impl Worker {
         });
     }
 
-    pub(super) fn commit_explicitly(
-        &mut self,
-        items: Vec<CommitItem>,
-        reply: oneshot::Sender<Result<(), CommitError>>,
-    ) {
-        let deadline = now() + self.router.options().api_timeout;
-        self.queue_commit(items, Purpose::Explicit(reply), deadline);
+    pub(super) fn commit_explicitly(&mut self, commit: ExplicitCommit) {
+        let purpose = match commit.transaction {
+            Some(writer) => Purpose::Transaction(writer, commit.reply),
+            None => Purpose::Explicit(commit.reply),
+        };
+        self.queue_commit(commit.items, purpose, now() + self.router.options().api_timeout);
     }
 
     /// Finished records that are not committed yet, of the given slots of the fetch buffer or of
@@ -202,7 +222,7 @@ impl Worker {
 
     fn finish(&mut self, sent: PendingCommit, outcome: Result<(), CommitError>) {
         match sent.purpose {
-            Purpose::Explicit(reply) => drop(reply.send(outcome)),
+            Purpose::Explicit(reply) | Purpose::Transaction(_, reply) => drop(reply.send(outcome)),
             Purpose::Closing => self.commits.closed = Some(outcome),
             Purpose::Auto => self.report_failure(outcome),
             Purpose::Revoking(partitions) => {

@@ -21,7 +21,7 @@ use crate::consumer::options::OnOutOfRange;
 use crate::consumer::start::{end, resolve};
 use crate::consumer::start_at::StartAt;
 use crate::error::{CallError, ConsumeError};
-use crate::router::{Role, Router};
+use crate::router::{CoordinatorKey, Role, Router};
 
 /// A partition that the member owns.
 pub(super) struct OwnedPartition {
@@ -116,7 +116,7 @@ impl Worker {
         self.is_fetching_offsets = true;
         let (router, timeout) = (self.router.clone(), self.router.options().request_timeout);
         self.outcomes.push(Box::pin(async move {
-            let role = Role::Coordinator(&request.group);
+            let role = Role::Coordinator(CoordinatorKey::Group(&request.group));
             let answer = router.call_as(role, &address, &request, timeout).await;
             Outcome::Offsets { asked, answer }
         }));

@@ -17,7 +17,7 @@ use crate::consumer::commit::{CommitError, FailedCommit};
 use crate::consumer::group::member::{Failure, Member};
 use crate::consumer::group::partition::GroupPartition;
 use crate::error::CallError;
-use crate::router::Role;
+use crate::router::{CoordinatorKey, Role};
 
 impl Worker {
     pub(super) fn send_commit(&mut self, now: Instant) {
@@ -52,12 +52,12 @@ impl Worker {
             member,
             epoch,
             topics: topics(&sent.items),
-            transaction: None,
+            transaction: sent.transaction().cloned(),
         };
         let (router, deadline) = (self.router.clone(), sent.deadline);
         let timeout = self.router.options().request_timeout.min(deadline - now);
         self.outcomes.push(Box::pin(async move {
-            let role = Role::Coordinator(&request.group);
+            let role = Role::Coordinator(CoordinatorKey::Group(&request.group));
             let answer = router.call_as(role, &address, &request, timeout).await;
             Outcome::Committed { sent, answer }
         }));
@@ -77,7 +77,7 @@ impl Worker {
         } else if self.member.as_ref().is_some_and(Member::is_out) {
             let message = "the member has left until the application asks for records".to_owned();
             Err(CommitError::NotMember { group, message })
-        } else if let Some(item) = first.items.iter().find(|item| self.is_reassigned(item)) {
+        } else if let Some(item) = first.items.iter().find(|item| self.is_outdated(&first, item)) {
             let message = format!(
                 "the offset in partition {} of topic {} was read before the member lost that partition",
                 item.at.partition, item.topic
@@ -94,8 +94,9 @@ impl Worker {
     }
 
     /// Whether the partition was assigned again after the offset was read. The coordinator would
-    /// accept that offset, although other members may have committed higher ones in between.
-    fn is_reassigned(&self, item: &CommitItem) -> bool {
+    /// accept that offset, although other members may have committed higher ones in between. A
+    /// transaction also needs the partition to be owned still, because others repeat its work.
+    fn is_outdated(&self, commit: &PendingCommit, item: &CommitItem) -> bool {
         let Some(progress) = item.progress.as_ref().filter(|progress| progress.is_over()) else {
             return false;
         };
@@ -103,7 +104,10 @@ impl Worker {
         let slot = buffer.find(item.topic.as_str(), item.at.partition);
         let state = slot.and_then(|slot| buffer.partitions.get(slot));
         state.is_some_and(|state| !Arc::ptr_eq(&state.progress, progress))
-            || self.owned.get(&item.at).is_some_and(OwnedPartition::is_starting)
+            || self
+                .owned
+                .get(&item.at)
+                .map_or(commit.transaction().is_some(), OwnedPartition::is_starting)
     }
 
     pub(in super::super) fn committed(
@@ -117,7 +121,7 @@ impl Worker {
             Ok(answer) => {
                 self.coordinator_answered();
                 self.commits.backoff.reset();
-                let outcome = self.outcome(&sent.items, answer);
+                let outcome = self.outcome(&sent, answer);
                 self.finish(sent, outcome);
             }
             Err(error) => {
@@ -159,9 +163,10 @@ impl Worker {
     /// Applies the response to each offset.
     fn outcome(
         &self,
-        items: &[CommitItem],
+        sent: &PendingCommit,
         answer: CommitOffsetsResponse,
     ) -> Result<(), CommitError> {
+        let items = &sent.items;
         let mut failed = Vec::new();
         let mut answers = answer.topics.into_iter().flat_map(|topic| {
             let id = topic.topic;
@@ -176,6 +181,7 @@ impl Worker {
                 None => Some((ErrorCode::Internal, "missing in the response".to_owned())),
             };
             match error {
+                None if sent.transaction().is_some() => {}
                 None => {
                     if let Some(progress) = &item.progress {
                         progress.commit(item.offset);

@@ -1,0 +1,61 @@
+//! Decides whether a failure may pass, so that the application should repeat the transaction.
+
+use thalweg_protocol::ErrorCode;
+
+use crate::consumer::CommitError;
+use crate::error::{AdminError, SendError, TransactionError};
+
+/// The error for a failed request to the coordinator, if the transaction is certainly not committed.
+pub(super) fn of_coordinator(id: &str, error: &AdminError) -> TransactionError {
+    match error {
+        AdminError::Refused { code: ErrorCode::ProducerFenced, message, .. } => {
+            TransactionError::Fenced { id: id.to_owned(), reason: message.clone() }
+        }
+        _ => by_code(id, error.code(), error.to_string()),
+    }
+}
+
+pub(super) fn of_record(id: &str, error: &SendError) -> TransactionError {
+    match error {
+        SendError::Config(error) => error.clone().into(),
+        SendError::RecordTooLarge { .. }
+        | SendError::UnknownPartitioning { .. }
+        | SendError::UnknownTopic { .. }
+        | SendError::UnknownPartition { .. } => refused(id, error.code(), error.to_string()),
+        _ => by_code(id, error.code(), error.to_string()),
+    }
+}
+
+pub(super) fn of_offsets(id: &str, error: &CommitError) -> TransactionError {
+    by_code(id, error.code(), error.to_string())
+}
+
+fn by_code(id: &str, code: Option<ErrorCode>, reason: String) -> TransactionError {
+    if code.is_none_or(may_pass) {
+        TransactionError::Aborted { id: id.to_owned(), reason }
+    } else {
+        refused(id, code, reason)
+    }
+}
+
+fn refused(id: &str, code: Option<ErrorCode>, reason: String) -> TransactionError {
+    TransactionError::Refused { id: id.to_owned(), code, reason }
+}
+
+/// Whether a new transaction may succeed. An old epoch comes from a timeout or from a newer
+/// producer; the abort that follows tells them apart.
+const fn may_pass(code: ErrorCode) -> bool {
+    code.is_retriable()
+        || matches!(
+            code,
+            ErrorCode::FencedProducerEpoch
+                | ErrorCode::ProducerFenced
+                | ErrorCode::UnknownTransactionalId
+                | ErrorCode::InvalidTransactionState
+                | ErrorCode::TransactionAbortable
+                | ErrorCode::OutOfOrderSequence
+                | ErrorCode::UnknownProducer
+                | ErrorCode::UnknownMember
+                | ErrorCode::NotOwned
+        )
+}
