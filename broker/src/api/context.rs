@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
 use crate::auth::Rights;
-use crate::coordinator::ClientInfo;
+use crate::coordinator::{ClientInfo, ConnectionNumber};
 
 /// The deadline and the origin of a request.
 #[derive(Clone, Debug)]
@@ -17,6 +17,8 @@ pub(crate) struct Context {
     pub(crate) timeout: Duration,
     /// The listener of the connection. Metadata responses contain the addresses of this listener.
     pub(crate) listener: Arc<str>,
+    /// Higher for later connections, which reveals a request that arrives after its client has connected again.
+    pub(crate) connection: ConnectionNumber,
     pub(crate) client: Arc<ClientInfo>,
     pub(crate) rights: Arc<Rights>,
     /// Whether the request may contain passwords: with TLS, on a loopback listener, or by `access.allow_cleartext`.

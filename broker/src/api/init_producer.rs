@@ -1,18 +1,22 @@
-//! Assigns producer ids from blocks that were reserved in the metadata.
+//! Assigns producer ids from blocks that were reserved in the metadata, and starts the producers of transactional ids.
 
 use std::sync::Arc;
 
-use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId};
+use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, ProducerPair};
 
+use super::transactions::ask_for_pair;
 use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
     Verdict, Wait,
 };
+use crate::coordinator::TransactionRequest;
 
-/// Requests a new id, perhaps to replace an old one.
+/// Requests a new id, perhaps to replace an old one. With a transactional id, it fences the earlier producers of that id.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) transactional_id: Option<String>,
+    /// The time after which an open transaction is aborted. Counts only with a transactional id.
+    pub(crate) transaction_timeout_ms: i32,
     pub(crate) producer: ProducerId,
     pub(crate) epoch: ProducerEpoch,
 }
@@ -42,34 +46,51 @@ impl Call for Request {
         context: Context,
         _: Checked<Self>,
     ) -> Started<Response> {
+        let pair = match self.pair() {
+            Ok(pair) => pair,
+            Err(failure) => return Started::Ready(Err(failure)),
+        };
+        if let Some(id) = self.transactional_id {
+            if let Err(error) = services.groups.check_transactions() {
+                return Started::Ready(Err(error.into()));
+            }
+            let timeout_ms = self.transaction_timeout_ms;
+            let init = move |fresh_id| TransactionRequest::Init { pair, timeout_ms, fresh_id };
+            let answer = ask_for_pair(services, id, context.timeout, init);
+            return Started::pending(async move {
+                answer.await.map(|pair| Response { producer: pair.id, epoch: pair.epoch })
+            });
+        }
         Started::pending(async move {
-            if let Some(name) = self.transactional_id {
-                return Err(Failure::new(
-                    ErrorCode::InvalidRequest,
-                    format!(
-                        "transactional id {name:?}: transactions are not served by this release"
-                    ),
-                ));
+            if let Some(ProducerPair { id: producer, .. }) = pair
+                && !services.metadata.has_assigned(producer, context.timeout).await?
+            {
+                let message = format!(
+                    "producer {producer}: this id was never assigned in this cluster; request a new one with -1"
+                );
+                return Err(Failure::new(ErrorCode::UnknownProducer, message));
             }
-            let (producer, epoch) = (self.producer, self.epoch);
-            if producer != ProducerId::NONE || epoch != ProducerEpoch::NONE {
-                if producer.get() < 0 || epoch.get() < 0 {
-                    let message = format!(
-                        "producer {producer} epoch {epoch}: give both, to get another id in its place, or -1 for both"
-                    );
-                    return Err(Failure::new(ErrorCode::InvalidRequest, message));
-                }
-                if !services.metadata.has_assigned(producer, context.timeout).await? {
-                    let message = format!(
-                        "producer {producer}: this id was never assigned in this cluster; request a new one with -1"
-                    );
-                    return Err(Failure::new(ErrorCode::UnknownProducer, message));
-                }
-                // Never assign the next epoch of the old id: two processes that continue from the same state would both get it, and
-                // the broker would take the batches of one for duplicates of the other.
-            }
+            // Never assign the next epoch of the old id: two processes that continue from the same state would both get it, and
+            // the broker would take the batches of one for duplicates of the other.
             let producer = services.metadata.producer_id(context.timeout).await?;
             Ok(Response { producer, epoch: ProducerEpoch::new(0) })
         })
+    }
+}
+
+impl Request {
+    /// The pair that the producer had so far, if any.
+    fn pair(&self) -> Result<Option<ProducerPair>, Failure> {
+        let (producer, epoch) = (self.producer, self.epoch);
+        if producer == ProducerId::NONE && epoch == ProducerEpoch::NONE {
+            return Ok(None);
+        }
+        if producer.get() < 0 || epoch.get() < 0 {
+            let message = format!(
+                "producer {producer} epoch {epoch}: give both, to get another id in its place, or -1 for both"
+            );
+            return Err(Failure::new(ErrorCode::InvalidRequest, message));
+        }
+        Ok(Some(ProducerPair { id: producer, epoch }))
     }
 }

@@ -49,6 +49,7 @@ mod started;
 pub(crate) mod stray_replicas;
 mod superseded;
 pub(crate) mod topics;
+pub(crate) mod transactions;
 pub(crate) mod upgrade_cluster;
 pub(crate) mod voters;
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{Batch, BatchBuilder, BatchError, Compression, NO_HEADERS};
 
-use thalweg_groups::{Groups, Record, RecordError};
+use thalweg_groups::{Record, RecordError, ShardState};
 
 /// The maximum size of a batch in a shard. A single record may exceed it.
 const BATCH_BYTES_MAX: usize = 256 * 1_024;
@@ -41,7 +41,7 @@ pub(super) enum ReplayError {
 
 /// Applies the records of a batch from the offset `from` on. Returns their number.
 pub(super) fn replay(
-    groups: &mut Groups,
+    state: &mut ShardState,
     batch: Result<Batch, BatchError>,
     from: thalweg_protocol::Offset,
 ) -> Result<u64, ReplayError> {
@@ -56,7 +56,7 @@ pub(super) fn replay(
         let damaged = |error| ReplayError::Record { offset: record.offset, error };
         let Some(key) = record.key else { continue };
         if let Some(record) = Record::decode(key, record.value).map_err(damaged)? {
-            groups.load(record);
+            state.load(record);
             count += 1;
         }
     }

@@ -1,64 +1,63 @@
-//! Counts the groups and members of all shards of one broker, and the bytes of classic members, with the part of each
-//! shard.
+//! Counts what the limits of a broker apply to, over all its shards, with the part of each shard.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The totals of all shards.
-#[derive(Debug, Default)]
-pub(super) struct Totals {
-    groups: AtomicUsize,
-    members: AtomicUsize,
-    classic_bytes: AtomicUsize,
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Counts<T = usize> {
+    pub(super) groups: T,
+    pub(super) members: T,
+    /// The size of subscriptions and assignments of classic members.
+    pub(super) classic_bytes: T,
+    pub(super) transactional_ids: T,
 }
+
+/// The totals of all shards.
+pub(super) type Totals = Counts<AtomicUsize>;
 
 /// The part of one shard. Subtracted when it is dropped, however the shard's worker ends.
 #[derive(Debug)]
 pub(super) struct ShardCounts {
     all: Arc<Totals>,
-    groups: usize,
-    members: usize,
-    classic_bytes: usize,
+    own: Counts,
 }
 
 impl ShardCounts {
-    pub(super) const fn new(all: Arc<Totals>) -> Self {
-        Self { all, groups: 0, members: 0, classic_bytes: 0 }
+    pub(super) fn new(all: Arc<Totals>) -> Self {
+        Self { all, own: Counts::default() }
     }
 
-    /// Sets the numbers of this shard.
-    pub(super) fn set(&mut self, groups: usize, members: usize, classic_bytes: usize) {
+    /// Sets the counts of this shard.
+    pub(super) fn set(&mut self, new: Counts) {
         let change = |all: &AtomicUsize, before: usize, now: usize| {
             if now != before {
                 all.fetch_add(now, Ordering::Relaxed);
                 all.fetch_sub(before, Ordering::Relaxed);
             }
         };
-        change(&self.all.groups, self.groups, groups);
-        change(&self.all.members, self.members, members);
-        change(&self.all.classic_bytes, self.classic_bytes, classic_bytes);
-        (self.groups, self.members, self.classic_bytes) = (groups, members, classic_bytes);
+        let (all, old) = (&self.all, std::mem::replace(&mut self.own, new));
+        change(&all.groups, old.groups, new.groups);
+        change(&all.members, old.members, new.members);
+        change(&all.classic_bytes, old.classic_bytes, new.classic_bytes);
+        change(&all.transactional_ids, old.transactional_ids, new.transactional_ids);
     }
 
-    /// The number of groups in other shards.
-    pub(super) fn groups_elsewhere(&self) -> usize {
-        self.all.groups.load(Ordering::Relaxed).saturating_sub(self.groups)
-    }
-
-    /// The number of members in other shards.
-    pub(super) fn members_elsewhere(&self) -> usize {
-        self.all.members.load(Ordering::Relaxed).saturating_sub(self.members)
-    }
-
-    /// The size of subscriptions and assignments of classic members in other shards.
-    pub(super) fn classic_bytes_elsewhere(&self) -> usize {
-        self.all.classic_bytes.load(Ordering::Relaxed).saturating_sub(self.classic_bytes)
+    /// The counts of all other shards.
+    pub(super) fn elsewhere(&self) -> Counts {
+        let others = |all: &AtomicUsize, own| all.load(Ordering::Relaxed).saturating_sub(own);
+        let Self { all, own } = self;
+        Counts {
+            groups: others(&all.groups, own.groups),
+            members: others(&all.members, own.members),
+            classic_bytes: others(&all.classic_bytes, own.classic_bytes),
+            transactional_ids: others(&all.transactional_ids, own.transactional_ids),
+        }
     }
 }
 
 impl Drop for ShardCounts {
     fn drop(&mut self) {
-        self.set(0, 0, 0);
+        self.set(Counts::default());
     }
 }
 
@@ -71,12 +70,12 @@ mod tests {
         let all = Arc::new(Totals::default());
         let mut one = ShardCounts::new(Arc::clone(&all));
         let mut other = ShardCounts::new(Arc::clone(&all));
-        one.set(3, 40, 0);
-        other.set(2, 5, 0);
-        other.set(1, 7, 9);
-        assert_eq!((one.groups_elsewhere(), one.members_elsewhere()), (1, 7));
-        assert_eq!(one.classic_bytes_elsewhere(), 9);
+        let latest = Counts { groups: 1, members: 7, classic_bytes: 9, transactional_ids: 4 };
+        one.set(Counts { groups: 3, members: 40, classic_bytes: 0, transactional_ids: 8 });
+        other.set(Counts { groups: 2, members: 5, ..Counts::default() });
+        other.set(latest);
+        assert_eq!(one.elsewhere(), latest);
         drop(other);
-        assert_eq!((one.groups_elsewhere(), one.members_elsewhere()), (0, 0));
+        assert_eq!(one.elsewhere(), Counts::default());
     }
 }

@@ -1,14 +1,15 @@
 //! Errors of requests to a coordinator, with the codes on which clients act.
 
-use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
+use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, PartitionIndex};
 
 use crate::cluster::MetadataError;
+use crate::transport::PeerError;
 use thalweg_groups::GroupError;
 
 /// Why a request failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum CoordinatorError {
-    /// The group refused it.
+    /// The group or transaction refused it.
     #[error(transparent)]
     Group(#[from] GroupError),
     /// The group's stored state is still being loaded.
@@ -55,6 +56,27 @@ pub enum CoordinatorError {
         /// The timeout of the request, in milliseconds.
         timeout_ms: u128,
     },
+    /// A decision could be lost after its markers were written.
+    #[error(
+        "transactions need __consumer_offsets to be synced; run `thalweg topic alter __consumer_offsets --config durability=synced`"
+    )]
+    NotSynced,
+    /// The coordinator of a transactional id gave no permit in time. Nothing was written.
+    #[error("transactional id {id:?}: no permit to write within {timeout_ms} ms: {reason}; retry")]
+    NoPermit { id: String, timeout_ms: u128, reason: String },
+    /// The sender of markers no longer leads its shard.
+    #[error(
+        "shard {shard} of __consumer_offsets has leader epoch {current}, so markers of its epoch {epoch} are refused"
+    )]
+    Deposed { shard: PartitionIndex, epoch: LeaderEpoch, current: LeaderEpoch },
+    /// Another broker has refused a call.
+    #[error("{message}")]
+    Refused { code: ErrorCode, message: String },
+    /// Another broker did not answer a call.
+    #[error(transparent)]
+    Unreachable(PeerError),
+    #[error("the coordinator answered another question")]
+    OtherAnswer,
     /// `__consumer_offsets` does not exist and could not be created.
     #[error("cannot create topic __consumer_offsets: {0}")]
     Metadata(#[from] MetadataError),
@@ -73,14 +95,26 @@ impl CoordinatorError {
             | Self::NotLoaded { .. }
             | Self::Reloading { .. }
             | Self::NotWritten { .. } => ErrorCode::CoordinatorLoading,
-            Self::NoDirectory { code, .. } => *code,
-            Self::GivenUp { .. } => ErrorCode::Internal,
+            Self::NoDirectory { code, .. } | Self::Refused { code, .. } => *code,
+            Self::NotSynced => ErrorCode::InvalidConfig,
+            Self::NoPermit { .. } | Self::Unreachable(_) => ErrorCode::CoordinatorNotAvailable,
+            Self::Deposed { .. } => ErrorCode::FencedLeaderEpoch,
+            Self::GivenUp { .. } | Self::OtherAnswer => ErrorCode::Internal,
             Self::NotCoordinator { .. } | Self::NoLeader { .. } => ErrorCode::NotCoordinator,
             Self::Overloaded { .. } => ErrorCode::Overloaded,
             // All requests to groups can be repeated safely.
             Self::TimedOut { .. } => ErrorCode::TimedOut,
             Self::Metadata(error) => error.code(),
             Self::Stopped => ErrorCode::ShuttingDown,
+        }
+    }
+}
+
+impl From<PeerError> for CoordinatorError {
+    fn from(error: PeerError) -> Self {
+        match error {
+            PeerError::Refused { code, message, .. } => Self::Refused { code, message },
+            error => Self::Unreachable(error),
         }
     }
 }

@@ -32,7 +32,7 @@ pub(super) struct Shared {
 /// The handle to a shard's worker.
 #[derive(Debug)]
 pub(super) struct ShardHandle {
-    at: TopicPartition,
+    pub(super) at: TopicPartition,
     epoch: LeaderEpoch,
     jobs: mpsc::Sender<Job>,
     is_loaded: watch::Receiver<bool>,
@@ -49,8 +49,11 @@ impl ShardHandle {
 
     /// Queues a job, unless the shard is loading or its queue is full.
     pub(super) fn ask_if_loaded(&self, job: Job) -> Option<()> {
-        let is_loaded = *self.is_loaded.borrow();
-        is_loaded.then(|| self.jobs.try_send(job).ok()).flatten()
+        self.is_loaded().then(|| self.jobs.try_send(job).ok()).flatten()
+    }
+
+    pub(super) fn is_loaded(&self) -> bool {
+        *self.is_loaded.borrow()
     }
 }
 

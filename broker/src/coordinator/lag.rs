@@ -147,7 +147,8 @@ impl Lag {
             (partition.reader().log_start(), partition.high_watermark());
         // Deleted records do not count. Without a committed offset, all others do.
         let next = committed.max(log_start);
-        let records = high_watermark.since(next).max(0);
+        // No consumer commits beyond the last record that it gets, so trailing markers and aborted records do not count.
+        let records = partition.records_end().since(next).max(0);
         let ms = if records == 0 {
             0
         } else {

@@ -1,4 +1,4 @@
-//! Loads the groups of a shard from its log, on a blocking thread.
+//! Loads the state of a shard from its log, on a blocking thread.
 
 use std::sync::Arc;
 
@@ -8,15 +8,15 @@ use thalweg_storage::ReadError;
 
 use super::batches::{ReplayError, replay};
 use crate::partition::{Partition, Reader};
-use thalweg_groups::{GroupOptions, Groups};
+use thalweg_groups::ShardState;
 
 /// The number of bytes read at a time.
 const READ_BYTES: usize = 1024 * 1024;
 
-/// The groups loaded from the log.
+/// The state loaded from the log.
 #[derive(Debug)]
 pub(super) struct Loaded {
-    pub(super) groups: Groups,
+    pub(super) state: ShardState,
     /// The number of records read.
     pub(super) records: u64,
     /// The log end at the time of loading. Records after it were written by this shard.
@@ -54,13 +54,12 @@ impl LoadError {
     }
 }
 
-/// Reads the whole log. Damaged ranges are an error, or skipped with `skip_damage` if no replica has them. Waits for the disk.
+/// Reads the whole log into an empty `state`. Damaged ranges are an error, or skipped with `skip_damage` if no replica has them. Waits for the disk.
 pub(super) fn load(
     partition: &Partition,
-    options: &Arc<GroupOptions>,
+    mut state: ShardState,
     skip_damage: bool,
 ) -> Result<Loaded, LoadError> {
-    let mut groups = Groups::new(Arc::clone(options));
     let reader = partition.reader();
     // The end is final: only this shard's worker appends here, and it has not started yet.
     let end = reader.log_end();
@@ -82,14 +81,14 @@ pub(super) fn load(
             return Err(LoadError::Gap { at, end });
         }
         for batch in BatchReader::new(read.into_bytes()) {
-            match replay(&mut groups, batch, at) {
+            match replay(&mut state, batch, at) {
                 Err(damage) if skip_damage => skipped.push(damage.into()),
                 count => records += count?,
             }
         }
         at = next;
     }
-    Ok(Loaded { groups, records, end, skipped })
+    Ok(Loaded { state, records, end, skipped })
 }
 
 /// Waits until everything below `end` is committed: no response may be based on records that may still be lost.

@@ -1,11 +1,11 @@
-//! Consumer groups and their committed offsets.
+//! Consumer groups with their committed offsets, and transactions.
 //!
-//! Owns the groups whose shard, a partition of the internal topic `__consumer_offsets`, is led here. The state of a
-//! group is determined by the records in its shard. The pure [`Groups`] turns requests into records, and one `replay`
-//! applies them, both live and when loading. Each shard has a worker, which appends the records of a round and sends
-//! the responses once they are committed.
+//! Owns the groups and transactional ids whose shard, a partition of the internal topic `__consumer_offsets`, is led here.
+//! Their state is determined by the records in the shard. The pure [`ShardState`] turns requests into records, and one
+//! `replay` applies them, both live and when loading. Each shard has a worker, which appends the records of a round and
+//! sends the responses and markers once the records are committed.
 //!
-//! Invariants: a partition has at most one owner in a group; a response is sent only after every record on which it is
+//! Invariants: a partition has at most one owner in a group; a response or marker is sent only after every record on which it is
 //! based was committed; while a shard is loading, requests wait, and then get "loading", never "no offset".
 
 mod batches;
@@ -21,11 +21,13 @@ mod log_ends;
 mod queued;
 mod restarts;
 mod restored;
+mod router;
 mod service;
 mod serving;
 mod shard;
 mod shard_options;
 mod topics;
+mod transactions;
 mod writer;
 
 pub use error::CoordinatorError;
@@ -33,3 +35,4 @@ pub use log_ends::{AskLogEnds, LogEnds};
 pub(crate) use restored::restored_shards;
 pub use service::{Coordinator, CoordinatorOptions, Listing};
 pub use thalweg_groups::*;
+pub use transactions::{CallShards, Marked, ShardCall, ShardReply};

@@ -1,31 +1,37 @@
-//! The coordinator's interface for the rest of the broker: maps groups to shards, and sends requests to them.
+//! The coordinator's interface for the rest of the broker.
 
 use std::future::Future;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
+use thalweg_protocol::{
+    BrokerId, PartitionIndex, ProducerId, ProducerPair, TopicPartition, TransactionNumber,
+};
 use tokio::runtime::Handle;
-use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use super::counts::Totals;
 use super::error::CoordinatorError;
-use super::follow::{ShardHandle, Shared, follow};
+use super::follow::{Shared, follow};
 use super::job::Job;
 use super::lag::Lag;
 use super::log_ends::AskLogEnds;
-use super::queued::Queued;
+use super::router::Router;
 use super::shard::QUEUE_MAX;
-use super::shard_options::ShardOptions;
+use super::shard_options::{ShardOptions, transaction_options};
+use super::transactions::{
+    CallShards, Calls, Orphans, Permits, ShardCall, ShardReply, send_markers,
+};
+use super::writer::RELEASED_MAX;
 use crate::base::{Clock, Readiness, Tasks};
-use crate::cluster::{MetadataError, MetadataHandle, NewTopic, OFFSETS_TOPIC};
+use crate::cluster::{Heartbeats, MetadataHandle, OFFSETS_TOPIC, OPERATIONS_SINCE};
 use crate::config::BrokerConfig;
-use crate::metrics::{CoordinatorMetrics, GroupSeries};
-use crate::partition::{Table, refusal_of_all};
+use crate::metrics::{CoordinatorMetrics, GroupSeries, TransactionMetrics};
+use crate::partition::Table;
 use thalweg_groups::{
-    Answer, DescribedGroup, GroupFigures, GroupOptions, GroupState, ListedGroup, Request,
-    check_group, shard_of,
+    Answer, DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState,
+    ListedGroup, Request, TransactionError, TransactionFigures, TransactionFilter, check_group,
+    check_transactional_id,
 };
 
 /// The maximum number of shards that are loaded concurrently.
@@ -39,8 +45,12 @@ pub struct CoordinatorOptions {
     pub config: Arc<BrokerConfig>,
     pub table: Arc<Table>,
     pub metadata: MetadataHandle,
+    /// Knows whether the metadata is current. Without a lease, the metadata always counts as current.
+    pub lease: Option<Arc<Heartbeats>>,
     /// Returns the ends of logs that other brokers lead.
     pub leaders: Arc<dyn AskLogEnds>,
+    /// Reaches the shards and participants that other brokers lead.
+    pub peers: Arc<dyn CallShards>,
     pub clock: Arc<dyn Clock>,
     /// Runs the shards.
     pub control: Handle,
@@ -55,29 +65,24 @@ pub struct CoordinatorOptions {
     pub series: Arc<GroupSeries>,
 }
 
-/// The coordinator of the groups whose shards are led here. Cheap to clone; clones share their state.
+/// The coordinator of the groups and transactions whose shards are led here. Cheap to clone; clones share their state.
 ///
 /// Each shard has a bounded queue. When it is full, requests fail immediately.
 #[derive(Clone, Debug)]
 pub struct Coordinator {
-    shared: Arc<Shared>,
+    router: Router,
+    calls: Calls,
+    permits: Permits,
     lag: Lag,
 }
 
-/// The groups that are led here, as far as they are available.
-#[derive(Debug, Default)]
-pub struct Listing {
-    /// The groups, by name.
-    pub groups: Vec<ListedGroup>,
-    /// The shards whose groups are missing, and the reasons.
+/// The groups or transactional ids that are led here, as far as they are available.
+#[derive(Debug)]
+pub struct Listing<T = ListedGroup> {
+    /// Sorted by name.
+    pub entries: Vec<T>,
+    /// The shards whose entries are missing, and the reasons.
     pub missing: Vec<(PartitionIndex, CoordinatorError)>,
-}
-
-/// Why a request was not queued.
-enum NotQueued {
-    /// `__consumer_offsets` does not exist yet.
-    NoTopic(Box<Request>),
-    Refused(CoordinatorError),
 }
 
 impl Coordinator {
@@ -87,22 +92,25 @@ impl Coordinator {
         let (data, clock) = (options.data.clone(), Arc::clone(&options.clock));
         let (table, metadata) = (Arc::clone(&options.table), options.metadata.clone());
         let lag = Lag::new(table, metadata, options.leaders, clock, data);
-        let lag_interval = config.groups.lag_interval_ms.duration();
+        let (markers, released) = mpsc::channel(RELEASED_MAX);
         let shard_options = ShardOptions {
             groups: Arc::new(GroupOptions::of(&config.groups)),
+            transactions: transaction_options(&config.transactions),
             cleanup_interval: config.groups.cleanup_interval_ms.duration(),
             skip_damage: config.groups.skip_damage,
             table: options.table,
             metadata: options.metadata,
+            lease: options.lease,
             clock: options.clock,
-            data: options.data,
+            data: options.data.clone(),
             loads: Arc::new(Semaphore::new(LOADS_MAX)),
             tasks: options.tasks.clone(),
             readiness: options.readiness,
             totals: Arc::new(Totals::default()),
+            markers,
             metrics: options.metrics,
         };
-        let (tasks, control) = (options.tasks, options.control);
+        let (tasks, control, data) = (options.tasks, options.control, options.data);
         let shared = Arc::new(Shared {
             me: config.broker_id(),
             shards_at_creation: i32::try_from(config.groups.offsets_partitions).unwrap_or(50),
@@ -111,12 +119,18 @@ impl Coordinator {
             shards: RwLock::default(),
         });
         tasks.spawn("groups", &control, follow(Arc::clone(&shared)));
-        let this = Self { shared, lag };
-        tasks.spawn("group lag", &control, this.clone().show_lag(options.series, lag_interval));
+        let router = Router::new(shared);
+        let calls = Calls { router: router.clone(), peers: options.peers };
+        tasks.spawn("markers", &data, send_markers(calls.clone(), released));
+        let orphan_interval = config.transactions.orphan_check_interval_ms.duration();
+        tasks.spawn("orphans", &data, Orphans::new(calls.clone()).run(orphan_interval));
+        let this = Self { router, permits: Permits::new(calls.clone()), calls, lag };
+        let lag_interval = config.groups.lag_interval_ms.duration();
+        tasks.spawn("group lag", &control, this.clone().show(options.series, lag_interval));
         this
     }
 
-    /// Queues a request for the group's shard immediately, so that requests of one connection are processed in order.
+    /// Queues a request for its shard immediately, so that requests of one connection are processed in order.
     /// The returned future waits for the response, at most for `timeout`, unless the group has its own deadline for it. While
     /// the shard is loading, the request stays in the queue for some seconds.
     pub fn ask(
@@ -124,40 +138,12 @@ impl Coordinator {
         request: Request,
         timeout: Duration,
     ) -> impl Future<Output = Result<Answer, CoordinatorError>> + Send + use<> {
-        let has_own_deadline = request.has_own_deadline();
-        let queued = self.enqueue(request);
-        let this = self.clone();
-        async move {
-            let queued = match queued {
-                Ok(queued) => queued,
-                Err(NotQueued::Refused(error)) => return Err(error),
-                Err(NotQueued::NoTopic(request)) => {
-                    this.create_topic_and_enqueue(*request, timeout).await?
-                }
-            };
-            queued.answer(timeout, has_own_deadline).await
-        }
+        self.router.ask(request, timeout)
     }
 
     /// Adds the lag to the description of a group.
     pub async fn with_lag(&self, group: DescribedGroup) -> DescribedGroup {
         self.lag.of_group(group).await
-    }
-
-    /// Updates the metrics of all groups periodically.
-    async fn show_lag(self, series: Arc<GroupSeries>, interval: Duration) {
-        loop {
-            tokio::time::sleep(interval).await;
-            if !self.has_shards() {
-                continue;
-            }
-            let (figures, is_whole) = self.figures(FIGURES_TIMEOUT).await;
-            self.lag.show(figures, is_whole, Arc::clone(&series)).await;
-        }
-    }
-
-    fn has_shards(&self) -> bool {
-        self.shared.read(|shards| !shards.is_empty())
     }
 
     /// The groups of all shards that are led here. Shards that fail are reported as missing.
@@ -166,24 +152,41 @@ impl Coordinator {
         states: &[GroupState],
         timeout: Duration,
     ) -> impl Future<Output = Listing> + Send + use<> {
-        let asked: Vec<_> = self.shared.read(|shards| {
-            let ask = |shard: &ShardHandle| shard.ask(Request::List(states.to_vec())).ok();
-            shards.iter().map(|(number, shard)| (*number, ask(shard))).collect()
-        });
+        let take = |answer| if let Answer::Listed(groups) = answer { Some(groups) } else { None };
+        self.list_all(&Request::List(states.to_vec()), timeout, take, |it| &it.group)
+    }
+
+    /// The transactional ids of all shards that are led here. Shards that fail are reported as missing.
+    pub fn list_transactions(
+        &self,
+        filter: TransactionFilter,
+        timeout: Duration,
+    ) -> impl Future<Output = Listing<DescribedTransaction>> + Send + use<> {
+        let take = |answer| if let Answer::Transactions(ids) = answer { Some(ids) } else { None };
+        self.list_all(&Request::ListTransactions(filter), timeout, take, |it| &it.id)
+    }
+
+    fn list_all<T: Send>(
+        &self,
+        request: &Request,
+        timeout: Duration,
+        take: fn(Answer) -> Option<Vec<T>>,
+        name: fn(&T) -> &str,
+    ) -> impl Future<Output = Listing<T>> + Send + use<T> {
+        let asked = self.router.each_shard(|it| (it.at.partition, it.ask(request.clone()).ok()));
         async move {
-            let mut listing = Listing::default();
+            let mut listing = Listing { entries: Vec::new(), missing: Vec::new() };
             for (shard, queued) in asked {
                 let answer = match queued {
                     Some(queued) => queued.answer(timeout, false).await,
                     None => Err(CoordinatorError::Overloaded { shard, waiting: QUEUE_MAX }),
                 };
-                match answer {
-                    Ok(Answer::Listed(groups)) => listing.groups.extend(groups),
-                    Ok(_) => listing.missing.push((shard, CoordinatorError::Reloading { shard })),
+                match answer.and_then(|it| take(it).ok_or(CoordinatorError::OtherAnswer)) {
+                    Ok(entries) => listing.entries.extend(entries),
                     Err(error) => listing.missing.push((shard, error)),
                 }
             }
-            listing.groups.sort_by(|a, b| a.group.cmp(&b.group));
+            listing.entries.sort_by(|a, b| name(a).cmp(name(b)));
             listing.missing.sort_by_key(|(shard, _)| *shard);
             listing
         }
@@ -196,114 +199,107 @@ impl Coordinator {
         timeout: Duration,
     ) -> Result<(PartitionIndex, BrokerId), CoordinatorError> {
         check_group(group)?;
-        self.create_offsets_topic(timeout).await?;
-        let image = self.shared.image();
-        let topic = image.topic_named(OFFSETS_TOPIC);
-        let shard = shard_of(group, topic.map_or(1, |topic| topic.partitions.len()));
-        let leader = topic.and_then(|topic| topic.partition(shard)).map(|entry| entry.leader);
-        let doubted = self.shared.options.table.doubts().get();
-        let is_disclaimed =
-            topic.is_some_and(|it| doubted.is_disclaimed(TopicPartition::new(it.id, shard)));
-        Ok((shard, leader.filter(|_| !is_disclaimed).unwrap_or(BrokerId::NONE)))
+        self.router.leader_of(group, timeout).await
     }
 
-    /// The figures of all groups that are led here, and whether they are complete: shards that are loading or busy are
-    /// left out.
-    pub async fn figures(&self, timeout: Duration) -> (Vec<GroupFigures>, bool) {
-        let asked: Vec<_> = self.shared.read(|shards| {
-            let ask = |shard: &ShardHandle| {
-                let (reply, figures) = oneshot::channel();
-                shard.ask_if_loaded(Job::Figures(reply)).map(|()| figures)
-            };
-            shards.values().map(ask).collect()
-        });
-        let (mut all, mut is_whole) = (Vec::new(), true);
-        for figures in asked {
-            let figures = async { figures?.await.ok()? };
-            match tokio::time::timeout(timeout, figures).await {
-                Ok(Some(figures)) => all.extend(figures),
-                _ => is_whole = false,
-            }
-        }
-        (all, is_whole)
-    }
-
-    fn enqueue(&self, request: Request) -> Result<Queued, NotQueued> {
-        let image = self.shared.image();
-        let Some(topic) = image.topic_named(OFFSETS_TOPIC) else {
-            return Err(NotQueued::NoTopic(Box::new(request)));
-        };
-        let shard = shard_of(request.shard_key(), topic.partitions.len());
-        let entry = topic.partition(shard);
-        let leader = entry.map_or(BrokerId::NONE, |entry| entry.leader);
-        // The shard's worker may outlive the leadership, and would answer with outdated offsets.
-        let is_doubted =
-            self.shared.options.table.doubts().contains(TopicPartition::new(topic.id, shard));
-        if leader == BrokerId::NONE || is_doubted {
-            return Err(NotQueued::Refused(CoordinatorError::NoLeader { shard }));
-        }
-        if leader != self.shared.me {
-            return Err(NotQueued::Refused(CoordinatorError::NotCoordinator { shard, leader }));
-        }
-        if let Some(entry) = entry
-            && !self.shared.has_worker(shard, entry.leader_epoch)
-        {
-            // The image is new. The request must get into the queue at once, before later ones of its connection.
-            self.shared.update_workers();
-        }
-        let sent = self.shared.read(|shards| shards.get(&shard).map(|handle| handle.ask(request)));
-        Err(NotQueued::Refused(match sent {
-            Some(Ok(queued)) => return Ok(queued),
-            Some(Err(TrySendError::Full(_))) => {
-                CoordinatorError::Overloaded { shard, waiting: QUEUE_MAX }
-            }
-            // The leader has just changed.
-            _ => CoordinatorError::Loading { shard },
-        }))
-    }
-
-    async fn create_topic_and_enqueue(
+    /// Like [`Self::leader_of`], for a transactional id.
+    pub async fn leader_of_transaction(
         &self,
-        request: Request,
+        id: &str,
         timeout: Duration,
-    ) -> Result<Queued, CoordinatorError> {
-        self.create_offsets_topic(timeout).await?;
-        match self.enqueue(request) {
-            Ok(queued) => Ok(queued),
-            Err(NotQueued::Refused(error)) => Err(error),
-            Err(NotQueued::NoTopic(_)) => {
-                Err(CoordinatorError::Loading { shard: PartitionIndex::new(0) })
-            }
-        }
+    ) -> Result<(PartitionIndex, BrokerId), CoordinatorError> {
+        self.check_transactions()?;
+        check_transactional_id(id)?;
+        self.router.leader_of(id, timeout).await
     }
 
-    /// Creates `__consumer_offsets` if it does not exist.
-    async fn create_offsets_topic(&self, timeout: Duration) -> Result<(), CoordinatorError> {
-        let (image, options) = (self.shared.image(), &self.shared.options);
-        if image.topic_named(OFFSETS_TOPIC).is_some() {
-            return Ok(());
+    /// The participant that stands for a group in a transaction, which is the group's shard.
+    pub async fn participant_of(
+        &self,
+        group: &str,
+        timeout: Duration,
+    ) -> Result<TopicPartition, CoordinatorError> {
+        let (shard, _) = self.leader_of(group, timeout).await?;
+        Ok(TopicPartition::new(self.router.offsets_topic(timeout).await?.id, shard))
+    }
+
+    /// Fails unless the cluster can serve transactions.
+    pub fn check_transactions(&self) -> Result<(), CoordinatorError> {
+        let image = self.router.image();
+        if image.metadata_version() < OPERATIONS_SINCE {
+            return Err(GroupError::Transaction(TransactionError::NeedsUpgrade).into());
         }
-        // In a cluster, the controller chooses brokers that have space.
-        let is_alone = image.brokers().len() == 1;
-        if is_alone && let Some((code, reason)) = refusal_of_all(options.table.directories()) {
-            return Err(CoordinatorError::NoDirectory { code, reason });
-        }
-        let topic = NewTopic {
-            name: OFFSETS_TOPIC.to_owned(),
-            partitions: Some(self.shared.shards_at_creation),
-            configs: vec![("cleanup.policy".to_owned(), "compact".to_owned())],
-            internal: true,
-            ..NewTopic::default()
-        };
-        let made = options.metadata.create_topics(vec![topic], false, timeout).await?;
-        for result in made {
-            match result {
-                Ok(_) => {}
-                // Another request has created it first.
-                Err(refusal) if refusal.code() == ErrorCode::TopicExists => {}
-                Err(refusal) => return Err(MetadataError::from(refusal).into()),
-            }
+        // Only an earlier release can have stored this value.
+        let durability =
+            image.topic_named(OFFSETS_TOPIC).and_then(|it| it.configs.get("durability"));
+        if durability.is_some_and(|durability| durability == "replicated") {
+            return Err(CoordinatorError::NotSynced);
         }
         Ok(())
+    }
+
+    /// The number of the open transaction of `id`, which permits its first write to these participants. With `enlists`, they
+    /// join the transaction; otherwise they must belong to it. The shard of `id` may be led by any broker.
+    pub async fn permit(
+        &self,
+        id: &str,
+        pair: ProducerPair,
+        enlists: bool,
+        participants: Vec<TopicPartition>,
+        timeout: Duration,
+    ) -> Result<TransactionNumber, CoordinatorError> {
+        self.check_transactions()?;
+        self.permits.get(id, pair, enlists, participants, timeout).await
+    }
+
+    /// Answers the call of another broker, which waits for `timeout`.
+    pub async fn answer_peer(
+        &self,
+        call: ShardCall,
+        timeout: Duration,
+    ) -> Result<ShardReply, CoordinatorError> {
+        self.calls.answer_peer(call, timeout).await
+    }
+
+    /// Aborts the producer's open transaction at a participant that is led here, if no shard knows that transaction. Returns
+    /// whether it was aborted.
+    pub async fn abort_orphan(
+        &self,
+        participant: TopicPartition,
+        producer: ProducerId,
+    ) -> Result<bool, CoordinatorError> {
+        Orphans::new(self.calls.clone()).check(participant, producer).await
+    }
+
+    pub fn transaction_metrics(&self) -> &TransactionMetrics {
+        &self.router.options().metrics.transactions
+    }
+
+    /// Updates the metrics of all groups and transactions periodically. Shards that are loading or busy are left out.
+    async fn show(self, series: Arc<GroupSeries>, interval: Duration) {
+        loop {
+            tokio::time::sleep(interval).await;
+            let asked = self.router.each_shard(|shard| {
+                let (reply, figures) = oneshot::channel();
+                shard.ask_if_loaded(Job::Figures(reply)).map(|()| figures)
+            });
+            let (has_shards, mut is_whole) = (!asked.is_empty(), true);
+            let (mut groups, mut all) = (Vec::new(), TransactionFigures::default());
+            for figures in asked {
+                let figures = async { figures?.await.ok()? };
+                let Ok(Some(figures)) = tokio::time::timeout(FIGURES_TIMEOUT, figures).await else {
+                    is_whole = false;
+                    continue;
+                };
+                groups.extend(figures.groups);
+                all.ids += figures.transactions.ids;
+                all.open += figures.transactions.open;
+                all.oldest = all.oldest.max(figures.transactions.oldest);
+            }
+            self.transaction_metrics().show(all.ids, all.open, all.oldest);
+            if has_shards {
+                self.lag.show(groups, is_whole, Arc::clone(&series)).await;
+            }
+        }
     }
 }

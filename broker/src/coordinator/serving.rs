@@ -1,5 +1,5 @@
-//! A loaded shard: processes queued requests in rounds with the pure [`Groups`], and passes records and responses to
-//! its [`Writer`]. Rounds do not wait for the disk.
+//! A loaded shard: processes queued requests in rounds with the pure [`ShardState`], and passes records, responses and
+//! markers to its [`Writer`]. Rounds do not wait for the disk.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,16 +11,18 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::counts::ShardCounts;
+use super::counts::{Counts, ShardCounts};
 use super::heartbeat_watermark::HeartbeatWatermark;
-use super::job::Job;
+use super::job::{Job, ShardFigures};
 use super::load::Loaded;
 use super::shard_options::ShardOptions;
 use super::writer::{Answered, ROUNDS_MAX, Reply, WriteFailure, Writer, Written};
 use crate::base::run_blocking;
 use crate::cluster::MetadataIndex;
 use crate::partition::Partition;
-use thalweg_groups::{Answer, GroupError, Groups, PendingId, Request, Round, SESSION_CHECK};
+use thalweg_groups::{
+    Answer, Cause, Decision, GroupError, PendingId, Request, Round, SESSION_CHECK, ShardState,
+};
 
 /// The maximum number of requests in one round.
 const ROUND_MAX: usize = 1_024;
@@ -28,7 +30,7 @@ const ROUND_MAX: usize = 1_024;
 /// A shard that processes requests. Dropping it stops its writer, after that has written the rounds it received.
 pub(super) struct Serving {
     options: ShardOptions,
-    groups: Groups,
+    state: ShardState,
     rounds: mpsc::Sender<Written>,
     failure: WriteFailure,
     partition: Arc<Partition>,
@@ -45,14 +47,14 @@ pub(super) struct Serving {
 pub(super) enum Ended {
     /// A record could not be written.
     Failed(WriteFailure),
-    /// The groups have violated an invariant. Nothing of that round was written or answered.
+    /// The state has violated an invariant. Nothing of that round was written or answered.
     Violated(Violation),
     /// The shard is no longer led here.
     Stopped,
 }
 
 impl Serving {
-    /// Starts with the loaded groups. `append_permit` excludes other writers.
+    /// Starts with the loaded state. `append_permit` excludes other writers.
     pub(super) async fn begin(
         options: ShardOptions,
         leader_epoch: LeaderEpoch,
@@ -69,6 +71,7 @@ impl Serving {
             clock: Arc::clone(&options.clock),
             tasks: options.tasks.clone(),
             failure: failure.clone(),
+            markers: options.markers.clone(),
             append_permit: Some(append_permit),
         };
         if planted(Defect::ReadBesideWriter) {
@@ -78,7 +81,7 @@ impl Serving {
         let now = Instant::now();
         let topics = options.topics();
         let mut serving = Self {
-            groups: loaded.groups,
+            state: loaded.state,
             rounds,
             failure,
             partition,
@@ -90,8 +93,8 @@ impl Serving {
             topics_seen: topics.image.index(),
             options,
         };
-        let records = serving.groups.loaded(&serving.options.context(&topics, &serving.counts));
-        serving.write(Round { records, ..Round::default() }, Vec::new()).await;
+        let round = serving.state.loaded(&serving.options.context(&topics, &serving.counts));
+        serving.write(round, Vec::new()).await;
         if !loaded.skipped.is_empty() {
             serving.replace_log(loaded.end).await;
         }
@@ -103,7 +106,7 @@ impl Serving {
     async fn replace_log(&mut self, end: Offset) {
         let (reply, written) = oneshot::channel();
         let answers = vec![Ok(Answer::Deleted)];
-        let round = Round { records: self.groups.stored(), answers, ..Round::default() };
+        let round = Round { records: self.state.stored(), answers, ..Round::default() };
         self.write(round, vec![reply]).await;
         let partition = Arc::clone(&self.partition);
         let delete = async move {
@@ -131,17 +134,17 @@ impl Serving {
     ) -> Ended {
         let mut jobs = Vec::with_capacity(ROUND_MAX);
         loop {
-            if let Some(violation) = self.groups.violation() {
+            if let Some(violation) = self.state.violation() {
                 return Ended::Violated(violation.clone());
             }
-            let has_groups = self.groups.has_deadlines();
+            let has_deadlines = self.state.has_deadlines();
             let next_tick = self.next_tick;
             tokio::select! {
                 biased;
                 () = stop.cancelled() => return Ended::Stopped,
                 () = self.failure.happens() => return Ended::Failed(self.failure.clone()),
                 // Set no timer for an empty shard, so that it costs nothing.
-                () = tokio::time::sleep_until(next_tick), if has_groups => {
+                () = tokio::time::sleep_until(next_tick), if has_deadlines => {
                     self.tick(queue.len()).await;
                 }
                 count = queue.recv_many(&mut jobs, ROUND_MAX) => {
@@ -167,11 +170,13 @@ impl Serving {
                     replies.push(reply);
                 }
                 Job::Figures(reply) => {
-                    let _ = reply.send(Some(self.groups.figures(&context)));
+                    let groups = self.state.group_figures(&context);
+                    let transactions = self.state.transaction_figures(&context);
+                    let _ = reply.send(Some(ShardFigures { groups, transactions }));
                 }
             }
         }
-        let round = self.groups.round(requests, &context);
+        let round = self.state.round(requests, &context);
         self.write(round, replies).await;
     }
 
@@ -179,22 +184,22 @@ impl Serving {
         let topics = self.options.topics();
         let context = self.options.context(&topics, &self.counts);
         let processed_until = self.heartbeat_watermark.check(context.now, waiting);
-        let round = self.groups.tick(&context, processed_until);
+        let round = self.state.tick(&context, processed_until);
         self.write(round, Vec::new()).await;
         let gone = self.pending.extract_if(|_, reply| reply.is_closed());
         let gone: Vec<PendingId> = gone.map(|(id, _)| id).collect();
         if !gone.is_empty() {
-            let round = self.groups.abandon(&gone, &context);
+            let round = self.state.abandon(&gone, &context);
             self.write(round, Vec::new()).await;
         }
         if topics.image.index() != self.topics_seen {
             self.topics_seen = topics.image.index();
-            let round = self.groups.topics_changed(&context);
+            let round = self.state.topics_changed(&context);
             self.write(round, Vec::new()).await;
         }
         if Instant::now() >= self.next_cleanup {
             self.next_cleanup = Instant::now() + self.options.cleanup_interval;
-            let round = self.groups.clean(&context);
+            let round = self.state.clean(&context);
             self.write(round, Vec::new()).await;
         }
         // Start the interval after the check, so that checks and requests alternate even if either is slow.
@@ -225,7 +230,7 @@ impl Serving {
 
     /// Passes a round to the writer. Waits while too many rounds are being written.
     async fn write(&mut self, round: Round, replies: Vec<Reply>) {
-        if self.groups.violation().is_some() {
+        if self.state.violation().is_some() {
             // The replies are dropped, so the clients are asked to repeat their requests.
             return;
         }
@@ -233,25 +238,49 @@ impl Serving {
             tracing::info!(group = %fenced.group, member = %fenced.member, reason = fenced.reason, "a member was fenced");
         }
         self.options.metrics.fenced.increment(round.fenced.len() as u64);
-        let members = self.groups.members_and_joining();
-        self.counts.set(self.groups.count(), members, self.groups.classic_bytes());
+        for decision in &round.decisions {
+            self.count(decision);
+        }
+        let groups = self.state.groups();
+        self.counts.set(Counts {
+            groups: groups.count(),
+            members: groups.members_and_joining(),
+            classic_bytes: groups.classic_bytes(),
+            transactional_ids: self.state.transactional_ids(),
+        });
         let answers = self.match_replies(round.answers, round.completed, replies);
-        if round.records.is_empty() && answers.is_empty() {
+        let (records, markers) = (round.records, round.markers);
+        if records.is_empty() && answers.is_empty() && markers.is_empty() {
             return;
         }
         // If the writer has stopped, the replies are dropped, and `failure` or the end of the runtime shows the cause.
-        if self.rounds.send(Written { records: round.records, answers }).await.is_err() {
+        if self.rounds.send(Written { records, answers, markers }).await.is_err() {
             self.failure.report("its writer has ended".to_owned());
         }
     }
+
+    fn count(&self, decision: &Decision) {
+        let (metrics, Decision { id, open_for, .. }) =
+            (&self.options.metrics.transactions, decision);
+        let counter = match decision.cause {
+            Cause::Commit => &metrics.committed,
+            Cause::Abort => &metrics.aborted,
+            Cause::Init => &metrics.fenced,
+            Cause::Timeout => {
+                tracing::info!(transactional_id = %id, ?open_for, "a transaction has timed out and is aborted");
+                &metrics.timed_out
+            }
+        };
+        counter.increment(1);
+    }
 }
 
-/// Whether to process a request whose client has timed out: only heartbeats, including leaves. The broker may have been
-/// suspended past the client's deadline. Joins and other requests are dropped.
+/// Whether to process a request whose client has timed out: heartbeats, including leaves, because the broker may have been
+/// suspended past the client's deadline, and confirmations, for which nobody waits. Joins and other requests are dropped.
 fn outlives_timeout(request: &Request) -> bool {
     match request {
         Request::Heartbeat(beat) => beat.epoch != MemberEpoch::JOIN,
-        Request::ClassicHeartbeat(_) | Request::Leave(_) => true,
+        Request::ClassicHeartbeat(_) | Request::Leave(_) | Request::Confirm(_) => true,
         _ => false,
     }
 }

@@ -1,4 +1,4 @@
-//! One shard: a partition of `__consumer_offsets` that is led here, and the groups that result from its records.
+//! One shard: a partition of `__consumer_offsets` that is led here, and the state that results from its records.
 //!
 //! ```text
 //! Loading -> Serving:  the log was read to its end, and all of it is committed; requests have waited in the queue
@@ -30,7 +30,7 @@ use super::serving::{Ended, Serving};
 use super::shard_options::ShardOptions;
 use super::writer::WriteFailure;
 use crate::partition::{Partition, PartitionError};
-use thalweg_groups::{Answer, Groups};
+use thalweg_groups::Answer;
 
 /// The size of a shard's queue. When it is full, requests are refused.
 pub(super) const QUEUE_MAX: usize = 8_192;
@@ -213,7 +213,9 @@ impl Shard {
             let Job::Ask(request, reply) = job else { return self.refuse(job, error) };
             let topics = self.options.topics();
             let counts = ShardCounts::new(Arc::clone(&self.options.totals));
-            let round = Groups::new(Arc::clone(&self.options.groups))
+            let round = self
+                .options
+                .empty_state()
                 .round(vec![*request], &self.options.context(&topics, &counts));
             if let Some(answer) = round.answers.into_iter().next() {
                 let _ = reply.send(answer.map_err(CoordinatorError::from));
@@ -256,11 +258,11 @@ async fn load_with_retries(
     loop {
         let partition = options.table.wait_until_led(at, epoch, &unusable).await;
         let permit = Arc::clone(&options.loads).acquire_owned().await;
-        let (reading, groups) = (Arc::clone(&partition), Arc::clone(&options.groups));
+        let (reading, empty) = (Arc::clone(&partition), options.empty_state());
         let (skip_damage, wall) = (options.skip_damage, options.clock.wall());
         let load = move || -> Result<Loaded, LoadError> {
             let _permit = permit;
-            let loaded = load::load(&reading, &groups, skip_damage)?;
+            let loaded = load::load(&reading, empty, skip_damage)?;
             // Damage is deleted with its whole segment, so that segment must not receive new records.
             if !loaded.skipped.is_empty()
                 && let Err(error) = reading.close_segment(wall, true)

@@ -4,37 +4,46 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, mpsc};
 
 use super::counts::{ShardCounts, Totals};
 use super::topics::ImageTopics;
+use super::writer::Released;
 use crate::base::{Clock, Readiness, Tasks};
-use crate::cluster::{MetadataHandle, OPERATIONS_SINCE};
+use crate::cluster::{Heartbeats, MetadataHandle, OPERATIONS_SINCE};
+use crate::config::TransactionsConfig;
 use crate::metrics::CoordinatorMetrics;
 use crate::partition::Table;
-use thalweg_groups::{GroupContext, GroupOptions};
+use thalweg_groups::{GroupContext, GroupOptions, ShardState, TransactionOptions};
 
 /// The dependencies and settings of a shard.
 #[derive(Clone, Debug)]
 pub(super) struct ShardOptions {
     pub(super) groups: Arc<GroupOptions>,
+    pub(super) transactions: TransactionOptions,
     pub(super) cleanup_interval: Duration,
     /// Whether to load the shard even if its log is damaged.
     pub(super) skip_damage: bool,
     pub(super) table: Arc<Table>,
     pub(super) metadata: MetadataHandle,
+    pub(super) lease: Option<Arc<Heartbeats>>,
     pub(super) clock: Arc<dyn Clock>,
     pub(super) data: Handle,
     pub(super) tasks: Tasks,
     pub(super) readiness: Readiness,
     /// Limits the number of shards that are loaded concurrently.
     pub(super) loads: Arc<Semaphore>,
-    /// The numbers of groups and members of all shards.
     pub(super) totals: Arc<Totals>,
+    /// Takes the markers whose decisions are committed.
+    pub(super) markers: mpsc::Sender<Released>,
     pub(super) metrics: Arc<CoordinatorMetrics>,
 }
 
 impl ShardOptions {
+    pub(super) fn empty_state(&self) -> ShardState {
+        ShardState::new(Arc::clone(&self.groups), self.transactions)
+    }
+
     pub(super) fn topics(&self) -> ImageTopics {
         ImageTopics { image: self.metadata.image(), table: Arc::clone(&self.table) }
     }
@@ -44,16 +53,27 @@ impl ShardOptions {
         topics: &'a ImageTopics,
         counts: &ShardCounts,
     ) -> GroupContext<'a> {
+        let elsewhere = counts.elsewhere();
         GroupContext {
             now: self.clock.now(),
             wall: self.clock.wall(),
             topics,
-            groups_elsewhere: counts.groups_elsewhere(),
-            members_elsewhere: counts.members_elsewhere(),
-            classic_bytes_elsewhere: counts.classic_bytes_elsewhere(),
-            transactional_ids_elsewhere: 0,
-            has_current_lease: true,
+            groups_elsewhere: elsewhere.groups,
+            members_elsewhere: elsewhere.members,
+            classic_bytes_elsewhere: elsewhere.classic_bytes,
+            transactional_ids_elsewhere: elsewhere.transactional_ids,
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,
+            has_current_lease: self.lease.as_ref().is_none_or(|lease| lease.is_current()),
         }
+    }
+}
+
+pub(super) fn transaction_options(config: &TransactionsConfig) -> TransactionOptions {
+    let count = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
+    TransactionOptions {
+        timeout_ms_max: u32::try_from(config.timeout_ms_max.ms()).unwrap_or(u32::MAX),
+        id_expiration: config.id_expiration_ms.duration(),
+        ids_max: count(config.ids_max),
+        participants_max: count(config.participants_max),
     }
 }

@@ -1,4 +1,4 @@
-//! Writes a shard's rounds in order, and sends their responses once they are committed.
+//! Writes a shard's rounds in order, and sends their responses and markers once they are committed.
 //!
 //! Runs on the data runtime, because the control runtime never touches a log file. Responses of rounds without records
 //! wait too, because they are based on the previous rounds.
@@ -17,7 +17,7 @@ use super::batches::batches;
 use super::error::CoordinatorError;
 use crate::base::{Clock, Tasks};
 use crate::partition::{Commit, Outcome, Partition};
-use thalweg_groups::{Answer, Record};
+use thalweg_groups::{Answer, Markers, Record};
 
 /// The channel for the response to one request.
 pub(super) type Reply = oneshot::Sender<Result<Answer, CoordinatorError>>;
@@ -25,12 +25,24 @@ pub(super) type Reply = oneshot::Sender<Result<Answer, CoordinatorError>>;
 /// A response and its channel.
 pub(super) type Answered = (Reply, Result<Answer, CoordinatorError>);
 
-/// One round: the records to write, and the responses.
+/// One round: the records to write, and the responses and markers that depend on them.
 #[derive(Debug)]
 pub(super) struct Written {
     pub(super) records: Vec<Record>,
     pub(super) answers: Vec<Answered>,
+    pub(super) markers: Vec<Markers>,
 }
+
+/// Markers whose decisions are committed, with the shard that has made them.
+#[derive(Debug)]
+pub(super) struct Released {
+    pub(super) shard: PartitionIndex,
+    pub(super) shard_epoch: LeaderEpoch,
+    pub(super) markers: Vec<Markers>,
+}
+
+/// The rounds of all shards whose markers wait to be sent. Beyond them, markers are dropped, and their shards repeat them.
+pub(super) const RELEASED_MAX: usize = 4_096;
 
 /// The maximum number of rounds that are being written. Beyond it, the shard's worker waits.
 pub(super) const ROUNDS_MAX: usize = 64;
@@ -78,6 +90,7 @@ pub(super) struct Writer {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) tasks: Tasks,
     pub(super) failure: WriteFailure,
+    pub(super) markers: mpsc::Sender<Released>,
     /// The append permit. While it is held, no other writer appends, and the shard is not reloaded.
     pub(super) append_permit: Option<OwnedSemaphorePermit>,
 }
@@ -89,12 +102,21 @@ impl Writer {
         let (shard, failure) = (self.shard, self.failure.clone());
         // Commits complete in the order of the appends, so a separate task waits for one after the other. It continues
         // after the last append.
-        let answering = answer(commits, shard, failure);
+        let (sender, shard_epoch) = (self.markers.clone(), self.leader_epoch);
+        let release = move |markers: Vec<Markers>| {
+            if !markers.is_empty() {
+                drop(sender.try_send(Released { shard, shard_epoch, markers }));
+            }
+        };
+        let answering = answer(commits, shard, failure, release.clone());
         self.tasks.spawn("group answers", &Handle::current(), answering);
         while let Some(round) = rounds.recv().await {
+            if planted(Defect::MarkBeforeDecision) {
+                release(round.markers.clone());
+            }
             let commit =
                 if self.failure.has_happened() { Err(()) } else { self.append(&round.records) };
-            if waiting.send((commit, round.answers)).await.is_err() {
+            if waiting.send((commit, round.answers, round.markers)).await.is_err() {
                 break;
             }
         }
@@ -122,23 +144,26 @@ impl Writer {
     }
 }
 
-/// A written round: the future of its commit, and its responses.
-type PendingRound = (Result<Option<Commit>, ()>, Vec<Answered>);
+/// A written round: the future of its commit, its responses and its markers.
+type PendingRound = (Result<Option<Commit>, ()>, Vec<Answered>, Vec<Markers>);
 
-/// Sends responses once the records on which they are based are committed.
+/// Sends responses and releases markers once the records on which they are based are committed.
 async fn answer(
     mut rounds: mpsc::Receiver<PendingRound>,
     shard: PartitionIndex,
     failure: WriteFailure,
+    release: impl Fn(Vec<Markers>),
 ) {
-    while let Some((commit, answers)) = rounds.recv().await {
+    while let Some((commit, answers, markers)) = rounds.recv().await {
         let committed = match commit {
             // The round may be based on one that failed, whose records are lost.
             Ok(None) => !failure.has_happened(),
             Ok(Some(commit)) => is_committed(commit).await,
             Err(()) => false,
         };
-        if !committed {
+        if committed {
+            release(markers);
+        } else {
             failure.report("its records were not committed".to_owned());
         }
         for (reply, answer) in answers {

@@ -9,7 +9,7 @@ use thalweg_protocol::native::{FetchResponse, ProduceResponse};
 
 use super::native::Encoder;
 use super::{Encode, EncodedResponse, ThrottleTime};
-use crate::api::{Call, Context, Failure, Service, Started, Wait, fetch, produce};
+use crate::api::{Call, Context, Failure, Hint, Service, Started, Wait, fetch, produce};
 
 /// A call with the encoder of its response. The most frequent native requests are held in place, which saves an allocation.
 pub(crate) enum Exchange {
@@ -88,7 +88,10 @@ impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
 
     fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<Progress> {
         let started = match &mut self.started {
-            Some(Started::Pending(result)) => Started::Ready(ready!(result.as_mut().poll(task))),
+            Some(Started::Pending(result)) => match ready!(result.as_mut().poll(task)) {
+                Err(late) if late.hint == Hint::OldConnection => Started::NoResponse(Err(late)),
+                result => Started::Ready(result),
+            },
             Some(Started::Blocking(started)) => ready!(started.as_mut().poll(task)),
             _ => unreachable!("only a request that waits is polled"),
         };

@@ -65,7 +65,8 @@ pub(super) enum Closed {
     TurnedAway,
     #[error("the broker is stopping")]
     Stopping,
-    /// A produce request with `acks=none` failed. Only closing the connection can report that.
+    /// A produce request with `acks=none` failed, or a request came on a connection that its client has replaced. Only
+    /// closing the connection can report that.
     #[error("a request without an answer failed: {0}")]
     Unanswerable(String),
 }

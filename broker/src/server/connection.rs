@@ -10,6 +10,7 @@ mod throttling;
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -37,8 +38,8 @@ use super::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
 use crate::api::Service;
 use crate::auth::{Identity, Principal, Rights};
 use crate::base::{Clock, Monotonic};
-use crate::coordinator::ClientInfo;
-use crate::frontend::ConnectionCodec;
+use crate::coordinator::{ClientInfo, ConnectionNumber};
+use crate::frontend::{ConnectionCodec, Progress};
 use crate::metrics::ConnectionMetrics;
 
 /// After requests of this many bytes in a row, other connections get their turn.
@@ -47,8 +48,12 @@ const TURN_BYTES: usize = 256 * 1024;
 /// How soon to check again whether there is memory for another pending request. Other connections free it without notice.
 const MEMORY_CHECK_PERIOD: Duration = Duration::from_millis(100);
 
+/// The number of the next connection.
+static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);
+
 /// A connection after its handshake.
 pub(super) struct Connection {
+    number: ConnectionNumber,
     stream: Stream,
     codec: ConnectionCodec,
     frames: FrameReader,
@@ -110,6 +115,7 @@ impl Connection {
         let identity = Identity::new(Principal::Anonymous, peer.address.ip(), &peer.name);
         let inactivity = Inactivity::new(Arc::clone(&limits), codec.reads_when_asked());
         Self {
+            number: ConnectionNumber(NEXT_NUMBER.fetch_add(1, Ordering::Relaxed)),
             stream,
             frames,
             memory: limits.memory.frame(),
@@ -193,6 +199,9 @@ impl Connection {
                 watched = watch_login(self.login.as_deref_mut()) => watched?,
                 // Before writing, so that one write can take many responses.
                 Some(finished) = self.pending.next(), if !self.pending.is_empty() => {
+                    if let Progress::NoResponse(Err(failure)) = finished.progress {
+                        return Err(Closed::Unanswerable(failure.message));
+                    }
                     if finished.request.awaits_rebalance {
                         // Otherwise the wait would count as time in which the client has not read the response.
                         self.inactivity.reset();

@@ -19,8 +19,8 @@ const REQUEST_TIMEOUT_MAX: Duration = Duration::from_mins(2);
 /// without a copy.
 pub(super) const COPIED_BYTES_MAX: usize = 32 * 1024;
 
-/// Connections of brokers for one purpose. Clusters have fewer brokers, but connections of one that restarted may linger.
-const BROKERS_MAX: usize = 256;
+/// Connections of brokers for one purpose. A broker has at most two, but connections of one that restarted may linger.
+const BROKERS_MAX: usize = 512;
 
 /// Connections for one purpose that claim to be from a broker and have not proved it yet. Few, because anybody can claim that,
 /// and their descriptors come on top of those for clients.
@@ -32,8 +32,8 @@ const BROKER_FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Memory for the requests of brokers, and again for the responses.
 const BROKER_MEMORY_BYTES: usize = 256 * 1024 * 1024;
 
-/// Requests in flight on one connection of a broker.
-const BROKER_REQUESTS_MAX: usize = 64;
+/// Requests in flight on one connection of a broker. Each open transaction may have a call that waits.
+pub(super) const BROKER_REQUESTS_MAX: usize = 4_096;
 
 /// A running broker is never silent for so long: it sends heartbeats or fetches.
 const BROKER_SILENT_MAX: Duration = Duration::from_mins(1);

@@ -31,6 +31,7 @@ pub(super) struct OpenRequest {
 pub(super) struct Finished {
     pub(super) sequence: RequestSequence,
     pub(super) request: OpenRequest,
+    pub(super) progress: Progress,
     /// Given back once the response is queued.
     _memory: ByteShare,
 }
@@ -56,8 +57,8 @@ impl PendingRequests {
         self.rebalance_waiters += usize::from(request.awaits_rebalance);
         let memory = self.memory.overdraw(request.bytes.max(REQUEST_BYTES_MIN));
         self.requests.push(async move {
-            poll_fn(|task| request.exchange.steps().poll(task)).await;
-            Finished { sequence, request, _memory: memory }
+            let progress = poll_fn(|task| request.exchange.steps().poll(task)).await;
+            Finished { sequence, request, progress, _memory: memory }
         });
     }
 

@@ -132,7 +132,8 @@ impl Broker {
         parts.report_addresses();
         parts.upgrade_after_delay();
         let assignment = parts.assign()?;
-        let followers = parts.serve_followers();
+        let coordinator = parts.coordinate(&lease);
+        let followers = parts.serve_followers(coordinator.clone());
         parts.settle_restart(stored);
         parts.watch_health(vitals, &lease, &followers);
         let maintenance = parts.maintain()?;
@@ -145,6 +146,7 @@ impl Broker {
             lease,
             Arc::clone(&checker),
             followers,
+            coordinator,
             compactor.handle(),
             decompressor,
         );

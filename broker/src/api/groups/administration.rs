@@ -49,7 +49,7 @@ impl Call for List {
         Started::pending(async move {
             let listing = listing.await;
             let missing = listing.missing.into_iter().map(|(shard, error)| (shard, error.into()));
-            Ok((listing.groups, missing.collect()))
+            Ok((listing.entries, missing.collect()))
         })
     }
 }
@@ -78,7 +78,7 @@ impl Call for Describe {
         context: Context,
         _: Checked<Self>,
     ) -> Started<Self::Response> {
-        if let Err(failure) = check_distinct(self.0.iter()) {
+        if let Err(failure) = check_distinct("group", self.0.iter()) {
             return Started::Ready(Err(failure));
         }
         let all = for_each(self.0, move |name| {

@@ -1,13 +1,13 @@
-//! Asks the coordinator about one group, or about many.
+//! Asks the coordinator about one group or transactional id, or about many.
 
 use std::collections::HashSet;
 
 use futures_util::stream::{self, StreamExt};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
-use crate::api::{Context, Failure, Services, Started};
+use crate::api::{Context, Failure, Hint, Services, Started};
 use crate::cluster::OFFSETS_TOPIC;
-use crate::coordinator::{self, Answer, CoordinatorError};
+use crate::coordinator::{self, Answer, CoordinatorError, GroupError, TransactionError};
 
 /// Groups that one request asks about at the same time. A request with thousands of names must not fill the queues that
 /// heartbeats of other groups need.
@@ -17,7 +17,7 @@ const ASKED_MAX: usize = 64;
 pub(crate) type EachGroup<T> = Vec<(String, Result<T, Failure>)>;
 
 /// Asks one question. `take` makes the response from the kind of answer that the question gets.
-pub(super) fn ask<T>(
+pub(in crate::api) fn ask<T>(
     services: &Services,
     question: coordinator::Request,
     context: &Context,
@@ -28,15 +28,15 @@ pub(super) fn ask<T>(
 }
 
 fn other_answer() -> Failure {
-    Failure::new(ErrorCode::Internal, "the coordinator answered another question")
+    CoordinatorError::OtherAnswer.into()
 }
 
-pub(super) fn refused(answer: Result<Answer, CoordinatorError>) -> Failure {
+pub(in crate::api) fn refused(answer: Result<Answer, CoordinatorError>) -> Failure {
     answer.err().map_or_else(other_answer, Failure::from)
 }
 
 /// The shards that this broker leads. Requests that only read their state depend on their newest records.
-pub(super) fn led_shards<C>(_: &C, services: &Services) -> Vec<TopicPartition> {
+pub(in crate::api) fn led_shards<C>(_: &C, services: &Services) -> Vec<TopicPartition> {
     let (image, me) = (services.metadata.image(), services.config.broker_id());
     let Some(topic) = image.topic_named(OFFSETS_TOPIC) else { return Vec::new() };
     let led = topic.partitions.iter().filter(|partition| partition.leader == me);
@@ -44,17 +44,18 @@ pub(super) fn led_shards<C>(_: &C, services: &Services) -> Vec<TopicPartition> {
 }
 
 /// Refuses names that occur more than once. Otherwise a short request could demand a very large response.
-pub(super) fn check_distinct<'a>(
+pub(in crate::api) fn check_distinct<'a>(
+    kind: &str,
     mut names: impl Iterator<Item = &'a String>,
 ) -> Result<(), Failure> {
     let mut seen = HashSet::new();
     let Some(name) = names.find(|name| !seen.insert(name.as_str())) else { return Ok(()) };
-    let message = format!("group {name:?} is named twice; name each group once");
+    let message = format!("{kind} {name:?} is named twice; name each {kind} once");
     Err(Failure::new(ErrorCode::InvalidRequest, message))
 }
 
 /// Asks about each group, a limited number at a time. The first requests are in their queues when this returns.
-pub(super) fn for_each<T, A: Future>(
+pub(in crate::api) fn for_each<T, A: Future>(
     groups: Vec<T>,
     ask: impl Fn(T) -> A,
 ) -> impl Future<Output = Vec<A::Output>> {
@@ -63,14 +64,19 @@ pub(super) fn for_each<T, A: Future>(
     stream::iter(begun.into_iter().chain(groups.map(ask))).buffered(ASKED_MAX).collect()
 }
 
-impl From<coordinator::GroupError> for Failure {
-    fn from(error: coordinator::GroupError) -> Self {
-        Self::new(error.code(), error.to_string())
+impl From<GroupError> for Failure {
+    fn from(error: GroupError) -> Self {
+        let is_late = matches!(error, GroupError::Transaction(TransactionError::OldConnection));
+        let hint = if is_late { Hint::OldConnection } else { Hint::Nothing };
+        Self::new(error.code(), error.to_string()).with(hint)
     }
 }
 
 impl From<CoordinatorError> for Failure {
     fn from(error: CoordinatorError) -> Self {
-        Self::new(error.code(), error.to_string())
+        match error {
+            CoordinatorError::Group(error) => error.into(),
+            error => Self::new(error.code(), error.to_string()),
+        }
     }
 }

@@ -15,7 +15,7 @@ pub(crate) struct Find(pub(crate) Vec<String>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CoordinatorAt {
-    /// The partition of `__consumer_offsets` that holds the group.
+    /// The partition of `__consumer_offsets` that holds the group or transactional id.
     pub(crate) shard: PartitionIndex,
     /// The broker that leads it.
     pub(crate) broker: BrokerId,
@@ -56,13 +56,25 @@ async fn find(
     context: &Context,
 ) -> Result<CoordinatorAt, Failure> {
     let (shard, broker) = services.groups.leader_of(group, context.timeout).await?;
-    let image = services.metadata.image();
-    let endpoint = image.broker(broker).and_then(|broker| broker.endpoint(&context.listener));
-    let endpoint = endpoint.ok_or_else(|| {
-        Failure::new(
-            ErrorCode::LeaderNotAvailable,
-            format!("group {group:?}: shard {shard} of __consumer_offsets has no leader now"),
-        )
-    })?;
-    Ok(CoordinatorAt { shard, broker, host: endpoint.host.clone(), port: endpoint.port })
+    CoordinatorAt::new(services, context, shard, broker)
+}
+
+impl CoordinatorAt {
+    /// Fails if the `broker` that leads `shard` is unknown.
+    pub(in crate::api) fn new(
+        services: &Services,
+        context: &Context,
+        shard: PartitionIndex,
+        broker: BrokerId,
+    ) -> Result<Self, Failure> {
+        let image = services.metadata.image();
+        let endpoint = image.broker(broker).and_then(|broker| broker.endpoint(&context.listener));
+        let endpoint = endpoint.ok_or_else(|| {
+            Failure::new(
+                ErrorCode::LeaderNotAvailable,
+                format!("shard {shard} of __consumer_offsets has no leader now"),
+            )
+        })?;
+        Ok(Self { shard, broker, host: endpoint.host.clone(), port: endpoint.port })
+    }
 }

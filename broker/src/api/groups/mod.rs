@@ -12,7 +12,9 @@ mod offsets;
 mod size;
 
 pub(crate) use administration::{Delete, Describe, List};
+pub(super) use ask::{ask, check_distinct, for_each, led_shards, refused};
 pub(crate) use classic::JoinResponse;
 pub(crate) use find::{CoordinatorAt, Find};
 pub(crate) use heartbeat::PacedHeartbeat;
 pub(crate) use offsets::FetchAllOffsets;
+pub(super) use offsets::{EachPartition, done};

@@ -19,7 +19,7 @@ use crate::coordinator::{
 pub(crate) struct FetchAllOffsets(pub(crate) Vec<FetchOffsets>);
 
 /// One result for each partition, in the order of the request.
-type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
+pub(in crate::api) type EachPartition<T> = Vec<(TopicPartition, Result<T, Failure>)>;
 
 impl Call for Commit {
     type Response = EachPartition<()>;
@@ -87,7 +87,7 @@ impl Call for FetchAllOffsets {
         context: Context,
         _: Checked<Self>,
     ) -> Started<Self::Response> {
-        let checked = check_distinct(self.0.iter().map(|fetch| &fetch.group))
+        let checked = check_distinct("group", self.0.iter().map(|fetch| &fetch.group))
             .and_then(|()| check_repetitions(&self.0, &services.config));
         if let Err(failure) = checked {
             return Started::Ready(Err(failure));
@@ -121,7 +121,7 @@ fn withhold_offsets(view: &View, offsets: &mut EachPartition<CommittedOffset>, w
     }
 }
 
-fn done(answer: Answer) -> Option<EachPartition<()>> {
+pub(in crate::api) fn done(answer: Answer) -> Option<EachPartition<()>> {
     let Answer::Done(items) = answer else { return None };
     Some(each(items))
 }

@@ -116,7 +116,22 @@ impl<'a> Guard<'a> {
         operation: Operation,
         names: &mut Vec<String>,
     ) -> Permit<Vec<(String, Result<T, Failure>)>> {
-        let check = |name: &String| self.require(operation, Resource::Group(name));
-        Permit::each(names, check, |name, failure| (name.clone(), Err(failure)), |each| each)
+        each_name(names, |name| self.require(operation, Resource::Group(name)))
     }
+
+    /// Permits the transactional ids for which the caller has the right.
+    pub(crate) fn transactional_ids<T: Send + 'static>(
+        &self,
+        operation: Operation,
+        ids: &mut Vec<String>,
+    ) -> Permit<Vec<(String, Result<T, Failure>)>> {
+        each_name(ids, |id| self.require(operation, Resource::TransactionalId(id)))
+    }
+}
+
+fn each_name<T: Send + 'static>(
+    names: &mut Vec<String>,
+    check: impl FnMut(&String) -> Result<(), Failure>,
+) -> Permit<Vec<(String, Result<T, Failure>)>> {
+    Permit::each(names, check, |name, failure| (name.clone(), Err(failure)), |each| each)
 }

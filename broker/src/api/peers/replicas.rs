@@ -1,7 +1,9 @@
-//! Handles the requests of brokers that follow partitions of this one.
+//! Handles the requests of other brokers about the partitions of this one: those of followers, and calls about transactions.
 
 use std::sync::Arc;
+use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::FutureExt;
 use thalweg_protocol::{BrokerId, ErrorCode};
 use thalweg_storage::Read;
@@ -9,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api::{Failure, Started};
 use crate::base::{Clock, run_blocking};
+use crate::coordinator::{Coordinator, ShardCall};
 use crate::partition::Table;
 use crate::replication::{
     LeaderSessions, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced,
@@ -17,6 +20,8 @@ use crate::replication::{
 pub(crate) struct ReplicaServer {
     pub(crate) table: Arc<Table>,
     pub(crate) sessions: Arc<LeaderSessions>,
+    /// Answers calls about transactions. Without a coordinator, they are refused.
+    pub(crate) coordinator: Option<Coordinator>,
     pub(crate) clock: Arc<dyn Clock>,
     /// Cancelled when the broker stops. Fetches that wait for records end then.
     pub(crate) stop: CancellationToken,
@@ -86,6 +91,21 @@ impl FollowerSession {
             return self.refuse_other_broker();
         }
         Started::pending(Arc::clone(&self.server).read(read))
+    }
+
+    pub(super) fn call_shard(&self, body: Bytes, timeout: Duration) -> Started<Bytes> {
+        let server = Arc::clone(&self.server);
+        Started::pending(async move {
+            let call = ShardCall::decode(body)
+                .map_err(|error| Failure::new(ErrorCode::MalformedRequest, error.to_string()))?;
+            let no_coordinator =
+                || Failure::new(ErrorCode::NotCoordinator, "this broker has no coordinator");
+            let coordinator = server.coordinator.as_ref().ok_or_else(no_coordinator)?;
+            // A permit may be held for seconds, and the broker stops only when its calls have ended.
+            let reply = server.stop.run_until_cancelled(coordinator.answer_peer(call, timeout));
+            let stopping = || Failure::new(ErrorCode::ShuttingDown, "the broker is stopping");
+            Ok(reply.await.ok_or_else(stopping)??.encode())
+        })
     }
 
     fn refuse_other_broker<T>(&self) -> Started<T> {

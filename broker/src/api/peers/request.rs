@@ -45,8 +45,12 @@ impl Call for EncodedShardCall {
     }
 
     fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
-        drop(self.0);
         refuse("shard_call")
+    }
+
+    fn begin_for_broker(self, session: &Session, context: &Context) -> Started<Self::Response> {
+        let Session::Replicas(session) = session else { return refuse("shard_call") };
+        session.call_shard(self.0, context.timeout)
     }
 }
 

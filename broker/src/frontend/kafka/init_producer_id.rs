@@ -20,6 +20,7 @@ impl Translate for InitProducerIdRequest {
         // A client may name its old id. Without a transactional id it always gets another one.
         let request = Request {
             transactional_id: None,
+            transaction_timeout_ms: 0,
             producer: ProducerId::NONE,
             epoch: ProducerEpoch::NONE,
         };

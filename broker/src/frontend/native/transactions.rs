@@ -11,10 +11,13 @@ use crate::frontend::{Exchange, Reply, ThrottleTime};
 impl Translate for native::InitProducerRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         let Self { transactional_id, producer, epoch, .. } = self;
-        context.change(init_producer::Request { transactional_id, producer, epoch }, |response| {
-            let init_producer::Response { producer, epoch } = response;
-            Reply::new(Vec::new(), native::InitProducerResponse { producer, epoch })
-        })
+        context.change(
+            init_producer::Request { transactional_id, transaction_timeout_ms: 0, producer, epoch },
+            |response| {
+                let init_producer::Response { producer, epoch } = response;
+                Reply::new(Vec::new(), native::InitProducerResponse { producer, epoch })
+            },
+        )
     }
 }
 

@@ -49,6 +49,7 @@ impl Connection {
                     request: incoming.kind.map_or("", RequestKind::name),
                     timeout: self.limits.request_timeout(incoming.timeout),
                     listener: Arc::clone(&self.listener),
+                    connection: self.number,
                     client: Arc::clone(&self.client),
                     rights: Arc::clone(&self.rights),
                     is_confidential: self.is_confidential,

@@ -22,8 +22,8 @@ use super::versions::Versions;
 use crate::cluster::ClusterCall;
 use crate::transport::PeerError;
 
-/// Requests in flight. The other broker reads no more than that.
-const IN_FLIGHT_MAX: usize = 64;
+/// Requests in flight, unless a link allows more. Brokers of earlier releases read no more than that.
+pub(super) const IN_FLIGHT_MAX: usize = 64;
 
 /// The time for the answer to a ping, beyond two round trips. The checks round it up.
 const PING_TIMEOUT: Duration = Duration::from_millis(700);
@@ -118,6 +118,11 @@ impl PeerConnection {
         (Self { name, in_flight, calls, spare: Mutex::default() }, driver)
     }
 
+    /// Sets the limit for requests in flight, before the first request.
+    pub(super) fn set_in_flight_max(&mut self, in_flight_max: usize) {
+        self.in_flight = Arc::new(Semaphore::new(in_flight_max));
+    }
+
     pub(super) fn identity(&self) -> PeerIdentity {
         self.calls.peer.identity
     }
@@ -195,7 +200,7 @@ impl PeerConnection {
         let began = Instant::now();
         let permit = timeout_at(deadline, Arc::clone(&self.in_flight).acquire_owned()).await;
         let Ok(Ok(permit)) = permit else {
-            return Err(self.unsent(format!("{IN_FLIGHT_MAX} requests to it are in flight")));
+            return Err(self.unsent("too many requests to it are in flight".to_owned()));
         };
         let ((sender, answer), reads) = (oneshot::channel(), self.calls.reads());
         let call = Call { answer: sender, _in_flight: permit };

@@ -11,7 +11,7 @@ use tokio::runtime::Handle;
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::connection::PeerConnection;
+use super::connection::{IN_FLIGHT_MAX, PeerConnection};
 use super::open::{Candidate, Credentials, open};
 use crate::base::{Pauses, Tasks};
 use crate::transport::PeerError;
@@ -32,6 +32,7 @@ pub(super) struct Link {
     /// The other broker, for messages.
     peer: String,
     purpose: Purpose,
+    in_flight_max: usize,
     /// Runs the connection, whichever runtime the caller is on.
     runtime: Handle,
     tasks: Tasks,
@@ -58,7 +59,11 @@ struct Failure {
 
 impl Link {
     pub(super) fn new(peer: String, purpose: Purpose, runtime: Handle, tasks: Tasks) -> Self {
-        Self { peer, purpose, runtime, tasks, state: Arc::default() }
+        Self { peer, purpose, in_flight_max: IN_FLIGHT_MAX, runtime, tasks, state: Arc::default() }
+    }
+
+    pub(super) fn with_in_flight_max(self, in_flight_max: usize) -> Self {
+        Self { in_flight_max, ..self }
     }
 
     /// The open connection, if there is one.
@@ -136,7 +141,8 @@ impl Link {
         if state.attempt.take_if(|running| Arc::ptr_eq(running, &attempt)).is_none() {
             return;
         }
-        let opened = opened.map(|(connection, driver)| {
+        let opened = opened.map(|(mut connection, driver)| {
+            connection.set_in_flight_max(self.in_flight_max);
             let driver = if self.purpose == Purpose::Broker { driver.pinging() } else { driver };
             self.tasks.spawn("peer", &self.runtime, driver.run());
             Arc::new(connection)

@@ -59,6 +59,8 @@ pub(in crate::server) struct PeerLinks {
     clueless: Mutex<BrokerId>,
     /// Links to the leaders that this broker follows.
     pub(super) leaders: Mutex<HashMap<BrokerId, Arc<Link>>>,
+    /// Links for calls about transactions.
+    pub(super) shards: Mutex<HashMap<BrokerId, Link>>,
     /// Links for calls to certain brokers, above all for messages between voters.
     pub(super) brokers: Mutex<HashMap<BrokerId, Arc<Link>>>,
 }
@@ -82,6 +84,7 @@ impl PeerLinks {
             named: Mutex::new(BrokerId::NONE),
             clueless: Mutex::new(BrokerId::NONE),
             leaders: Mutex::default(),
+            shards: Mutex::default(),
             brokers: Mutex::default(),
             options,
         }

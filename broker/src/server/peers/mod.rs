@@ -23,6 +23,7 @@ mod probe;
 mod resolver;
 mod secret;
 mod security;
+mod shards;
 mod socket;
 mod supported;
 #[cfg(test)]

@@ -17,6 +17,7 @@ use crate::cluster::{
     Claim, ControllerLink, ControllerService, Heartbeats, HeartbeatsOptions, Image, Presence,
     Rules, balance_cluster, choose_voters, copy_metadata, watch_brokers,
 };
+use crate::coordinator::Coordinator;
 use crate::replication::{LeaderSessions, LogReports};
 use crate::server::health::Vitals;
 use crate::server::peers::{PeerLinks, PeerOptions};
@@ -185,12 +186,13 @@ impl Parts {
 
     /// Called when the logs are open. Serves followers, and has the controller let this broker lead, now and after each time
     /// that it was fenced.
-    pub(super) fn serve_followers(&self) -> Arc<LeaderSessions> {
+    pub(super) fn serve_followers(&self, coordinator: Coordinator) -> Arc<LeaderSessions> {
         let Listening { brokers, clock, stop, .. } = &self.listening;
         let sessions = Arc::new(LeaderSessions::new(Arc::clone(&self.table)));
         let server = ReplicaServer {
             table: Arc::clone(&self.table),
             sessions: Arc::clone(&sessions),
+            coordinator: Some(coordinator),
             clock: Arc::clone(clock),
             stop: stop.clone(),
         };

@@ -112,13 +112,15 @@ impl Parts {
         Compactor::start(options, table, clock, metrics, &self.threads).map_err(StartError::Thread)
     }
 
-    /// Starts the coordinator of the groups whose shards this broker leads.
-    fn coordinate(&self) -> Coordinator {
+    /// Starts the coordinator of the groups and transactions whose shards this broker leads.
+    pub(super) fn coordinate(&self, lease: &Arc<Heartbeats>) -> Coordinator {
         Coordinator::start(CoordinatorOptions {
             config: Arc::clone(&self.listening.config),
             table: Arc::clone(&self.table),
             metadata: self.membership.metadata.clone(),
+            lease: Some(Arc::clone(lease)),
             leaders: Arc::<PeerLinks>::clone(&self.links),
+            peers: Arc::<PeerLinks>::clone(&self.links),
             clock: Arc::clone(&self.listening.clock),
             control: self.listening.control.handle().clone(),
             data: self.listening.data.handle().clone(),
@@ -150,6 +152,7 @@ impl Parts {
         lease: Arc<Heartbeats>,
         checker: Arc<ClusterChecker>,
         followers: Arc<LeaderSessions>,
+        coordinator: Coordinator,
         compactor: CompactorHandle,
         decompressor: Decompressor,
     ) {
@@ -160,7 +163,7 @@ impl Parts {
             checker,
             downtimes: self.follow_downtimes(),
             followers,
-            groups: self.coordinate(),
+            groups: coordinator,
             compactor,
             decompressor,
             recompression: Recompression::default(),

@@ -44,10 +44,12 @@ pub struct OneShard {
     pub readiness: Readiness,
     /// The partition that members read.
     pub events: TopicPartition,
-    leadership: Leadership,
+    /// Another topic's partition, with its log on a disk of its own.
+    pub output: Arc<Partition>,
+    pub output_syncs: Gate,
+    pub leadership: Leadership,
     gate: Gate,
-    flusher: Option<FlusherWorker>,
-    preparer: Option<PreparerWorker>,
+    workers: Vec<(FlusherWorker, PreparerWorker)>,
     runtimes: Vec<Runtime>,
     own: Runtime,
 }
@@ -57,7 +59,7 @@ fn runtime(name: &str, threads: usize) -> Runtime {
     builder.worker_threads(threads).thread_name(name).enable_all().build().unwrap()
 }
 
-/// The shard's open log with its background threads.
+/// An open log with its background threads.
 struct Opened {
     partition: Arc<Partition>,
     directory: Arc<Directory>,
@@ -67,7 +69,13 @@ struct Opened {
 }
 
 impl Opened {
-    fn new(config: &BrokerConfig, metrics: &Metrics, tasks: &Tasks, at: TopicPartition) -> Self {
+    fn new(
+        config: &BrokerConfig,
+        metrics: &Metrics,
+        tasks: &Tasks,
+        name: &str,
+        at: TopicPartition,
+    ) -> Self {
         let disk = SimDisk::new(1);
         let owner = Owner { node: config.broker_id(), cluster: None };
         let options =
@@ -79,7 +87,7 @@ impl Opened {
         let syncs = Arc::clone(&figures.syncs);
         let (flusher, flushing) = Flusher::start(&dir, 1, clock, syncs, tasks).unwrap();
         let (preparer, preparing) = Preparer::start(tasks).unwrap();
-        let topic = TopicName::new("__consumer_offsets").unwrap();
+        let topic = TopicName::new(name).unwrap();
         let compact = BTreeMap::from([("cleanup.policy".to_owned(), "compact".to_owned())]);
         let settings = Settings::of_topic(config, &compact);
         let stored = PartitionMetadata { topic: at.topic, name: topic.to_string() };
@@ -133,16 +141,22 @@ impl OneShard {
         let clock = Arc::new(FaultyClock::new());
         let (tasks, readiness) = (Tasks::new(|_| {}), Readiness::new());
         let leadership = Leadership::sole(broker, epoch);
-        let opened = Opened::new(&config, &metrics, &tasks, shard);
+        let opened = Opened::new(&config, &metrics, &tasks, "__consumer_offsets", shard);
+        let (output, _) = at("output", PartitionIndex::new(0));
+        let output = Opened::new(&config, &metrics, &tasks, "output", output);
+        output.partition.lead(&leadership, clock.now()).unwrap();
         opened.partition.lead(&leadership, clock.now()).unwrap();
-        let table = Arc::new(Table::new(broker, vec![opened.directory]));
+        let table = Arc::new(Table::new(broker, vec![opened.directory, output.directory]));
+        table.insert(Arc::clone(&output.partition));
         table.insert(Arc::clone(&opened.partition));
 
         let coordinator = Coordinator::start(CoordinatorOptions {
             config,
             table,
             metadata,
+            lease: None,
             leaders: Arc::new(NoPeers),
+            peers: Arc::new(NoPeers),
             clock: clock.clone(),
             control: control.handle().clone(),
             data: data.handle().clone(),
@@ -161,8 +175,9 @@ impl OneShard {
             events,
             leadership,
             gate: opened.gate,
-            flusher: Some(opened.flusher),
-            preparer: Some(opened.preparer),
+            output: output.partition,
+            output_syncs: output.gate,
+            workers: vec![(opened.flusher, opened.preparer), (output.flusher, output.preparer)],
             runtimes: vec![control, data],
             own,
         };
@@ -291,6 +306,10 @@ impl OneShard {
         })
     }
 
+    pub fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
+        self.own.block_on(future)
+    }
+
     pub fn list(&self) -> Listing {
         self.own.block_on(self.coordinator.list(&[], PATIENCE))
     }
@@ -324,18 +343,18 @@ impl Drop for OneShard {
     fn drop(&mut self) {
         self.clock.release();
         self.let_sync();
+        self.output_syncs.open();
         for runtime in self.runtimes.drain(..) {
             runtime.shutdown_background();
         }
-        let workers = (self.flusher.take(), self.preparer.take());
-        if let (Some(flusher), Some(preparer)) = workers {
+        for (flusher, preparer) in self.workers.drain(..) {
             flusher.stop();
             preparer.stop();
         }
     }
 }
 
-/// The metadata of a broker that leads these shards and one topic to read.
+/// The metadata of a broker that leads these shards, one topic to read and one to write.
 async fn metadata(broker: BrokerId, shards: i32) -> MetadataHandle {
     let metadata = super::metadata::metadata(broker, PATIENCE).await;
     let topic = |name: &str, partitions, internal| NewTopic {
@@ -344,7 +363,11 @@ async fn metadata(broker: BrokerId, shards: i32) -> MetadataHandle {
         internal,
         ..NewTopic::default()
     };
-    let topics = vec![topic("events", 1, false), topic("__consumer_offsets", shards, true)];
+    let topics = vec![
+        topic("events", 1, false),
+        topic("output", 1, false),
+        topic("__consumer_offsets", shards, true),
+    ];
     for made in metadata.create_topics(topics, false, PATIENCE).await.unwrap() {
         made.unwrap();
     }

@@ -163,7 +163,7 @@ fn list_names_the_missing_shard() {
     let shard = OneShard::among(2);
     shard.commit(1).unwrap();
     let listing = shard.list();
-    let groups: Vec<&str> = listing.groups.iter().map(|it| it.group.as_str()).collect();
+    let groups: Vec<&str> = listing.entries.iter().map(|it| it.group.as_str()).collect();
     let missing: Vec<_> =
         listing.missing.iter().map(|(number, why)| (number.get(), why.code())).collect();
     let other = 1 - shard.partition.at().partition.get();

@@ -15,6 +15,7 @@ pub(super) fn replica_server(broker: BrokerId, stop: CancellationToken) -> Repli
     ReplicaServer {
         sessions: Arc::new(LeaderSessions::new(Arc::clone(&table))),
         table,
+        coordinator: None,
         clock: Arc::new(SystemClock::new()),
         stop,
     }

@@ -1,0 +1,86 @@
+//! Commits or aborts a transaction.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::batch::Marker;
+use thalweg_protocol::{ProducerId, ProducerPair};
+
+use crate::api::groups::refused;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
+use crate::coordinator::{Answer, EndMode, Request, TransactionRequest};
+
+#[derive(Debug)]
+pub(crate) struct End {
+    pub(crate) transactional_id: String,
+    pub(crate) pair: ProducerPair,
+    /// Whether to commit; otherwise the transaction is aborted.
+    pub(crate) commit: bool,
+    /// Whether the next transaction has a new epoch, so that no late request of this transaction can join it.
+    pub(crate) raises_epoch: bool,
+}
+
+impl Call for End {
+    /// The pair for the next transaction.
+    type Response = ProducerPair;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<ProducerPair> {
+        guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
+        Ok(Permit::whole())
+    }
+
+    /// Responds once the decision is committed. The markers follow.
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<ProducerPair> {
+        let Self { transactional_id, pair, commit, raises_epoch } = self;
+        let marker = if commit { Marker::Commit } else { Marker::Abort };
+        let (connection, began) = (context.connection, services.clock.now());
+        let end = move |fresh_id| {
+            let mode = if raises_epoch {
+                EndMode::RaiseEpoch { fresh_id }
+            } else {
+                EndMode::KeepEpoch(connection)
+            };
+            TransactionRequest::End { pair, marker, mode }
+        };
+        let answer = ask_for_pair(Arc::clone(&services), transactional_id, context.timeout, end);
+        Started::pending(async move {
+            let pair = answer.await?;
+            if commit {
+                let took = services.clock.now().since(began);
+                services.groups.transaction_metrics().commit_time.record_time(took);
+            }
+            Ok(pair)
+        })
+    }
+}
+
+/// Queues a request that returns a pair. If the shard needs a new producer id for that, repeats the request with such an id.
+pub(in crate::api) fn ask_for_pair(
+    services: Arc<Services>,
+    id: String,
+    timeout: Duration,
+    request: impl Fn(Option<ProducerId>) -> TransactionRequest + Send + 'static,
+) -> impl Future<Output = Result<ProducerPair, Failure>> + Send + 'static {
+    let first = services.groups.ask(Request::Transaction(id.clone(), request(None)), timeout);
+    async move {
+        let mut answer = first.await;
+        if matches!(answer, Ok(Answer::NeedsProducerId)) {
+            let fresh_id = services.metadata.producer_id(timeout).await?;
+            let second = Request::Transaction(id, request(Some(fresh_id)));
+            answer = services.groups.ask(second, timeout).await;
+        }
+        match answer {
+            Ok(Answer::Producer(pair)) => Ok(pair),
+            other => Err(refused(other)),
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Adds participants to a transaction, for clients whose writes do not do that by themselves.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{ErrorCode, ProducerPair, TopicPartition};
+
+use crate::api::groups::ask;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
+use crate::cluster::{Image, OFFSETS_TOPIC};
+use crate::coordinator::{Answer, Enlistment, Request, TransactionRequest};
+
+/// Adds all these partitions, or none.
+#[derive(Debug)]
+pub(crate) struct AddPartitions {
+    pub(crate) transactional_id: String,
+    pub(crate) pair: ProducerPair,
+    pub(crate) partitions: Vec<TopicPartition>,
+}
+
+/// The result for one partition.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Added {
+    Yes,
+    /// Another partition of the request was refused.
+    NotAttempted,
+    Refused(Failure),
+}
+
+/// Adds a group, whose offsets the transaction may then commit.
+#[derive(Debug)]
+pub(crate) struct AddGroup {
+    pub(crate) transactional_id: String,
+    pub(crate) pair: ProducerPair,
+    pub(crate) group: String,
+}
+
+impl Call for AddPartitions {
+    /// One result for each partition, in the order of the request.
+    type Response = Vec<(TopicPartition, Added)>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
+        let refusals = guard.view_to_check(Operation::Write).and_then(|view| {
+            refusals(&self.partitions, |at| view.require_by_id(Operation::Write, at.topic))
+        });
+        let Some(refusals) = refusals else { return Ok(Permit::whole()) };
+        self.partitions.clear();
+        Ok(Permit::whole().amended(move |response| *response = refusals))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
+        let Self { transactional_id, pair, partitions } = self;
+        if partitions.is_empty() {
+            return Started::Ready(Ok(Vec::new()));
+        }
+        let image = services.metadata.image();
+        if let Some(refusals) = refusals(&partitions, |at| check_partition(&image, at)) {
+            return Started::Ready(Ok(refusals));
+        }
+        let added = partitions.iter().map(|at| (*at, Added::Yes)).collect();
+        enlist(&services, &context, transactional_id, pair, partitions, added)
+    }
+}
+
+impl Call for AddGroup {
+    type Response = ();
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<()> {
+        guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
+        guard.require(Operation::Read, Resource::Group(&self.group))?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<()> {
+        let Self { transactional_id, pair, group } = self;
+        // Waits only if `__consumer_offsets` has to be created.
+        Started::Blocking(Box::pin(async move {
+            match services.groups.participant_of(&group, context.timeout).await {
+                Ok(shard) => enlist(&services, &context, transactional_id, pair, vec![shard], ()),
+                Err(error) => Started::Ready(Err(error.into())),
+            }
+        }))
+    }
+}
+
+fn enlist<T: Send + 'static>(
+    services: &Services,
+    context: &Context,
+    id: String,
+    pair: ProducerPair,
+    participants: Vec<TopicPartition>,
+    response: T,
+) -> Started<T> {
+    let mode = Enlistment::Explicit(context.connection);
+    let request = Request::Transaction(id, TransactionRequest::Enlist { pair, participants, mode });
+    ask(services, request, context, |it| matches!(it, Answer::Permit(_)).then_some(response))
+}
+
+/// The response, if any partition fails `check`.
+fn refusals(
+    partitions: &[TopicPartition],
+    check: impl Fn(TopicPartition) -> Result<(), Failure>,
+) -> Option<Vec<(TopicPartition, Added)>> {
+    let result = |at: &TopicPartition| {
+        (*at, check(*at).map_or_else(Added::Refused, |()| Added::NotAttempted))
+    };
+    let results: Vec<_> = partitions.iter().map(result).collect();
+    results.iter().any(|(_, added)| *added != Added::NotAttempted).then_some(results)
+}
+
+fn check_partition(image: &Image, at: TopicPartition) -> Result<(), Failure> {
+    let Some(topic) = image.topic(at.topic) else {
+        let message = format!("there is no topic with id {}", at.topic);
+        return Err(Failure::new(ErrorCode::UnknownTopic, message));
+    };
+    if topic.name.as_str() == OFFSETS_TOPIC {
+        let message =
+            format!("{OFFSETS_TOPIC} is internal; add a group to the transaction instead");
+        return Err(Failure::new(ErrorCode::NotAuthorized, message));
+    }
+    if topic.partition(at.partition).is_none() {
+        let message = format!("topic {} has no partition {}", topic.name, at.partition);
+        return Err(Failure::new(ErrorCode::UnknownPartition, message));
+    }
+    Ok(())
+}

@@ -1,0 +1,61 @@
+//! Commits the offsets of a group in a transaction. They stay pending until the transaction's marker reaches the group's shard.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{ProducerPair, TransactionNumber};
+
+use crate::api::groups::{EachPartition, ask, done};
+use crate::api::{
+    Call, Checked, Context, Guard, Operation, Resource, Services, Started, Verdict, Wait,
+};
+use crate::coordinator::{Commit, CoordinatorError, Request, TransactionalCommit};
+
+/// A request for the coordinator of the group.
+#[derive(Debug)]
+pub(crate) struct CommitOffsets {
+    pub(crate) transactional_id: String,
+    pub(crate) pair: ProducerPair,
+    /// Whether the request adds the group to the transaction; otherwise the group must belong to it.
+    pub(crate) enlists: bool,
+    pub(crate) commit: Commit,
+}
+
+impl Call for CommitOffsets {
+    type Response = EachPartition<()>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
+        self.commit.rule(guard)
+    }
+
+    /// Blocks the connection until the permit has arrived. Otherwise a later commit could overtake this commit.
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Self::Response> {
+        Started::Blocking(Box::pin(async move {
+            let permit = match self.permit(&services, &context).await {
+                Ok(permit) => permit,
+                Err(error) => return Started::Ready(Err(error.into())),
+            };
+            let (commit, pair, connection) = (self.commit, self.pair, context.connection);
+            let commit = TransactionalCommit { commit, pair, permit, connection };
+            ask(&services, Request::CommitInTransaction(Box::new(commit)), &context, done)
+        }))
+    }
+}
+
+impl CommitOffsets {
+    async fn permit(
+        &self,
+        services: &Services,
+        context: &Context,
+    ) -> Result<TransactionNumber, CoordinatorError> {
+        let (id, timeout) = (&self.transactional_id, context.timeout);
+        let shard = services.groups.participant_of(&self.commit.group, timeout).await?;
+        services.groups.permit(id, self.pair, self.enlists, vec![shard], timeout).await
+    }
+}

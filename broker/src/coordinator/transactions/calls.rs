@@ -1,0 +1,185 @@
+//! Makes and answers calls about transactions. A call to this broker skips the network.
+
+use std::fmt::Debug;
+use std::future::ready;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{BoxFuture, Either, join_all, try_join_all};
+use thalweg_groups::{Answer, Enlistment, Outcome, Request, TransactionRequest};
+use thalweg_protocol::{BrokerId, LeaderEpoch, PartitionIndex, ProducerId, TopicPartition};
+use thalweg_storage::defects::{Defect, planted};
+use tokio::time::timeout;
+
+use super::messages::{Marked, ShardCall, ShardReply};
+use crate::cluster::OFFSETS_TOPIC;
+use crate::coordinator::error::CoordinatorError;
+use crate::coordinator::router::Router;
+use crate::partition::{self, NoPeers};
+use crate::transport::PeerError;
+
+/// The time for the reply of another broker to arrive after that broker has stopped waiting.
+const REPLY_MAX: Duration = Duration::from_millis(500);
+
+/// Sends calls about transactions to other brokers.
+pub trait CallShards: Debug + Send + Sync + 'static {
+    /// A call may wait for another transaction, so it must delay neither other calls nor replication.
+    fn call_shard(
+        &self,
+        broker: BrokerId,
+        call: ShardCall,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<ShardReply, PeerError>>;
+}
+
+/// For a broker without other brokers.
+impl CallShards for NoPeers {
+    fn call_shard(
+        &self,
+        broker: BrokerId,
+        _: ShardCall,
+        _: Duration,
+    ) -> BoxFuture<'_, Result<ShardReply, PeerError>> {
+        Box::pin(ready(Err(PeerError::NoAddress { peer: format!("broker {broker}") })))
+    }
+}
+
+/// Both ends of the calls. Cheap to clone.
+#[derive(Clone, Debug)]
+pub(in crate::coordinator) struct Calls {
+    pub(in crate::coordinator) router: Router,
+    pub(in crate::coordinator) peers: Arc<dyn CallShards>,
+}
+
+impl Calls {
+    /// Calls `broker`, which works on the call for at most `within`.
+    pub(super) async fn call(
+        &self,
+        broker: BrokerId,
+        call: ShardCall,
+        within: Duration,
+    ) -> Result<ShardReply, CoordinatorError> {
+        if broker == self.router.me() {
+            return self.answer(call, within).await;
+        }
+        Ok(self.peers.call_shard(broker, call, within + REPLY_MAX).await?)
+    }
+
+    /// Answers another broker, which waits for `timeout`.
+    pub(in crate::coordinator) async fn answer_peer(
+        &self,
+        call: ShardCall,
+        timeout: Duration,
+    ) -> Result<ShardReply, CoordinatorError> {
+        self.answer(call, timeout.saturating_sub(REPLY_MAX)).await
+    }
+
+    async fn answer(
+        &self,
+        call: ShardCall,
+        within: Duration,
+    ) -> Result<ShardReply, CoordinatorError> {
+        match call {
+            ShardCall::Permit { id, pair, enlists, participants } => {
+                let mode = if enlists { Enlistment::Implicit } else { Enlistment::Verify };
+                let enlist = TransactionRequest::Enlist { pair, participants, mode };
+                match self.router.ask(Request::Transaction(id, enlist), within).await? {
+                    Answer::Permit(number) => Ok(ShardReply::Permit(number)),
+                    _ => Err(CoordinatorError::OtherAnswer),
+                }
+            }
+            ShardCall::WriteMarkers { shard, shard_epoch, outcome, participants } => {
+                self.check_sender(shard, shard_epoch)?;
+                let written = participants.into_iter().map(|at| self.mark(at, outcome, within));
+                Ok(ShardReply::Marked(join_all(written).await.into_iter().flatten().collect()))
+            }
+            ShardCall::CheckOrphans { shards, suspects } => {
+                self.known(&shards, &suspects, within).await.map(ShardReply::Known)
+            }
+        }
+    }
+
+    /// Refuses the markers of a deposed coordinator. It may have been suspended until their participants have forgotten the
+    /// numbers, and its old marker would then end a newer transaction.
+    fn check_sender(
+        &self,
+        shard: PartitionIndex,
+        epoch: LeaderEpoch,
+    ) -> Result<(), CoordinatorError> {
+        if planted(Defect::AcceptDeposedMarkers) {
+            return Ok(());
+        }
+        let image = self.router.image();
+        match image.topic_named(OFFSETS_TOPIC).and_then(|topic| topic.partition(shard)) {
+            Some(entry) if entry.leader_epoch > epoch => {
+                Err(CoordinatorError::Deposed { shard, epoch, current: entry.leader_epoch })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Starts to write a marker at once, so that no wait lies between the check of its sender and the write. The result is
+    /// `None` unless the marker is committed in time.
+    fn mark(
+        &self,
+        participant: TopicPartition,
+        outcome: Outcome,
+        within: Duration,
+    ) -> impl Future<Output = Option<Marked>> + Send + use<> {
+        let image = self.router.image();
+        if image.topic(participant.topic).is_some_and(|it| it.name.as_str() == OFFSETS_TOPIC) {
+            let request = Request::WriteMarker(outcome);
+            let written = self.router.ask_shard(participant.partition, request, within);
+            return Either::Left(async move {
+                let Ok(Answer::Marked(last_number)) = written.await else { return None };
+                Some(Marked { participant, last_number, last_epoch: outcome.pair.epoch })
+            });
+        }
+        let options = self.router.options();
+        let now = options.clock.wall();
+        let appended = options.table.get(participant).and_then(|partition| {
+            partition.append_marker(outcome.pair, outcome.number, outcome.marker, now)
+        });
+        Either::Right(async move {
+            let log = |error: &_| tracing::debug!(%error, "a marker was not appended");
+            let accepted = appended.inspect_err(log).ok()?;
+            let marked =
+                Marked { participant, last_number: accepted.number, last_epoch: accepted.epoch };
+            is_committed(accepted.commit, within).await.then_some(marked)
+        })
+    }
+
+    /// For each suspect, whether one of these shards knows its transaction. Fails unless all of them answer.
+    async fn known(
+        &self,
+        shards: &[PartitionIndex],
+        suspects: &[(ProducerId, TopicPartition)],
+        within: Duration,
+    ) -> Result<Vec<bool>, CoordinatorError> {
+        let answers = shards.iter().map(|shard| async move {
+            let request = Request::CheckOrphans(suspects.to_vec());
+            match self.router.ask_shard(*shard, request, within).await? {
+                Answer::Known(known) => Ok(known),
+                _ => Err(CoordinatorError::OtherAnswer),
+            }
+        });
+        known_to_any(&try_join_all(answers).await?, suspects.len())
+    }
+}
+
+/// Combines answers about the same `count` suspects.
+pub(super) fn known_to_any(
+    answers: &[Vec<bool>],
+    count: usize,
+) -> Result<Vec<bool>, CoordinatorError> {
+    if answers.iter().any(|known| known.len() != count) {
+        return Err(CoordinatorError::OtherAnswer);
+    }
+    Ok((0..count).map(|index| answers.iter().any(|it| it.get(index) == Some(&true))).collect())
+}
+
+/// Waits for the commit of a marker. Without a `commit`, the marker is committed already.
+pub(super) async fn is_committed(commit: Option<partition::Commit>, within: Duration) -> bool {
+    let Some(commit) = commit else { return true };
+    matches!(timeout(within, commit).await, Ok(Ok(partition::Outcome::Committed)))
+}

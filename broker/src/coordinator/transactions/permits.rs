@@ -1,0 +1,121 @@
+//! Gets the permit with which a participant accepts the first write of a transaction.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_groups::{check_transactional_id, shard_of};
+use thalweg_protocol::{BrokerId, ErrorCode, ProducerPair, TopicPartition, TransactionNumber};
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::calls::Calls;
+use super::messages::{ShardCall, ShardReply};
+use crate::base::Pauses;
+use crate::cluster::{Image, OFFSETS_TOPIC};
+use crate::coordinator::error::CoordinatorError;
+
+/// The longest wait for a permit. The later requests of the producer's connection wait, too.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// Permits that are awaited at the same time. Further requests wait for them, which leaves room for markers on the
+/// connections to other brokers.
+const AWAITED_MAX: usize = 2_048;
+
+const PAUSES: Pauses = Pauses::from_millis(10, 200);
+
+/// Cheap to clone; clones share their limit.
+#[derive(Clone, Debug)]
+pub(in crate::coordinator) struct Permits {
+    calls: Calls,
+    awaited: Arc<Semaphore>,
+}
+
+impl Permits {
+    pub(in crate::coordinator) fn new(calls: Calls) -> Self {
+        Self { calls, awaited: Arc::new(Semaphore::new(AWAITED_MAX)) }
+    }
+
+    /// Asks the shard of `id`, and asks again while that shard moves or loads.
+    pub(in crate::coordinator) async fn get(
+        &self,
+        id: &str,
+        pair: ProducerPair,
+        enlists: bool,
+        participants: Vec<TopicPartition>,
+        timeout: Duration,
+    ) -> Result<TransactionNumber, CoordinatorError> {
+        check_transactional_id(id)?;
+        let timeout = timeout.min(WAIT_MAX);
+        let deadline = Instant::now() + timeout;
+        let call = ShardCall::Permit { id: id.to_owned(), pair, enlists, participants };
+        let mut last_error = None;
+        let attempts = async {
+            let _slot = self.awaited.acquire().await;
+            let mut failures = 0;
+            loop {
+                match self.attempt(id, call.clone(), deadline).await {
+                    Some(Ok(number)) => return Ok(number),
+                    Some(Err(error)) if is_final(&error) => return Err(error),
+                    Some(Err(error)) => {
+                        last_error = Some(error);
+                        sleep(PAUSES.after(failures)).await;
+                        failures += 1;
+                    }
+                    None => {}
+                }
+            }
+        };
+        let permit = timeout_at(deadline, attempts).await;
+        permit.unwrap_or_else(|_elapsed| {
+            let reason = last_error.map_or_else(
+                || {
+                    "its coordinator is slow, or waits for the markers of the last transaction"
+                        .into()
+                },
+                |error| error.to_string(),
+            );
+            let timeout_ms = timeout.as_millis();
+            Err(CoordinatorError::NoPermit { id: id.to_owned(), timeout_ms, reason })
+        })
+    }
+
+    /// One call to the coordinator. Ends with `None` when the metadata names another, because a dead broker never answers.
+    async fn attempt(
+        &self,
+        id: &str,
+        call: ShardCall,
+        deadline: Instant,
+    ) -> Option<Result<TransactionNumber, CoordinatorError>> {
+        let (router, within) = (&self.calls.router, deadline.duration_since(Instant::now()));
+        let (shard, leader) = match router.leader_of(id, within).await {
+            Ok(found) => found,
+            Err(error) => return Some(Err(error)),
+        };
+        if leader == BrokerId::NONE {
+            return Some(Err(CoordinatorError::NoLeader { shard }));
+        }
+        let mut images = router.options().metadata.subscribe();
+        let replaced = async { images.wait_for(|it| coordinator(it, id) != leader).await.is_ok() };
+        tokio::select! {
+            biased;
+            reply = self.calls.call(leader, call, within) => Some(match reply {
+                Ok(ShardReply::Permit(number)) => Ok(number),
+                Ok(_) => Err(CoordinatorError::OtherAnswer),
+                Err(error) => Err(error),
+            }),
+            true = replaced => None,
+        }
+    }
+}
+
+fn coordinator(image: &Image, id: &str) -> BrokerId {
+    let topic = image.topic_named(OFFSETS_TOPIC);
+    let shard = topic.and_then(|topic| topic.partition(shard_of(id, topic.partitions.len())));
+    shard.map_or(BrokerId::NONE, |entry| entry.leader)
+}
+
+/// Whether another attempt is useless, or would only wait as long again.
+fn is_final(error: &CoordinatorError) -> bool {
+    let code = error.code();
+    !code.is_retriable() || code == ErrorCode::ConcurrentTransactions
+}

@@ -1,0 +1,51 @@
+//! Sends calls about transactions, over a connection of their own to each broker.
+//!
+//! A permit waits for markers, and a marker waits for replication. On the connection of a follower, such calls could take
+//! all slots, and keep out the fetch for which they wait.
+
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use thalweg_protocol::BrokerId;
+use thalweg_protocol::native::{Api, Purpose, ShardCallRequest};
+use thalweg_storage::MutexExt;
+use tokio::time::Instant;
+
+use super::link::Link;
+use super::links::PeerLinks;
+use crate::coordinator::{CallShards, ShardCall, ShardReply};
+use crate::server::limits::BROKER_REQUESTS_MAX;
+use crate::transport::PeerError;
+
+impl PeerLinks {
+    fn shard_link(&self, broker: BrokerId) -> Link {
+        let link = || {
+            let (data, tasks) = (self.options.data.clone(), self.options.tasks.clone());
+            Link::new(format!("broker {broker}"), Purpose::Replica, data, tasks)
+                .with_in_flight_max(BROKER_REQUESTS_MAX)
+        };
+        self.shards.locked().entry(broker).or_insert_with(link).clone()
+    }
+}
+
+impl CallShards for PeerLinks {
+    fn call_shard(
+        &self,
+        broker: BrokerId,
+        call: ShardCall,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<ShardReply, PeerError>> {
+        Box::pin(async move {
+            let (link, deadline) = (self.shard_link(broker), Instant::now() + timeout);
+            let connection =
+                link.connection(self.credentials(), || self.known(broker), deadline).await?;
+            let reply =
+                connection.call(&ShardCallRequest { body: call.encode() }, deadline).await?;
+            ShardReply::decode(reply.body).map_err(|error| PeerError::Broken {
+                peer: connection.peer().to_owned(),
+                api: Api::ShardCall.name(),
+                reason: error.to_string(),
+            })
+        })
+    }
+}
