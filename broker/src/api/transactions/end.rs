@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::batch::Marker;
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ProducerId, ProducerPair};
 
 use crate::api::groups::refused;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use thalweg_groups::Outcome;
-use thalweg_protocol::batch::Marker;
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
 use thalweg_protocol::{

@@ -1,4 +1,4 @@
-//! Planted defects outside the pure core. Each must make a test of `shards` fail, in its own process.
+//! Planted defects outside the pure core. Each must make a test of `shards` or `transactions` fail, in its own process.
 
 use thalweg_harness::assert_fails_with;
 use thalweg_storage::defects::Defect;
@@ -13,4 +13,16 @@ fn expiry_before_queued_heartbeats_is_caught() {
 fn load_during_a_write_is_caught() {
     let test = "coordinator::shards::reload_waits_for_the_previous_writer";
     assert_fails_with(Defect::ReadBesideWriter, test);
+}
+
+#[test]
+fn marker_before_its_transaction_is_decided_is_caught() {
+    let test = "coordinator::transactions::lost_decision_releases_no_marker";
+    assert_fails_with(Defect::MarkBeforeDecision, test);
+}
+
+#[test]
+fn marker_of_a_deposed_transaction_coordinator_is_caught() {
+    let test = "coordinator::transactions::markers_of_an_earlier_epoch_are_refused";
+    assert_fails_with(Defect::AcceptDeposedMarkers, test);
 }

@@ -11,3 +11,4 @@ mod metadata;
 mod one_shard;
 mod pending;
 mod shards;
+mod transactions;

@@ -1,0 +1,199 @@
+//! The driver of transactions: when markers leave, when they count as confirmed, and which offsets are orphans.
+
+use std::time::Duration;
+
+use thalweg_broker::base::Clock;
+use thalweg_broker::coordinator::{
+    Answer, ConnectionNumber, CoordinatorError, EndMode, MARKER_REPEAT, Outcome, Request,
+    ShardCall, ShardReply, TransactionRequest, TransactionState, TransactionalCommit,
+};
+use thalweg_harness::until_blocking;
+use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::{
+    ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId, ProducerPair, TopicPartition,
+    TransactionNumber,
+};
+
+use super::one_shard::{OneShard, PATIENCE};
+
+/// A producer whose transactional id is its producer id as text.
+struct Producer<'a> {
+    shard: &'a OneShard,
+    id: String,
+    pair: ProducerPair,
+}
+
+impl<'a> Producer<'a> {
+    fn start(shard: &'a OneShard, number: i64) -> Self {
+        let (id, fresh_id) = (number.to_string(), Some(ProducerId::new(number)));
+        let init = TransactionRequest::Init { pair: None, timeout_ms: 60_000, fresh_id };
+        let answer = shard.ask(Request::Transaction(id.clone(), init));
+        let Ok(Answer::Producer(pair)) = answer else { panic!("{answer:?}") };
+        Self { shard, id, pair }
+    }
+
+    fn enlist_within(
+        &self,
+        participant: TopicPartition,
+        timeout: Duration,
+    ) -> Result<TransactionNumber, CoordinatorError> {
+        let coordinator = &self.shard.coordinator;
+        self.shard.block_on(coordinator.permit(
+            &self.id,
+            self.pair,
+            true,
+            vec![participant],
+            timeout,
+        ))
+    }
+
+    fn enlist(&self, participant: TopicPartition) -> TransactionNumber {
+        self.enlist_within(participant, PATIENCE).unwrap()
+    }
+
+    fn commit(&self) -> Result<Answer, CoordinatorError> {
+        let mode = EndMode::KeepEpoch(ConnectionNumber(1));
+        let end = TransactionRequest::End { pair: self.pair, marker: Marker::Commit, mode };
+        self.shard.ask(Request::Transaction(self.id.clone(), end))
+    }
+
+    /// `None` while the shard is loading.
+    fn state(&self) -> Option<TransactionState> {
+        match self.shard.ask(Request::Transaction(self.id.clone(), TransactionRequest::Describe)) {
+            Ok(Answer::Transaction(described)) => Some(described.state),
+            _ => None,
+        }
+    }
+
+    fn wait_for(&self, state: TransactionState) {
+        until_blocking(state.name(), || self.state() == Some(state));
+    }
+}
+
+fn commit_offset(shard: &OneShard, pair: ProducerPair, permit: TransactionNumber, offset: i64) {
+    let Request::Commit(commit) = shard.commit_of(offset) else { unreachable!() };
+    let commit = TransactionalCommit { commit, pair, permit, connection: ConnectionNumber(1) };
+    let answer = shard.ask(Request::CommitInTransaction(Box::new(commit)));
+    assert!(matches!(&answer, Ok(Answer::Done(items)) if items[0].1.is_ok()), "{answer:?}");
+}
+
+fn markers(shard: &OneShard) -> i64 {
+    shard.output.reader().log_end().get()
+}
+
+#[test]
+fn commit_reaches_partition_and_group() {
+    let shard = OneShard::start();
+    let producer = Producer::start(&shard, 1);
+    producer.enlist(shard.output.at());
+    commit_offset(&shard, producer.pair, producer.enlist(shard.partition.at()), 7);
+    assert_eq!((markers(&shard), shard.logged()), (0, -1));
+    producer.commit().unwrap();
+    producer.wait_for(TransactionState::CompleteCommit);
+    assert_eq!((markers(&shard), shard.logged(), shard.committed().unwrap()), (1, 7, 7));
+    assert!(shard.metrics.render().contains("thalweg_transactions_total{outcome=\"committed\"} 1"));
+}
+
+#[test]
+fn lost_decision_releases_no_marker() {
+    let shard = OneShard::start();
+    let (lost, later) = (Producer::start(&shard, 1), Producer::start(&shard, 2));
+    lost.enlist(shard.output.at());
+    shard.resign();
+    assert_eq!(lost.commit().unwrap_err().code(), ErrorCode::CoordinatorLoading);
+    shard.lead();
+    lost.wait_for(TransactionState::Ongoing);
+    // A marker of the lost decision would have been sent before this marker.
+    later.enlist(shard.output.at());
+    later.commit().unwrap();
+    later.wait_for(TransactionState::CompleteCommit);
+    assert_eq!(markers(&shard), 1);
+}
+
+#[test]
+fn uncommitted_marker_holds_only_its_own_id() {
+    let shard = OneShard::start();
+    let (held, other) = (Producer::start(&shard, 1), Producer::start(&shard, 2));
+    let first = held.enlist(shard.output.at());
+    shard.output_syncs.close();
+    held.commit().unwrap();
+    until_blocking("the marker is appended", || markers(&shard) == 1);
+    let refused = held.enlist_within(shard.output.at(), Duration::from_millis(50)).unwrap_err();
+    assert_eq!(refused.code(), ErrorCode::CoordinatorNotAvailable, "{refused}");
+    other.enlist(shard.partition.at());
+    other.commit().unwrap();
+    other.wait_for(TransactionState::CompleteCommit);
+    shard.output_syncs.open();
+    assert_eq!(held.enlist(shard.output.at()).get(), first.get() + 1);
+    assert_eq!(markers(&shard), 1);
+}
+
+#[test]
+fn reloaded_shard_repeats_its_markers() {
+    let shard = OneShard::start();
+    let producer = Producer::start(&shard, 1);
+    producer.enlist(shard.output.at());
+    shard.output.resign();
+    producer.commit().unwrap();
+    shard.resign();
+    // The shard notices it with the next record.
+    assert!(shard.commit(1).is_err());
+    shard.lead();
+    producer.wait_for(TransactionState::PrepareCommit);
+    assert_eq!(markers(&shard), 0);
+    shard.output.lead(&shard.leadership, shard.clock.now()).unwrap();
+    until_blocking("the marker is repeated", || {
+        shard.clock.advance(MARKER_REPEAT);
+        producer.state() == Some(TransactionState::CompleteCommit)
+    });
+    assert_eq!(markers(&shard), 1);
+}
+
+#[test]
+fn markers_of_an_earlier_epoch_are_refused() {
+    let shard = OneShard::start();
+    let pair = ProducerPair { id: ProducerId::new(1), epoch: ProducerEpoch::new(0) };
+    let send = |shard_epoch| {
+        let call = ShardCall::WriteMarkers {
+            shard: shard.partition.at().partition,
+            shard_epoch,
+            outcome: Outcome { pair, number: TransactionNumber::new(1), marker: Marker::Abort },
+            participants: vec![shard.output.at()],
+        };
+        shard.block_on(shard.coordinator.answer_peer(call, PATIENCE))
+    };
+    let current = shard.leadership.epoch;
+    let refused = send(LeaderEpoch::new(current.get() - 1)).unwrap_err();
+    assert_eq!((refused.code(), markers(&shard)), (ErrorCode::FencedLeaderEpoch, 0));
+    assert!(matches!(send(current), Ok(ShardReply::Marked(marked)) if marked.len() == 1));
+    assert_eq!(markers(&shard), 1);
+}
+
+#[test]
+fn only_unknown_pending_offsets_are_orphans() {
+    let shard = OneShard::start();
+    let (at, known) = (shard.partition.at(), Producer::start(&shard, 1));
+    let unknown = ProducerPair { id: ProducerId::new(2), epoch: ProducerEpoch::new(0) };
+    commit_offset(&shard, known.pair, known.enlist(at), 7);
+    commit_offset(&shard, unknown, TransactionNumber::new(1), 9);
+    let abort = |producer| shard.block_on(shard.coordinator.abort_orphan(at, producer)).unwrap();
+    assert!(!abort(known.pair.id));
+    assert!(abort(unknown.id));
+    assert!(!abort(unknown.id), "its offset is no longer pending");
+    known.commit().unwrap();
+    known.wait_for(TransactionState::CompleteCommit);
+    assert_eq!(shard.committed().unwrap(), 7);
+}
+
+/// The logs of the other shards are never opened, so they cannot answer.
+#[test]
+#[ignore = "slow: waits for a shard that does not load"]
+fn nothing_is_an_orphan_while_a_shard_is_silent() {
+    let shard = OneShard::among(2);
+    let unknown = ProducerPair { id: ProducerId::new(2), epoch: ProducerEpoch::new(0) };
+    commit_offset(&shard, unknown, TransactionNumber::new(1), 9);
+    let checked = shard.block_on(shard.coordinator.abort_orphan(shard.partition.at(), unknown.id));
+    assert_eq!(checked.unwrap_err().code(), ErrorCode::CoordinatorLoading);
+    let pending = shard.ask(Request::SuspectOrphans(Duration::ZERO)).unwrap();
+    assert_eq!(pending, Answer::Suspects(vec![(unknown.id, TransactionNumber::new(1))]));
+}
