@@ -629,6 +629,49 @@ tests:
               summary: 'Topic orders on one is not compacted.'
               description: 'The last run failed in 1 of its partitions, for 15 minutes.'
 
+  - name: ThalwegTransactionHoldsReaders is silent
+    interval: 1m
+    input_series:
+      - series: 'thalweg_partition_high_watermark_offset{job="thalweg",instance="one",topic="orders",partition="0"}'
+        values: '50+100x120'
+      - series: 'thalweg_partition_last_stable_offset{job="thalweg",instance="one",topic="orders",partition="0"}'
+        values: '0+100x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegTransactionHoldsReaders
+        exp_alerts: []
+
+  - name: ThalwegTransactionHoldsReaders is silent for a recent transaction in an idle partition
+    interval: 1m
+    input_series:
+      - series: 'thalweg_partition_high_watermark_offset{job="thalweg",instance="one",topic="orders",partition="0"}'
+        values: '7x85 9x35'
+      - series: 'thalweg_partition_last_stable_offset{job="thalweg",instance="one",topic="orders",partition="0"}'
+        values: '7x120'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegTransactionHoldsReaders
+        exp_alerts: []
+
+  - name: ThalwegTransactionHoldsReaders rings
+    interval: 1m
+    input_series:
+      - series: 'thalweg_partition_high_watermark_offset{job="thalweg",instance="one",topic="orders",partition="0"}'
+        values: '0+10x120'
+      - series: 'thalweg_partition_last_stable_offset{job="thalweg",instance="one",topic="orders",partition="0"}'
+        values: '0+10x70 700x50'
+    alert_rule_test:
+      - eval_time: 90m
+        alertname: ThalwegTransactionHoldsReaders
+        exp_alerts:
+          - exp_labels:
+              severity: page
+              job: thalweg
+              topic: orders
+            exp_annotations:
+              summary: 'An open transaction holds back the readers of orders.'
+              description: 'Up to 200 records of a partition wait behind it. `thalweg transaction list` names it.'
+
   - name: ThalwegGroupStuck is silent
     interval: 1m
     input_series:

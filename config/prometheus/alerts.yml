@@ -342,6 +342,15 @@ groups:
           summary: 'Group {{ $labels.group }} on {{ $labels.instance }} has no members, and records pile up.'
           description: '{{ $value | humanize }} came in 15 minutes.'
 
+      - alert: ThalwegTransactionHoldsReaders
+        expr: 'max by (job, topic) ((thalweg_partition_high_watermark_offset - thalweg_partition_last_stable_offset > 0) and (changes(thalweg_partition_last_stable_offset[5m]) == 0))'
+        for: 10m
+        labels:
+          severity: page
+        annotations:
+          summary: 'An open transaction holds back the readers of {{ $labels.topic }}.'
+          description: 'Up to {{ $value }} records of a partition wait behind it. `thalweg transaction list` names it.'
+
       - alert: ThalwegGroupShardNotLoaded
         expr: 'increase(thalweg_group_shard_load_failures_total[5m]) > 0'
         for: 10m
