@@ -5,7 +5,7 @@ use thalweg_protocol::{ErrorCode, PartitionIndex, TopicId, TopicPartition};
 
 use super::error::{kafka_error, known_in, report_internal};
 use super::request::RequestContext;
-use crate::api::{Failure, Operation, View};
+use crate::api::{Failure, Hint, Operation, View};
 
 /// The length of a message that each partition repeats. The message may quote names of 32 KiB.
 const REPEATED_MESSAGE_BYTES_MAX: usize = 1_024;
@@ -122,7 +122,9 @@ impl RequestedPartitions {
         let mut error_codes = Vec::new();
         let respond = |asked: AskedTopic| {
             let partitions = results.by_ref().take(asked.partition_count).map(|(at, result)| {
-                let refusal = asked.refusal.clone().filter(|_| !has_failed);
+                // As in Kafka, a missing right on the transactional id comes before those on topics.
+                let is_denied = matches!(result, Err(Failure { hint: Hint::Denied(_), .. }));
+                let refusal = asked.refusal.clone().filter(|_| !has_failed && !is_denied);
                 let result = refusal
                     .map_or(result, Err)
                     .map_err(|failure| asked.refused(api, version, failure));
@@ -147,6 +149,11 @@ impl AskedTopic {
         };
         Refused { code, failure }
     }
+}
+
+/// The code of an entry.
+pub(super) fn code_of<T>(result: &Result<T, Refused>) -> kafka::ErrorCode {
+    result.as_ref().err().map_or(kafka::ErrorCode::NONE, |refused| refused.code)
 }
 
 /// The same failure, with a message that each partition can repeat.

@@ -132,7 +132,8 @@ fn in_produce(code: ErrorCode) -> Option<kafka::ErrorCode> {
         // Nothing was stored, and every client tries again.
         ErrorCode::Overloaded
         | ErrorCode::TooManyProducers
-        | ErrorCode::CoordinatorNotAvailable => kafka::ErrorCode::NOT_ENOUGH_REPLICAS,
+        | ErrorCode::CoordinatorNotAvailable
+        | ErrorCode::ConcurrentTransactions => kafka::ErrorCode::NOT_ENOUGH_REPLICAS,
         // The coordinator has refused the first batch of a transaction. Producers ask it whether they can go on.
         ErrorCode::ProducerFenced => kafka::ErrorCode::INVALID_PRODUCER_EPOCH,
         // Clients repeat the batch after those before it.
@@ -258,6 +259,7 @@ fn is_from_member(api: ApiKey) -> bool {
 }
 
 /// The codes with the same meaning everywhere.
+#[expect(clippy::too_many_lines, reason = "a flat table")]
 fn general(code: ErrorCode) -> kafka::ErrorCode {
     match code {
         ErrorCode::MalformedRequest | ErrorCode::InvalidRequest | ErrorCode::HandshakeRequired => {

@@ -1,4 +1,4 @@
-//! Finds the coordinators of groups.
+//! Finds the coordinators of groups and of transactional ids.
 
 use thalweg_protocol::kafka::find_coordinator::{
     Coordinator, FindCoordinatorRequest, FindCoordinatorResponse,
@@ -8,47 +8,61 @@ use thalweg_protocol::{BrokerId, ErrorCode};
 
 use super::error::kafka_error;
 use super::request::{RequestContext, Translate};
-use crate::api::Failure;
 use crate::api::groups::{self, CoordinatorAt};
+use crate::api::{Failure, transactions};
 use crate::frontend::{IncomingRequest, Reply, all_failed, error_codes};
 
 /// The value of `key_type` for names of groups.
 const GROUP: i8 = 0;
 
-/// From this version on, a request may name several groups.
+/// The value of `key_type` for transactional ids.
+const TRANSACTION: i8 = 1;
+
+/// From this version on, a request may have several keys.
 const FIRST_WITH_LIST: i16 = 4;
 
 /// The newest version that librdkafka sends.
 const LAST_OF_LIBRDKAFKA: i16 = 2;
 
+/// The coordinator of each key.
+type Found = Vec<(String, Result<CoordinatorAt, Failure>)>;
+
 impl Translate for FindCoordinatorRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
         let has_list = context.version >= FIRST_WITH_LIST;
+        let may_be_librdkafka =
+            self.key_type == TRANSACTION && context.version <= LAST_OF_LIBRDKAFKA;
         let keys = if has_list { self.coordinator_keys } else { vec![self.key] };
-        if self.key_type != GROUP {
-            let message =
-                "this broker serves no transactions; use a producer without a transactional id";
-            let failure = Failure::new(ErrorCode::InvalidRequest, message);
-            let found = all_failed(keys, &failure);
-            // librdkafka gives up and shows the message only after an authorization error. Newer versions come from clients
-            // that show it only after other errors.
-            let error_code = if context.version <= LAST_OF_LIBRDKAFKA {
-                kafka::ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-            } else {
-                kafka::ErrorCode::INVALID_REQUEST
-            };
-            return context.respond(respond(found, has_list, |_| error_code));
-        }
         let names = keys.clone();
-        context.begin(groups::Find(keys), move |result| {
+        let respond = move |result: Result<Found, Failure>| {
             let found = result.unwrap_or_else(|failure| all_failed(names, &failure));
-            respond(found, has_list, |failure| kafka_error(ApiKey::FindCoordinator, failure))
-        })
+            respond(found, has_list, |failure| error_code(failure, may_be_librdkafka))
+        };
+        match self.key_type {
+            GROUP => context.begin(groups::Find(keys), respond),
+            TRANSACTION => context.begin(transactions::Find(keys), respond),
+            other => {
+                let message =
+                    format!("the key type is {other}; expected 0 (group) or 1 (transactional id)");
+                context.respond(respond(Err(Failure::new(ErrorCode::InvalidRequest, message))))
+            }
+        }
     }
 }
 
+fn error_code(failure: &Failure, may_be_librdkafka: bool) -> kafka::ErrorCode {
+    // If the cluster is not ready for transactions, librdkafka gives up and shows the message only after an authorization
+    // error. Newer versions come from clients that show it only after other errors.
+    if may_be_librdkafka
+        && matches!(failure.code, ErrorCode::UnsupportedVersion | ErrorCode::InvalidConfig)
+    {
+        return kafka::ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    }
+    kafka_error(ApiKey::FindCoordinator, failure)
+}
+
 fn respond(
-    found: Vec<(String, Result<CoordinatorAt, Failure>)>,
+    found: Found,
     has_list: bool,
     error_code: impl Fn(&Failure) -> kafka::ErrorCode,
 ) -> Reply<FindCoordinatorResponse> {

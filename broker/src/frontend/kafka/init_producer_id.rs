@@ -1,30 +1,26 @@
-//! Assigns ids to idempotent producers.
+//! Assigns ids to idempotent and transactional producers.
 
+use thalweg_protocol::kafka::ApiKey;
 use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
-use thalweg_protocol::kafka::{self, ApiKey};
-use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId};
+use thalweg_protocol::{ProducerEpoch, ProducerId};
 
-use super::error::kafka_error;
+use super::error::{kafka_error, known_in};
 use super::request::{RequestContext, Translate};
 use crate::api::init_producer::{Request, Response};
 use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for InitProducerIdRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
-        if self.transactional_id.is_some() {
-            // Not retriable, so that clients fail at once.
-            let error_code = kafka::ErrorCode::INVALID_REQUEST;
-            let response = InitProducerIdResponse { error_code, ..Default::default() };
-            return context.respond(Reply::new(vec![ErrorCode::InvalidRequest], response));
-        }
+        let (api, version) = (ApiKey::InitProducerId, context.version);
+        let Self { transactional_id, transaction_timeout_ms, .. } = self;
         // A client may name its old id. Without a transactional id it always gets another one.
-        let request = Request {
-            transactional_id: None,
-            transaction_timeout_ms: 0,
-            producer: ProducerId::NONE,
-            epoch: ProducerEpoch::NONE,
+        let (producer, epoch) = if transactional_id.is_some() {
+            (self.producer_id, self.producer_epoch)
+        } else {
+            (ProducerId::NONE, ProducerEpoch::NONE)
         };
-        context.begin(request, |result| match result {
+        let request = Request { transactional_id, transaction_timeout_ms, producer, epoch };
+        context.begin(request, move |result| match result {
             Ok(Response { producer, epoch }) => {
                 let response = InitProducerIdResponse {
                     producer_id: producer,
@@ -34,7 +30,7 @@ impl Translate for InitProducerIdRequest {
                 Reply::new(Vec::new(), response)
             }
             Err(failure) => {
-                let error_code = kafka_error(ApiKey::InitProducerId, &failure);
+                let error_code = known_in(api, version, kafka_error(api, &failure));
                 let response = InitProducerIdResponse { error_code, ..Default::default() };
                 Reply::new(vec![failure.code], response)
             }

@@ -123,6 +123,7 @@ fn codes_of_produce() {
         (ErrorCode::Overloaded, 19),
         (ErrorCode::TooManyProducers, 19),
         (ErrorCode::CoordinatorNotAvailable, 19),
+        (ErrorCode::ConcurrentTransactions, 19),
         (ErrorCode::ProducerFenced, 47),
         (ErrorCode::DuplicateSequence, 46),
         (ErrorCode::FencedProducerEpoch, 47),

@@ -4,3 +4,5 @@ mod administration;
 mod consumer;
 mod membership;
 mod offsets;
+
+pub(super) use offsets::commit_of;

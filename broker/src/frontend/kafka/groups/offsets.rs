@@ -17,7 +17,7 @@ use thalweg_protocol::{ErrorCode, MemberEpoch, PartitionIndex, TopicId, TopicPar
 
 use crate::api::{Failure, Operation, View, groups};
 use crate::coordinator::{Commit, CommitItem, CommittedOffset, DeleteOffsets, FetchOffsets};
-use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions};
+use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions, code_of};
 use crate::frontend::kafka::error::{error_code, kafka_error};
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};
@@ -44,18 +44,8 @@ impl Translate for OffsetCommitRequest {
                 metadata: partition.committed_metadata.unwrap_or_default(),
             }));
         }
-        // Consumers with the newer protocol always have an id, and send it even if they are no members: they assign partitions
-        // to themselves.
         let epoch = MemberEpoch::new(self.generation_id_or_member_epoch);
-        let is_member = epoch >= MemberEpoch::JOIN;
-        let commit = Commit {
-            group: self.group_id,
-            member: if is_member { self.member_id } else { String::new() },
-            instance: self.group_instance_id.filter(|_| is_member),
-            epoch,
-            is_strict: false,
-            items,
-        };
+        let commit = commit_of(self.group_id, self.member_id, self.group_instance_id, epoch, items);
         context.begin(commit, move |results| {
             let entries = asked.respond(
                 results,
@@ -75,6 +65,27 @@ impl Translate for OffsetCommitRequest {
     }
 }
 
+/// The commit of a member, or with a negative epoch one from outside of the group.
+pub(in crate::frontend::kafka) fn commit_of(
+    group: String,
+    member: String,
+    instance: Option<String>,
+    epoch: MemberEpoch,
+    items: Vec<CommitItem>,
+) -> Commit {
+    // Consumers with the newer protocol always have an id, and send it even if they are no members: they assign partitions to
+    // themselves.
+    let is_member = epoch >= MemberEpoch::JOIN;
+    Commit {
+        group,
+        member: if is_member { member } else { String::new() },
+        instance: instance.filter(|_| is_member),
+        epoch,
+        is_strict: false,
+        items,
+    }
+}
+
 /// A group whose offsets a client fetches.
 struct AskedGroup {
     group: String,
@@ -91,7 +102,8 @@ impl Translate for OffsetFetchRequest {
             let (group_id, topics) = (self.group_id, self.topics);
             vec![OffsetFetchGroup { group_id, topics, ..Default::default() }]
         };
-        let (asked, fetches) = groups.into_iter().map(|group| ask(context, group)).unzip();
+        let ask = |group| ask(context, group, self.require_stable);
+        let (asked, fetches) = groups.into_iter().map(ask).unzip();
         let asked: Vec<AskedGroup> = asked;
         context.begin(groups::FetchAllOffsets(fetches), move |result| {
             let results = result.unwrap_or_else(|failure| vec![Err(failure); asked.len()]);
@@ -109,6 +121,7 @@ impl Translate for OffsetFetchRequest {
 fn ask(
     context: &RequestContext<'_, OffsetFetchRequest>,
     group: OffsetFetchGroup,
+    requires_stable: bool,
 ) -> (AskedGroup, FetchOffsets) {
     let mut partitions = Vec::new();
     let asked = group.topics.map(|topics| {
@@ -125,7 +138,7 @@ fn ask(
         member: group.member_id.unwrap_or_default(),
         epoch: group.member_epoch,
         partitions: asked.is_some().then_some(partitions),
-        requires_stable: false,
+        requires_stable,
     };
     (AskedGroup { group: group.group_id, asked }, fetch)
 }
@@ -190,8 +203,15 @@ fn fetched(
 fn all_topics(view: &View, offsets: Results<CommittedOffset>) -> Vec<FetchedTopicOffsets> {
     let mut topics: BTreeMap<TopicId, Vec<FetchedOffset>> = BTreeMap::new();
     for (at, result) in offsets {
-        let Ok(offset) = result else { continue };
-        topics.entry(at.topic).or_default().push(fetched(at.partition, Ok(offset)));
+        let result = match result {
+            Ok(offset) => Ok(offset),
+            // A client would take a missing entry for a partition without an offset.
+            Err(failure) if failure.code == ErrorCode::UnstableOffsets => {
+                Err(Refused { code: kafka::ErrorCode::UNSTABLE_OFFSET_COMMIT, failure })
+            }
+            Err(_) => continue,
+        };
+        topics.entry(at.topic).or_default().push(fetched(at.partition, result));
     }
     let topic = |(topic_id, partitions)| {
         let name = view.topic(topic_id)?.name.to_string();
@@ -240,8 +260,4 @@ impl Translate for OffsetDeleteRequest {
             Reply::new(entries.error_codes, response)
         })
     }
-}
-
-fn code_of<T>(result: &Result<T, Refused>) -> kafka::ErrorCode {
-    result.as_ref().err().map_or(kafka::ErrorCode::NONE, |refused| refused.code)
 }

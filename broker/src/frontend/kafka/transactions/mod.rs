@@ -1,3 +1,5 @@
 //! Transactions: the requests of producers, and those of tools.
 
+mod administration;
+mod offsets;
 mod producer;

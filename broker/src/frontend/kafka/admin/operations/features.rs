@@ -1,4 +1,4 @@
-//! Shows the metadata version as the cluster's only feature, and raises it.
+//! Shows the metadata version as a feature of the cluster, and raises it. The protocol of transactions follows from it.
 
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::kafka::ApiKey;
@@ -11,7 +11,7 @@ use thalweg_protocol::kafka::update_features::{
 
 use crate::api::upgrade_cluster::{Request, Upgrade};
 use crate::api::{Failure, View};
-use crate::cluster::METADATA_VERSION;
+use crate::cluster::{METADATA_VERSION, OPERATIONS_SINCE};
 use crate::frontend::kafka::error::error_code;
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};
@@ -19,29 +19,37 @@ use crate::frontend::{IncomingRequest, Reply};
 /// Not `metadata.version`: clients would take its levels for those of Kafka's releases.
 const FEATURE: &str = "thalweg.version";
 
+const TRANSACTIONS_FEATURE: &str = "transaction.version";
+
+/// At this level, the Java producer and franz-go follow KIP-890, which saves a request in each transaction.
+const TRANSACTIONS_LEVEL: i16 = 2;
+
 /// The value of `upgrade_type` that raises a level.
 const UPGRADE: i8 = 1;
 
-/// Adds the supported levels, and the level of the cluster.
+/// Adds the supported levels, and the levels of the cluster.
 pub(in crate::frontend::kafka) fn with_features(
-    response: ApiVersionsResponse,
+    mut response: ApiVersionsResponse,
     view: &View,
 ) -> ApiVersionsResponse {
     let level = view.metadata_version().cast_signed();
-    let max_version = METADATA_VERSION.cast_signed();
-    let supported = SupportedFeature { name: FEATURE.to_owned(), min_version: 1, max_version };
-    let finalized = FinalizedFeature {
-        name: FEATURE.to_owned(),
-        max_version_level: level,
-        min_version_level: level,
+    // Java ignores the features without a positive epoch. It has to rise with each change of a level, as this level does itself.
+    response.finalized_features_epoch = level.into();
+    let mut add = |name: &str, level, max_version| {
+        // Java 3.5 throws at a minimum of 0.
+        let supported = SupportedFeature { name: name.to_owned(), min_version: 1, max_version };
+        response.supported_features.push(supported);
+        response.finalized_features.push(FinalizedFeature {
+            name: name.to_owned(),
+            max_version_level: level,
+            min_version_level: level,
+        });
     };
-    ApiVersionsResponse {
-        supported_features: vec![supported],
-        // An epoch has to rise with each change of a level, as the only level does itself.
-        finalized_features_epoch: level.into(),
-        finalized_features: vec![finalized],
-        ..response
+    add(FEATURE, level, METADATA_VERSION.cast_signed());
+    if view.metadata_version() >= OPERATIONS_SINCE {
+        add(TRANSACTIONS_FEATURE, TRANSACTIONS_LEVEL, TRANSACTIONS_LEVEL);
     }
+    response
 }
 
 impl Translate for UpdateFeaturesRequest {
@@ -62,7 +70,7 @@ impl Translate for UpdateFeaturesRequest {
 fn check(update: &FeatureUpdate, level: i16) -> Result<(), Failure> {
     let (wanted, highest) = (update.max_version_level, METADATA_VERSION.cast_signed());
     let message = if update.feature != FEATURE {
-        format!("the only feature of this cluster is {FEATURE}")
+        format!("this cluster can change only its feature {FEATURE}")
     } else if wanted == level || (wanted == highest && update.upgrade_type == UPGRADE) {
         return Ok(());
     } else if wanted < level {

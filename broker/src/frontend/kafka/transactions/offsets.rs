@@ -1,0 +1,52 @@
+//! Offsets that take effect when their transaction commits.
+
+use thalweg_protocol::kafka::txn_offset_commit::{
+    TxnCommittedPartition, TxnCommittedTopic, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
+};
+use thalweg_protocol::{MemberEpoch, ProducerPair, TopicId};
+
+use crate::api::Operation;
+use crate::api::transactions::CommitOffsets;
+use crate::coordinator::CommitItem;
+use crate::frontend::kafka::asked::{AskedTopic, RequestedPartitions, code_of};
+use crate::frontend::kafka::groups::commit_of;
+use crate::frontend::kafka::request::{RequestContext, Translate};
+use crate::frontend::{IncomingRequest, Reply};
+
+/// From this version on, the request adds its group to the transaction (KIP-890).
+const FIRST_THAT_ENLISTS: i16 = 5;
+
+impl Translate for TxnOffsetCommitRequest {
+    fn translate(self, context: &RequestContext<'_, Self>) -> IncomingRequest {
+        let mut asked = RequestedPartitions::new(context, Operation::Read);
+        let mut items = Vec::new();
+        for topic in self.topics {
+            let id = asked.topic(&context.view, topic.name, TopicId::NONE);
+            items.extend(topic.partitions.into_iter().map(|partition| CommitItem {
+                partition: asked.partition(id, partition.partition_index),
+                offset: partition.committed_offset,
+                leader_epoch: partition.committed_leader_epoch,
+                metadata: partition.committed_metadata.unwrap_or_default(),
+            }));
+        }
+        let epoch = MemberEpoch::new(self.generation_id);
+        let request = CommitOffsets {
+            transactional_id: self.transactional_id,
+            pair: ProducerPair { id: self.producer_id, epoch: self.producer_epoch },
+            enlists: context.version >= FIRST_THAT_ENLISTS,
+            commit: commit_of(self.group_id, self.member_id, self.group_instance_id, epoch, items),
+        };
+        context.begin(request, move |results| {
+            let entries = asked.respond(
+                results,
+                |partition_index, result| TxnCommittedPartition {
+                    partition_index,
+                    error_code: code_of(&result),
+                },
+                |AskedTopic { name, .. }, partitions| TxnCommittedTopic { name, partitions },
+            );
+            let response = TxnOffsetCommitResponse { throttle_time_ms: 0, topics: entries.topics };
+            Reply::new(entries.error_codes, response)
+        })
+    }
+}
