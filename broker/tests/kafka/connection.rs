@@ -35,18 +35,6 @@ async fn newer_client_falls_back_to_known_versions() {
     assert_eq!((response.error_code, &response.api_keys), (ErrorCode::NONE, &refused.api_keys));
 }
 
-/// With the feature `transaction.version`, the Java producer and franz-go leave out requests.
-#[tokio::test]
-async fn transactional_client_finds_no_feature_of_kafka() {
-    let (_fixture, mut client) = start_connected().await;
-    for version in 3..=4 {
-        let response = client.call(version, &software("apache-kafka-java", "4.3.1")).await;
-        let supported = response.supported_features.into_iter().map(|feature| feature.name);
-        let finalized = response.finalized_features.into_iter().map(|feature| feature.name);
-        assert_eq!(supported.chain(finalized).collect::<Vec<_>>(), ["thalweg.version"; 2]);
-    }
-}
-
 #[tokio::test]
 async fn software_name_with_spaces_is_refused() {
     let (_fixture, mut client) = start_connected().await;

@@ -70,15 +70,25 @@ async fn reads_records_of_the_native_client() {
     assert_eq!(kcat.run("-C -t events -o -2 -e -q", "").await, "v998\nv999\n");
 }
 
+#[tokio::test]
+#[ignore = "needs kcat"]
+async fn commits_a_transaction() {
+    let fixture = Fixture::start();
+    let kcat = Kcat::for_broker(&fixture);
+    kcat.run("-P -t new -X transactional.id=payments", "a\nb\n").await;
+    let read = kcat.run("-C -t new -o beginning -c 2 -X isolation.level=read_committed", "").await;
+    assert_eq!(read, "a\nb\n");
+}
+
 /// It tried again until its timeout, and did not say why.
 #[tokio::test]
 #[ignore = "needs kcat"]
-async fn transactional_producer_gives_up_with_a_reason() {
-    let fixture = Fixture::start();
+async fn transaction_before_the_upgrade_fails_with_a_reason() {
+    let fixture = Fixture::start_with(|config| config.initial_metadata_version = Some(3));
     let kcat = Kcat::for_broker(&fixture);
     let output = kcat.output("-P -t new -X transactional.id=payments", "").await;
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(!output.status.success() && errors.contains("serves no transactions"), "{errors}");
+    assert!(!output.status.success() && errors.contains("metadata version 4"), "{errors}");
 }
 
 /// Up to release 2.11, librdkafka compresses only if certain versions are listed, and says nothing otherwise.

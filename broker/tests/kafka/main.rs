@@ -46,5 +46,6 @@ mod several_brokers;
 mod support;
 mod timestamps;
 mod topic_ids;
+mod transactions;
 mod unusual_groups;
 mod usage;

@@ -128,29 +128,6 @@ async fn group_has_a_coordinator_in_every_version() {
     }
 }
 
-/// librdkafka gives up only after an authorization error. Its newest version of the request is 2.
-#[tokio::test]
-async fn transactional_producer_finds_no_coordinator() {
-    let (_fixture, mut client) = start_connected().await;
-    let keys = vec!["payments".to_owned()];
-    let request =
-        FindCoordinatorRequest { key_type: 1, coordinator_keys: keys, ..Default::default() };
-    for version in 1..=5 {
-        let mut response = client.call(version, &request).await;
-        let (error_code, message) = match response.coordinators.pop() {
-            Some(coordinator) => (coordinator.error_code, coordinator.error_message),
-            None => (response.error_code, response.error_message),
-        };
-        let expected = if version <= 2 {
-            ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
-        } else {
-            ErrorCode::INVALID_REQUEST
-        };
-        assert_eq!(error_code, expected, "version {version}");
-        assert!(message.unwrap().contains("serves no transactions"));
-    }
-}
-
 #[tokio::test]
 async fn negative_timestamps_ask_for_ends_of_the_log() {
     let (_fixture, mut client) = start_with_events().await;

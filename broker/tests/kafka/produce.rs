@@ -299,14 +299,6 @@ async fn kafkajs_sends_sequence_without_producer_id() {
     }
 }
 
-#[tokio::test]
-async fn transactional_producer_fails_at_once() {
-    let (_fixture, mut client) = start_connected().await;
-    let transactional_id = Some("payments".to_owned());
-    let request = InitProducerIdRequest { transactional_id, ..Default::default() };
-    assert_eq!(client.call(4, &request).await.error_code, ErrorCode::INVALID_REQUEST);
-}
-
 /// librdkafka and the Java producer have up to five requests in flight.
 #[tokio::test]
 async fn requests_in_flight_are_stored_in_order() {

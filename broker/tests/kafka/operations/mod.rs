@@ -5,5 +5,5 @@ mod elections;
 mod features;
 mod moves;
 mod pages;
-mod support;
+pub mod support;
 mod throttles;

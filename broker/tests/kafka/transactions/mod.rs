@@ -1,0 +1,9 @@
+//! Transactions, as producers with the older protocol and with that of KIP-890 run them, and as consumers and tools see them.
+
+mod bad_input;
+mod brokers;
+mod offsets;
+mod producer;
+mod reader;
+mod records;
+mod tools;
