@@ -20,6 +20,7 @@ macro_rules! with {
         message
     }};
 }
+pub(super) use with;
 
 pub fn all() -> Vec<Row> {
     [records(), topics(), settings(), members(), offsets(), groups(), cluster(), access()]

@@ -10,7 +10,7 @@ use thalweg_protocol::native::{self, Api};
 
 use super::row::{Kind, Names, Refusal, Right, Row};
 use super::setup::{Setup, USER, allow};
-use super::{kafka_rows, native_rows};
+use super::{kafka_rows, native_rows, transaction_rows};
 
 pub const KINDS: [ResourceKind; 4] = [
     ResourceKind::Topic,
@@ -29,7 +29,8 @@ const LOGIN: [Kind; 4] = [
 
 #[test]
 fn every_request_has_a_row() {
-    let rows = kafka_rows::all().into_iter().chain(native_rows::all());
+    let rows =
+        [kafka_rows::all(), native_rows::all(), transaction_rows::all()].into_iter().flatten();
     let covered: Vec<Kind> = rows.map(|row| row.kind).chain(LOGIN).collect();
     let of_kafka = ApiKey::ALL.iter().copied().map(Kind::Kafka);
     let all = of_kafka.chain(Api::ALL.iter().copied().map(Kind::Native));
@@ -49,6 +50,12 @@ async fn native_requests_need_exactly_their_rights() {
     check_all(native_rows::all()).await;
 }
 
+#[tokio::test]
+#[ignore = "slow: tries many cases"]
+async fn transactions_need_exactly_their_rights() {
+    check_all(transaction_rows::all()).await;
+}
+
 async fn check_all(rows: Vec<Row>) {
     let mut setup = Setup::start(AccessMode::Enforce).await;
     let mut failures = Vec::new();
@@ -56,8 +63,8 @@ async fn check_all(rows: Vec<Row>) {
         let (topic, group) = (format!("topic-{number}-present"), format!("group-{number}-present"));
         let id = setup.topic(&topic).await;
         setup.commit(&group, id).await;
-        let mut check =
-            Check { setup: &mut setup, row, names: Names { topic, id, group }, failure: None };
+        let names = Names { pair: setup.begin(&group).await, topic, id, group };
+        let mut check = Check { setup: &mut setup, row, names, failure: None };
         check.refusals().await;
         check.permissions().await;
         failures.extend(check.failure);
@@ -160,14 +167,13 @@ impl Check<'_> {
         let code = match (self.row.kind, resource) {
             (Kind::Native(_), _) => return "NotAuthorized".to_owned(),
             // A producer id is no topic.
-            (Kind::Kafka(ApiKey::InitProducerId), _) | (_, ResourceKind::Cluster) => {
-                kafka::ErrorCode::CLUSTER_AUTHORIZATION_FAILED
-            }
+            (Kind::Kafka(ApiKey::InitProducerId), ResourceKind::Topic)
+            | (_, ResourceKind::Cluster) => kafka::ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
             (_, ResourceKind::Topic) => kafka::ErrorCode::TOPIC_AUTHORIZATION_FAILED,
             (_, ResourceKind::Group) => kafka::ErrorCode::GROUP_AUTHORIZATION_FAILED,
             _ => kafka::ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
         };
-        format!(" error_code: {code:?}")
+        format!("error_code: {code:?}")
     }
 
     async fn refused(&mut self, case: &str, acls: Vec<Acl>, resource: ResourceKind) {
@@ -200,7 +206,8 @@ impl Check<'_> {
         }
         let rename = |text: &str| text.replace("-present", "-missing");
         let (topic, group) = (rename(&self.names.topic), rename(&self.names.group));
-        let missing = self.send(&Names { topic, id: TopicId::NONE, group }, version).await;
+        let missing =
+            self.send(&Names { topic, id: TopicId::NONE, group, ..self.names }, version).await;
         self.expect(missing == rename(response), &format!("{place}; for missing names: {missing}"));
     }
 
@@ -219,7 +226,7 @@ impl Check<'_> {
         }
     }
 
-    /// All that a request could change: the metadata, the log of the topic, and the group.
+    /// All that a request could change: the metadata, the log of the topic, the group, and the transactional id.
     async fn state(&mut self) -> String {
         let names = Some(vec![self.names.topic.clone()]);
         let topics =
@@ -228,10 +235,16 @@ impl Check<'_> {
         let group = self.setup.admin.native(&native::DescribeGroupsRequest { groups }).await;
         let group = group.unwrap().groups.remove(0);
         let committed = group.offsets[0].partitions[0].committed;
+        let describe =
+            native::DescribeTransactionRequest { transactional_id: self.names.group.clone() };
+        let transaction = self.setup.admin.native(&describe).await.unwrap();
         let (_, image) = self.setup.broker.broker().cluster().unwrap();
         let metadata =
             (image.topic_count(), image.access(), image.producer_next(), image.chosen_voters());
-        format!("{metadata:?} {topics:?} {:?} {:?} {committed}", group.epoch, group.members)
+        format!(
+            "{metadata:?} {topics:?} {:?} {:?} {committed} {transaction:?}",
+            group.epoch, group.members
+        )
     }
 }
 

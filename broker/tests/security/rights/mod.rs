@@ -7,3 +7,4 @@ mod matrix;
 mod native_rows;
 mod row;
 mod setup;
+mod transaction_rows;

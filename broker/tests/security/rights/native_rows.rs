@@ -4,16 +4,15 @@ use bytes::Bytes;
 use thalweg_protocol::access::Operation::{
     Alter, AlterConfigs, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
 };
-use thalweg_protocol::access::ResourceKind::{Cluster, Group, Topic, TransactionalId};
+use thalweg_protocol::access::ResourceKind::{Cluster, Group, Topic};
 use thalweg_protocol::access::{AclFilter, Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue};
 use thalweg_protocol::native::{self as n, AccessChange};
 use thalweg_protocol::{
-    BrokerEpoch, BrokerId, Isolation, LeaderEpoch, MemberEpoch, Offset, ProducerEpoch, ProducerId,
-    TopicId,
+    BrokerEpoch, BrokerId, Isolation, LeaderEpoch, MemberEpoch, Offset, TopicId,
 };
 
 use super::row::{Refusal, Row, native};
-use super::setup::{FIRST, USER, allow, commit, create, fetch, join, produce};
+use super::setup::{FIRST, USER, allow, commit, create, fetch, init, join, produce};
 
 const ABSENT_BROKER: BrokerId = BrokerId::new(99);
 
@@ -25,12 +24,6 @@ pub fn all() -> Vec<Row> {
 }
 
 fn records() -> Vec<Row> {
-    let init = |transactional_id| n::InitProducerRequest {
-        transactional_id,
-        producer: ProducerId::NONE,
-        epoch: ProducerEpoch::NONE,
-        transaction_timeout_ms: 60_000,
-    };
     let compact = |topic, run| n::CompactTopicsRequest {
         topics: vec![n::CompactTopic { topic, partitions: vec![FIRST] }],
         run,
@@ -72,10 +65,7 @@ fn records() -> Vec<Row> {
         .by_id(),
         native(&[(Describe, Topic)], move |it| compact(it.id, false)).by_id(),
         native(&[(Alter, Topic)], move |it| compact(it.id, true)).by_id(),
-        native(&[(Write, Topic)], move |_| init(None))
-            .or((IdempotentWrite, Cluster))
-            .on_any_topic(),
-        native(&[(Write, TransactionalId)], move |it| init(Some(it.group))),
+        native(&[(Write, Topic)], |_| init(None)).or((IdempotentWrite, Cluster)).on_any_topic(),
     ]
 }
 

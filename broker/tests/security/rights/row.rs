@@ -4,11 +4,11 @@ use std::fmt::Debug;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use thalweg_protocol::TopicId;
 use thalweg_protocol::access::{Operation, ResourceKind};
 use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::native::{self, Api};
+use thalweg_protocol::{ProducerPair, TopicId};
 
 use crate::caller::{kafka_frame, native_frame, native_response};
 
@@ -21,6 +21,8 @@ pub struct Names {
     pub topic: String,
     pub id: TopicId,
     pub group: String,
+    /// The pair of the transaction that is open at first.
+    pub pair: ProducerPair,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

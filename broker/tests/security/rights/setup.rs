@@ -8,7 +8,7 @@ use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest};
 use thalweg_protocol::{
     Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
-    Sequence, TimestampMs, TopicId,
+    ProducerPair, Sequence, TimestampMs, TopicId,
 };
 
 use crate::caller::Caller;
@@ -19,6 +19,9 @@ const PASSWORD: &str = "a password for tests";
 
 /// The only partition of each topic.
 pub const FIRST: PartitionIndex = PartitionIndex::new(0);
+
+/// No transaction times out during a test.
+pub const TRANSACTION_TIMEOUT_MS: u32 = 600_000;
 
 pub struct Setup {
     pub broker: Secured,
@@ -85,6 +88,22 @@ impl Setup {
         until_async("the offset is committed", async || self.admin.native(&request).await.is_ok())
             .await;
     }
+
+    /// Opens a transaction with this id, to which the group of the same name belongs. Adding a group needs no right on topics.
+    pub async fn begin(&mut self, name: &str) -> ProducerPair {
+        let request = init(Some(name.to_owned()));
+        let assigned = until_async("the id has a pair", async || self.admin.native(&request).await);
+        let native::InitProducerResponse { producer, epoch } = assigned.await;
+        let writer =
+            native::TransactionalWriter { transactional_id: name.to_owned(), producer, epoch };
+        let without_offsets = native::CommitOffsetsRequest {
+            transaction: Some(writer),
+            topics: Vec::new(),
+            ..commit(name, TopicId::NONE, 0)
+        };
+        self.admin.native(&without_offsets).await.unwrap();
+        ProducerPair { id: producer, epoch }
+    }
 }
 
 pub fn allow(operation: Operation, kind: ResourceKind, name: &str) -> Acl {
@@ -103,6 +122,15 @@ pub fn create(name: &str) -> native::CreateTopicsRequest {
     let topic =
         native::NewTopic { name: name.to_owned(), partitions: 1, replication_factor: 1, configs };
     native::CreateTopicsRequest { topics: vec![topic], validate_only: false }
+}
+
+pub fn init(transactional_id: Option<String>) -> native::InitProducerRequest {
+    native::InitProducerRequest {
+        transactional_id,
+        producer: ProducerId::NONE,
+        epoch: ProducerEpoch::NONE,
+        transaction_timeout_ms: TRANSACTION_TIMEOUT_MS,
+    }
 }
 
 pub fn produce(topic: TopicId) -> native::ProduceRequest {
