@@ -1,5 +1,9 @@
 //! Appends record batches, and waits until they are as durable as the producer demands.
 
+mod commits;
+mod permits;
+mod refusals;
+
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,12 +13,15 @@ use thalweg_protocol::batch::Scratch;
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 use thalweg_storage::{CheckedBatch, Repetition};
 
+use self::commits::{Uncommitted, wait};
+use self::permits::{Unpermitted, append_permitted};
+use self::refusals::{check_still_leads, forgotten, not_checked, not_given};
 use super::superseded::{may_have_other_leader, refuse_doubted};
-use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
-use crate::partition::{Accepted, AppendAttempt, Commit, Outcome, Partition, PartitionError};
-
-/// More producer ids than other brokers reserve within a second.
-const IDS_AHEAD_MAX: i64 = 1_000_000;
+use super::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
+use crate::partition::{Accepted, AppendAttempt, Partition, PartitionError};
 
 /// When a producer gets its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,13 +81,6 @@ impl Response {
     }
 }
 
-/// A batch that is not committed yet, and its place in the response.
-struct Uncommitted {
-    place: usize,
-    partition: Arc<Partition>,
-    commit: Commit,
-}
-
 thread_local! {
     /// A buffer for decompressing batches, one for each worker thread.
     static SCRATCH: RefCell<Scratch> = RefCell::new(Scratch::default());
@@ -91,6 +91,15 @@ impl Call for Request {
     const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        if let Some(Transaction { id, .. }) = &self.transaction
+            && let Err(denied) = guard.require(Operation::Write, Resource::TransactionalId(id))
+        {
+            let refused = |item: &Item, failure| (item.partition, Err(failure));
+            let check = |_: &Item| Err(denied.clone());
+            return Ok(Permit::each(&mut self.items, check, refused, |it: &mut Response| {
+                &mut it.items
+            }));
+        }
         Ok(guard.partitions(
             Operation::Write,
             &mut self.items,
@@ -108,8 +117,8 @@ impl Call for Request {
     ) -> Started<Response> {
         let mut appending = Appending::new(self, context.timeout);
         match appending.go_on(&services) {
-            None => appending.finish(),
-            Some(slow) => Started::Blocking(Box::pin(appending.append_slow(services, slow))),
+            None if appending.unpermitted.is_empty() => appending.finish(),
+            slow => Started::Blocking(Box::pin(appending.append_slowly(services, slow))),
         }
     }
 }
@@ -118,10 +127,13 @@ impl Call for Request {
 struct Appending {
     acks: Acks,
     idempotence: Idempotence,
+    transaction: Option<Transaction>,
     timeout: Duration,
     /// The batches that are not appended yet.
     left: std::vec::IntoIter<Item>,
     items: Vec<(TopicPartition, Result<Accepted, Failure>)>,
+    /// The batches that begin a transaction in their partition. They are appended last, after one call to the coordinator.
+    unpermitted: Vec<Unpermitted>,
     waiting: Vec<Uncommitted>,
 }
 
@@ -139,34 +151,17 @@ enum SlowCheck {
     Compare(Box<Repetition>),
 }
 
-/// The reason why a batch was not appended.
-enum NotAppended {
-    Refused(Failure),
-    /// It has to be compared with a stored one first.
-    Repeated(Box<Repetition>),
-}
-
-impl From<Failure> for NotAppended {
-    fn from(failure: Failure) -> Self {
-        Self::Refused(failure)
-    }
-}
-
-impl From<PartitionError> for NotAppended {
-    fn from(error: PartitionError) -> Self {
-        Self::Refused(error.into())
-    }
-}
-
 impl Appending {
     fn new(request: Request, timeout: Duration) -> Self {
-        let Request { acks, idempotence, items, .. } = request;
+        let Request { acks, idempotence, transaction, items } = request;
         Self {
             acks,
             idempotence,
+            transaction,
             timeout,
             items: Vec::with_capacity(items.len()),
             left: items.into_iter(),
+            unpermitted: Vec::new(),
             waiting: Vec::new(),
         }
     }
@@ -185,7 +180,7 @@ impl Appending {
             let (partition, header) = match checked {
                 Ok(checked) => checked,
                 Err(failure) => {
-                    self.note(item.partition, Err(failure));
+                    self.refuse(item.partition, failure);
                     continue;
                 }
             };
@@ -202,9 +197,12 @@ impl Appending {
         None
     }
 
-    /// Has a slow batch checked on another thread, appends it, and continues with the rest.
-    async fn append_slow(mut self, services: Arc<Services>, first: Slow) -> Started<Response> {
-        let mut next = Some(first);
+    /// Has each slow batch checked on another thread, and continues with the rest. Then appends the batches that need a permit.
+    async fn append_slowly(
+        mut self,
+        services: Arc<Services>,
+        mut next: Option<Slow>,
+    ) -> Started<Response> {
         while let Some(Slow { partition, leader_epoch, check }) = next {
             let checked = check_slowly(&services, &partition, check);
             let refused = match tokio::time::timeout(self.timeout, checked).await {
@@ -217,13 +215,23 @@ impl Appending {
                 Ok(Err(error)) => error.into(),
                 Err(_elapsed) => not_checked(&partition, self.timeout),
             };
-            self.note(partition.at(), Err(refused));
+            self.refuse(partition.at(), refused);
             next = self.go_on(&services);
+        }
+        if let Some(transaction) = self.transaction.take() {
+            let (asked, batches) = (services.clock.now(), std::mem::take(&mut self.unpermitted));
+            let results = append_permitted(&services, &transaction, batches, self.timeout).await;
+            self.timeout = self.timeout.saturating_sub(services.clock.now().since(asked));
+            for (place, partition, result) in results {
+                let result = result.and_then(|accepted| self.accept(place, partition, accepted));
+                self.items[place].1 = result;
+            }
         }
         self.finish()
     }
 
-    /// Appends a batch and notes the result, unless the batch has to be compared first.
+    /// Appends a batch and notes the result. Returns a batch that has to be compared first, and keeps a batch that needs a
+    /// permit.
     fn append(
         &mut self,
         services: &Services,
@@ -232,17 +240,21 @@ impl Appending {
         batch: CheckedBatch,
         now: TimestampMs,
     ) -> Option<Slow> {
-        let (at, appended) =
-            (partition.at(), self.try_append(services, &partition, leader_epoch, batch, now));
-        let outcome = match appended {
-            Ok(accepted) => Ok((partition, accepted)),
-            Err(NotAppended::Refused(failure)) => Err(failure),
-            Err(NotAppended::Repeated(repetition)) => {
+        let (at, place) = (partition.at(), self.items.len());
+        let result = match self.try_append(services, &partition, leader_epoch, batch, now) {
+            Ok(AppendAttempt::Accepted(accepted)) => self.accept(place, partition, accepted),
+            Ok(AppendAttempt::NeedsComparison(repetition)) => {
                 let check = SlowCheck::Compare(repetition);
                 return Some(Slow { partition, leader_epoch, check });
             }
+            Ok(AppendAttempt::NeedsPermit(batch)) => {
+                self.unpermitted.push(Unpermitted { place, partition, leader_epoch, batch });
+                // Keeps the place in the response until the batch has its result.
+                Err(Failure::new(ErrorCode::CoordinatorNotAvailable, String::new()))
+            }
+            Err(failure) => Err(failure),
         };
-        self.note(at, outcome);
+        self.items.push((at, result));
         None
     }
 
@@ -253,7 +265,7 @@ impl Appending {
         leader_epoch: LeaderEpoch,
         batch: CheckedBatch,
         now: TimestampMs,
-    ) -> Result<Accepted, NotAppended> {
+    ) -> Result<AppendAttempt, Failure> {
         let header = batch.header();
         let waits = match self.acks {
             Acks::All => true,
@@ -261,50 +273,68 @@ impl Appending {
             Acks::None => false,
         };
         let is_strict = self.idempotence == Idempotence::Strict;
+        let mut continues = !is_strict;
+        if header.attributes.is_transactional() {
+            // A producer that enlists gets a new epoch for each transaction, so its sequences always begin at 0.
+            continues &= !self.check_transactional(partition, header.producer)?.enlists;
+        }
         if is_strict && self.acks != Acks::All && header.is_idempotent() {
             let message = format!(
                 "{partition}: an idempotent batch (producer {}) needs acks=all; \
                  use acks=all, or produce without a producer id",
                 header.producer
             );
-            return Err(Failure::new(ErrorCode::InvalidRequest, message).into());
+            return Err(Failure::new(ErrorCode::InvalidRequest, message));
         }
         if header.is_idempotent() && services.metadata.is_free(header.producer) {
-            return Err(not_given(services, partition, header.producer).into());
+            return Err(not_given(services, partition, header.producer));
         }
-        let batch = if is_strict { batch } else { batch.continuing() };
+        let batch = if continues { batch.continuing() } else { batch };
         if !waits {
             check_still_leads(services, partition)?;
         }
-        let accepted = match partition.try_append(&batch, leader_epoch, waits, now)? {
-            AppendAttempt::Accepted(accepted) => accepted,
-            AppendAttempt::NeedsComparison(repetition) => {
-                return Err(NotAppended::Repeated(repetition));
-            }
-            AppendAttempt::NeedsPermit(_) => {
-                let message = format!("{partition}: transactional batches are not supported");
-                return Err(Failure::new(ErrorCode::InvalidRequest, message).into());
-            }
-        };
+        let attempt = partition.try_append(&batch, leader_epoch, waits, now)?;
         if !waits && may_have_other_leader(services, partition.at()) {
             // The disk may have blocked the write for long.
             return Err(PartitionError::MaybeLost { name: partition.to_string() }.into());
         }
-        Ok(accepted)
+        Ok(attempt)
     }
 
-    fn note(&mut self, at: TopicPartition, outcome: Result<(Arc<Partition>, Accepted), Failure>) {
-        let outcome = outcome.and_then(|(partition, mut accepted)| {
-            let forgotten = (accepted.base_offset == Offset::NONE).then(|| forgotten(&partition));
-            if let Some(commit) = accepted.commit.take() {
-                self.waiting.push(Uncommitted { place: self.items.len(), partition, commit });
-            }
-            if let Some(forgotten) = forgotten {
-                return Err(forgotten);
-            }
-            Ok(accepted)
-        });
-        self.items.push((at, outcome));
+    /// The transaction of a transactional batch. Without `acks=all`, a change of leader could lose a batch of a transaction
+    /// that then commits.
+    fn check_transactional(
+        &self,
+        partition: &Partition,
+        producer: ProducerId,
+    ) -> Result<&Transaction, Failure> {
+        let needs = match &self.transaction {
+            Some(transaction) if self.acks == Acks::All => return Ok(transaction),
+            Some(_) => "acks=all",
+            None => "the transactional id in its request",
+        };
+        let message = format!(
+            "{partition}: a transactional batch (producer {producer}) needs {needs}; nothing was written"
+        );
+        Err(Failure::new(ErrorCode::InvalidRequest, message))
+    }
+
+    /// The result of a batch that is in the log. Keeps the future of its commit.
+    fn accept(
+        &mut self,
+        place: usize,
+        partition: Arc<Partition>,
+        mut accepted: Accepted,
+    ) -> Result<Accepted, Failure> {
+        let forgotten = (accepted.base_offset == Offset::NONE).then(|| forgotten(&partition));
+        if let Some(commit) = accepted.commit.take() {
+            self.waiting.push(Uncommitted { place, partition, commit });
+        }
+        forgotten.map_or(Ok(accepted), Err)
+    }
+
+    fn refuse(&mut self, at: TopicPartition, failure: Failure) {
+        self.items.push((at, Err(failure)));
     }
 
     /// Called when every batch was appended or refused.
@@ -336,92 +366,4 @@ async fn check_slowly(
     }
     let header = services.decompressor.check(partition, &records, now).await?;
     Ok(CheckedBatch::new(header, records))
-}
-
-/// Refuses a batch that no other replica has to confirm, if another broker may lead by now.
-fn check_still_leads(services: &Services, partition: &Partition) -> Result<(), Failure> {
-    if !may_have_other_leader(services, partition.at()) {
-        return Ok(());
-    }
-    let message = format!(
-        "{partition}: another broker may lead by now, because this one has no recent metadata: \
-         is the controller reachable, and does the disk with the metadata accept writes?"
-    );
-    Err(Failure::new(ErrorCode::LeaderNotAvailable, message))
-}
-
-/// The error for an id that the cluster has not assigned. If a producer could choose its own id, the producer that is
-/// assigned the same one later would lose its first batches as duplicates.
-fn not_given(services: &Services, partition: &Partition, producer: ProducerId) -> Failure {
-    let image = services.metadata.image();
-    let ahead = producer.get().saturating_sub(image.producer_next().get());
-    // Even a current image may be a second old. Kafka's producers end at the final error.
-    let may_be_new = image.brokers().len() > 1 && (0..IDS_AHEAD_MAX).contains(&ahead);
-    if services.lease.is_current() && !may_be_new {
-        let message = format!(
-            "{partition}: producer {producer}: this id was never assigned in this cluster; request one with InitProducer"
-        );
-        return Failure::new(ErrorCode::UnknownProducer, message);
-    }
-    let message = format!(
-        "{partition}: this broker does not know yet whether producer {producer} was given its id; try again"
-    );
-    Failure::new(ErrorCode::LeaderNotAvailable, message)
-}
-
-/// The error for a slow batch that was not checked in time.
-fn not_checked(partition: &Partition, timeout: Duration) -> Failure {
-    let message = format!(
-        "{partition}: a compressed batch was not checked within {} ms; nothing was written",
-        timeout.as_millis()
-    );
-    Failure::new(ErrorCode::TimedOut, message)
-}
-
-/// The error for a duplicate whose original is committed, but so old that its offset is not remembered.
-fn forgotten(partition: &Partition) -> Failure {
-    Failure::new(
-        ErrorCode::DuplicateSequence,
-        format!(
-            "{partition}: stored already, before the last five batches of this producer; its offset is forgotten"
-        ),
-    )
-}
-
-/// Waits until all batches are committed, or until the deadline that they share.
-async fn wait(
-    mut response: Response,
-    waiting: Vec<Uncommitted>,
-    timeout: Duration,
-) -> Result<Response, Failure> {
-    let deadline = tokio::time::sleep(timeout);
-    tokio::pin!(deadline);
-    for Uncommitted { place, partition, commit } in waiting {
-        let outcome = tokio::select! {
-            biased;
-            outcome = commit => outcome.unwrap_or(Outcome::Unknown),
-            () = &mut deadline => {
-                let reason = format!("not committed within {} ms", timeout.as_millis());
-                fail(&mut response, place, &partition, ErrorCode::OutcomeUnknown, &reason);
-                continue;
-            }
-        };
-        if let Some((code, reason)) = outcome.failure() {
-            fail(&mut response, place, &partition, code, reason);
-        }
-    }
-    Ok(response)
-}
-
-fn fail(
-    response: &mut Response,
-    place: usize,
-    partition: &Partition,
-    code: ErrorCode,
-    reason: &str,
-) {
-    if let Some((_, outcome)) = response.items.get_mut(place) {
-        let message = format!("{partition}: written, but {reason}; send the same sequence again");
-        *outcome = Err(Failure::new(code, message));
-    }
 }

@@ -1,0 +1,74 @@
+//! Appends the batches with which a transaction begins in their partitions. Each needs a permit: the number of the open
+//! transaction, from its coordinator. Later batches of the transaction need no permit.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{ErrorCode, LeaderEpoch, ProducerPair, TransactionNumber};
+use thalweg_storage::CheckedBatch;
+
+use super::Transaction;
+use crate::api::{Failure, Services};
+use crate::partition::{Accepted, Partition};
+
+/// A batch that needs a permit, and its place in the response.
+pub(super) struct Unpermitted {
+    pub(super) place: usize,
+    pub(super) partition: Arc<Partition>,
+    pub(super) leader_epoch: LeaderEpoch,
+    pub(super) batch: Box<CheckedBatch>,
+}
+
+impl Unpermitted {
+    fn pair(&self) -> ProducerPair {
+        let header = self.batch.header();
+        ProducerPair { id: header.producer, epoch: header.producer_epoch }
+    }
+}
+
+/// Gets one permit for all batches within `timeout`, and appends them in their order. Returns the place, the partition and the
+/// result of each.
+pub(super) async fn append_permitted(
+    services: &Services,
+    transaction: &Transaction,
+    batches: Vec<Unpermitted>,
+    timeout: Duration,
+) -> Vec<(usize, Arc<Partition>, Result<Accepted, Failure>)> {
+    let Some(pair) = batches.first().map(Unpermitted::pair) else { return Vec::new() };
+    let own = batches.iter().filter(|batch| batch.pair() == pair);
+    let partitions = own.map(|batch| batch.partition.at()).collect();
+    let Transaction { id, enlists } = transaction;
+    let permit = services.groups.permit(id, pair, *enlists, partitions, timeout).await;
+    let (permit, now) = (permit.map_err(Failure::from), services.clock.wall());
+    let append = |unpermitted: Unpermitted| {
+        let number = number_for(&unpermitted, pair, &permit);
+        let Unpermitted { place, partition, leader_epoch, batch } = unpermitted;
+        let result = number.and_then(|number| {
+            Ok(partition.append(&batch.permitted(number), leader_epoch, true, now)?)
+        });
+        (place, partition, result)
+    };
+    batches.into_iter().map(append).collect()
+}
+
+/// The number that permits this batch, from the coordinator's response for `pair`.
+fn number_for(
+    batch: &Unpermitted,
+    pair: ProducerPair,
+    permit: &Result<TransactionNumber, Failure>,
+) -> Result<TransactionNumber, Failure> {
+    let partition = &batch.partition;
+    if batch.pair() != pair {
+        let message = format!(
+            "{partition}: the batch is from {}, but another batch of its transaction from {pair}; nothing was written",
+            batch.pair()
+        );
+        return Err(Failure::new(ErrorCode::InvalidRequest, message));
+    }
+    permit.as_ref().copied().map_err(|failure| {
+        // A code such as `NotCoordinator` is about the call of this broker. The producer only has to send its batch again.
+        let is_final = !failure.code.is_retriable();
+        let code = if is_final { failure.code } else { ErrorCode::CoordinatorNotAvailable };
+        Failure::new(code, format!("{partition}: nothing was written: {failure}"))
+    })
+}

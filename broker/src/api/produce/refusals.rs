@@ -1,0 +1,66 @@
+//! The reasons for which a produce request refuses a valid batch, apart from those of its partition.
+
+use std::time::Duration;
+
+use thalweg_protocol::{ErrorCode, ProducerId};
+
+use crate::api::superseded::may_have_other_leader;
+use crate::api::{Failure, Services};
+use crate::partition::Partition;
+
+/// More producer ids than other brokers reserve within a second.
+const IDS_AHEAD_MAX: i64 = 1_000_000;
+
+/// Refuses a batch that no other replica has to confirm, if another broker may lead by now.
+pub(super) fn check_still_leads(services: &Services, partition: &Partition) -> Result<(), Failure> {
+    if !may_have_other_leader(services, partition.at()) {
+        return Ok(());
+    }
+    let message = format!(
+        "{partition}: another broker may lead by now, because this one has no recent metadata: \
+         is the controller reachable, and does the disk with the metadata accept writes?"
+    );
+    Err(Failure::new(ErrorCode::LeaderNotAvailable, message))
+}
+
+/// The error for an id that the cluster has not assigned. If a producer could choose its own id, the producer that is
+/// assigned the same one later would lose its first batches as duplicates.
+pub(super) fn not_given(
+    services: &Services,
+    partition: &Partition,
+    producer: ProducerId,
+) -> Failure {
+    let image = services.metadata.image();
+    let ahead = producer.get().saturating_sub(image.producer_next().get());
+    // Even a current image may be a second old. Kafka's producers end at the final error.
+    let may_be_new = image.brokers().len() > 1 && (0..IDS_AHEAD_MAX).contains(&ahead);
+    if services.lease.is_current() && !may_be_new {
+        let message = format!(
+            "{partition}: producer {producer}: this id was never assigned in this cluster; request one with InitProducer"
+        );
+        return Failure::new(ErrorCode::UnknownProducer, message);
+    }
+    let message = format!(
+        "{partition}: this broker does not know yet whether producer {producer} was given its id; try again"
+    );
+    Failure::new(ErrorCode::LeaderNotAvailable, message)
+}
+
+/// The error for a slow batch that was not checked in time.
+pub(super) fn not_checked(partition: &Partition, timeout: Duration) -> Failure {
+    let message = format!(
+        "{partition}: a compressed batch was not checked within {} ms; nothing was written",
+        timeout.as_millis()
+    );
+    Failure::new(ErrorCode::TimedOut, message)
+}
+
+/// The error for a duplicate whose original is committed, but so old that its offset is not remembered.
+pub(super) fn forgotten(partition: &Partition) -> Failure {
+    Failure::new(
+        ErrorCode::DuplicateSequence,
+        format!(
+            "{partition}: stored already, before the last five batches of this producer; its offset is forgotten"
+        ),
+    )
+}
