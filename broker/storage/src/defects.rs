@@ -118,6 +118,16 @@ defects! {
     LoseEmptiedProducers = "lose-emptied-producers",
     /// Compact records that are not committed and synced.
     CompactAboveStableEnd = "compact-above-stable-end",
+    /// Compact up to the high watermark, although a transaction below it is open.
+    CompactOpenTransaction = "compact-open-transaction",
+    /// Let an aborted record replace the earlier records of its key.
+    CompactByAbortedRecord = "compact-by-aborted-record",
+    /// Let a marker expire while a batch of its transaction stays.
+    CompactMarkerBeforeData = "compact-marker-before-data",
+    /// Remove a marker because a later marker has the same key.
+    CompactMarkerByKey = "compact-marker-by-key",
+    /// Remove an expired marker that a replica has not copied yet, without recording that.
+    CompactMarkerOfAbsentReplica = "compact-marker-of-absent-replica",
     /// Identify keys by eight bits of their hash.
     ShortKeyHash = "short-key-hash",
     /// Let an empty batch cover two leader epochs.

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::error::LogError;
+use crate::error::{LogError, ReadError};
 use crate::log_dir::DirRefusal;
 
 /// Why a run ended early. Everything that it had completed remains valid.
@@ -38,6 +38,17 @@ pub enum CompactionError {
 impl CompactionError {
     pub(super) fn io(action: &'static str, path: &Path, source: io::Error) -> Self {
         Self::Io { action, path: path.to_owned(), source }
+    }
+
+    /// The error of a search for the aborted transactions in `folder`.
+    pub(super) fn unknown_aborts(folder: &Path, error: ReadError) -> Self {
+        match error {
+            ReadError::Io { source, .. } => Self::io("read", folder, source),
+            other => {
+                let reason = format!("the outcome of transactions is unknown: {other}");
+                Self::Corrupt { path: folder.to_owned(), position: 0, reason }
+            }
+        }
     }
 
     /// Whether the log and its disk are fine, so that the next run may succeed.

@@ -8,13 +8,16 @@ use super::error::CompactionError;
 use super::key_map::KeyMap;
 use super::rewrite::Rewrite;
 use super::source::Source;
+use super::transactions::{Aborts, Content};
+use crate::defects::{Defect, planted};
 use crate::read::{LogReader, visit};
 use crate::segment::{Lookup, Segment, Segments};
 
-/// Returns the keys of the records from `from` on, and the offset up to which they fit.
+/// Returns the keys of the valid records from `from` on, and the offset up to which they fit.
 pub(super) fn map_keys(
     reader: &LogReader,
     segments: &Segments,
+    aborts: &Aborts,
     memory_bytes_max: usize,
     (from, end): (Offset, Offset),
     pace: &mut dyn FnMut(u64) -> bool,
@@ -36,7 +39,7 @@ pub(super) fn map_keys(
         }
         let mut source = Source::open(segment)?;
         go_to(&mut source, segment, from, end)?;
-        if let Some(full) = put_keys(&mut source, from, &mut keys, pace)? {
+        if let Some(full) = put_keys(&mut source, aborts, from, &mut keys, pace)? {
             return Ok((keys, full));
         }
     }
@@ -46,6 +49,7 @@ pub(super) fn map_keys(
 /// Adds the keys of one segment to the map. Returns the offset of the first record that did not fit.
 fn put_keys(
     source: &mut Source,
+    aborts: &Aborts,
     from: Offset,
     keys: &mut KeyMap,
     pace: &mut dyn FnMut(u64) -> bool,
@@ -53,7 +57,11 @@ fn put_keys(
     let mut rewrite = Rewrite::default();
     while let Some(batch) = source.next()? {
         let bytes = u64::try_from(batch.header.total_bytes()).unwrap_or(u64::MAX);
-        if let Some(records) = rewrite.records(&batch, source)? {
+        let mut is_valid = aborts.content_of(&batch.header) == Content::Valid;
+        if planted(Defect::CompactByAbortedRecord) {
+            is_valid = !batch.header.attributes.is_control();
+        }
+        if is_valid && let Some(records) = rewrite.records(&batch, source)? {
             for record in &records {
                 let record = record.map_err(|it| source.corrupt(&it))?;
                 let Some(key) = record.key.filter(|_| record.offset >= from) else { continue };

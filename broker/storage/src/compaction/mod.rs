@@ -7,19 +7,21 @@
 //!
 //! Owns the selection of segments ([`plan`]), the map from keys to their last offsets within a memory limit
 //! ([`key_map`], [`keys`]), the new data file ([`rewrite`], [`output`]) and the replacement of the old files
-//! ([`swap`]). [`run`] combines them. Touches only closed segments whose records are synced and committed. Never reads
-//! a clock or waits: the caller sets the pace.
+//! ([`swap`]). [`run`] combines them. Touches only closed segments whose records are synced and below the last stable
+//! offset. Never reads a clock or waits: the caller sets the pace.
 //!
 //! [`repair`](mod@repair) replaces a damaged segment in the same way.
 //!
 //! Invariants:
 //! - offsets have no gaps: a batch that lost all its records is replaced by an *empty batch* that covers their offsets,
 //!   within one leader epoch;
-//! - a remaining record keeps its offset, time, key, value and headers; records without a key always remain;
+//! - a remaining record keeps its offset, time, key, value and headers; records without a key remain;
+//! - records of aborted transactions are removed, and replace no other record ([`transactions`]);
 //! - a tombstone is removed only after the delete horizon in its batch. The horizon is set by a run that removed all
 //!   older records of the key. Tombstones at or above an offset that a replica still has to copy remain. Before any
 //!   tombstone is removed, the log records durably up to which offset they may be missing;
-//! - the batches that contain the state of producers remain, if necessary without records;
+//! - the batches that contain the state of producers remain, if necessary without records, and so do their last markers;
+//! - any other marker remains as long as a batch of its transaction does, and then expires like a tombstone;
 //! - at every moment, even during a power failure, the folder contains either the old segments or the new one.
 
 mod error;
@@ -35,6 +37,7 @@ mod rewrite;
 mod run;
 mod source;
 mod swap;
+mod transactions;
 
 pub use error::CompactionError;
 pub(crate) use leftovers::finish_interrupted_runs;

@@ -1,7 +1,7 @@
 //! Decides which segments are compacted, and whether a run is due.
 //!
-//! A pure function of the segments, the settings and the time. Selects closed segments below the committed and synced
-//! end. Segments that were not compacted yet must be older than the minimum lag.
+//! A pure function of the segments, the settings and the time. Selects closed segments below the last stable offset and
+//! the synced end. Segments that were not compacted yet must be older than the minimum lag.
 
 use thalweg_protocol::{Offset, TimestampMs};
 
@@ -27,7 +27,7 @@ pub(crate) struct SegmentState {
 pub(crate) struct LogState {
     /// Everything below it was compacted.
     pub(crate) cleaned_end: Offset,
-    /// Everything below it is committed and synced.
+    /// Everything below it is committed and synced, and belongs to no open transaction.
     pub(crate) stable_end: Offset,
     /// The broker's clock.
     pub(crate) now: TimestampMs,

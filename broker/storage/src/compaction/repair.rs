@@ -88,8 +88,19 @@ pub fn repair(
         return written.map(|()| 0);
     }
     let chain = FileChain::new(partition_dir, segment.base_offset(), end_offset);
-    exchange(reader, with_log, &[&segment], &chain, output, &missing)?;
+    exchange(reader, with_log, &[&segment], &chain, output, &missing, |_| true)?;
+    restore_transactions(reader, with_log)?;
     Ok(restored)
+}
+
+/// Applies the batches and markers that a start had to skip, and rebuilds the aborted indexes, so that no fetch has to.
+fn restore_transactions(reader: &LogReader, with_log: WithLog<'_>) -> Result<(), CompactionError> {
+    let mut reloaded = Ok(());
+    with_log(&mut |log| reloaded = log.reload_after_repair());
+    reloaded?;
+    // This fails if other damage hides markers. Reads report that damage.
+    drop(reader.aborts_between(&reader.segments(), reader.log_start(), reader.log_end()));
+    Ok(())
 }
 
 /// The segment with the offset `at`, closed and synced; the offset at which it ends; and the log's options.

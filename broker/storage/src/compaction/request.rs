@@ -7,13 +7,13 @@ use crate::log::Log;
 /// Runs a closure with the log under its writer's lock. Returns false if the log was closed.
 pub type WithLog<'a> = &'a dyn Fn(&mut dyn FnMut(&mut Log)) -> bool;
 
-/// Returns the offset from which tombstones must be kept, even expired ones, because a replica still has to copy them.
-/// Called several times in a run, because replicas can come back at any time.
+/// Returns the offset from which tombstones and markers must be kept, even expired ones, because a replica still has to
+/// copy them. Called several times in a run, because replicas can come back at any time.
 pub type TombstonesKeptFrom<'a> = &'a dyn Fn() -> Offset;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompactionRequest {
-    /// Nothing above it is compacted.
+    /// Nothing is compacted above the last stable offset that results from it.
     pub high_watermark: Offset,
     /// The broker's clock.
     pub now: TimestampMs,
@@ -39,4 +39,6 @@ pub struct CompactionStats {
     pub removed_records: u64,
     /// Included in `removed_records`.
     pub removed_tombstones: u64,
+    /// Not included in `removed_records`.
+    pub removed_markers: u64,
 }

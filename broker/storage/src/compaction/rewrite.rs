@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{
     Batch, BatchHeader, BatchRewriter, RecordRef, Records, Scratch, UNCOMPRESSED_BYTES_MAX,
     without_records,
@@ -13,6 +14,7 @@ use super::key_map::KeyMap;
 use super::output::Output;
 use super::request::CompactionStats;
 use super::source::Source;
+use super::transactions::{Aborts, Content, KeptTransactions};
 use crate::defects::{Defect, planted};
 use crate::segment::Segment;
 
@@ -23,11 +25,12 @@ pub(super) struct Rules<'a> {
     pub(super) keys: &'a KeyMap,
     /// The map does not cover keys above this offset.
     pub(super) map_end: Offset,
-    /// The last offsets of the batches that contain the state of producers.
+    pub(super) aborts: &'a Aborts,
+    /// The last offsets of the batches and markers that contain the state of producers.
     pub(super) remembered: &'a HashSet<Offset>,
     pub(super) now: TimestampMs,
     pub(super) delete_retention_ms: i64,
-    /// Tombstones at or above this offset remain.
+    /// Tombstones and markers at or above this offset remain.
     pub(super) tombstones_kept_from: Offset,
 }
 
@@ -36,7 +39,7 @@ pub(super) struct Rules<'a> {
 enum Remainder {
     /// The whole batch, byte for byte.
     Whole,
-    /// The marked records. `horizon` is set if the batch gets a delete horizon for its tombstones.
+    /// The marked records. `horizon` is set if the batch gets a delete horizon for its tombstones or its marker.
     Part { horizon: Option<TimestampMs> },
     /// The header, because it contains state of its producer.
     Header,
@@ -44,14 +47,15 @@ enum Remainder {
     Nothing,
 }
 
-/// Buffers that are reused for each batch.
+/// The state of a pass, and buffers that are reused for each batch.
 #[derive(Debug)]
 pub(super) struct Rewrite {
     scratch: Scratch,
     rewriter: BatchRewriter,
     /// Which of the batch's records remain, in their order.
     stays: Vec<bool>,
-    /// The offset after the last expired tombstone that was removed.
+    pub(super) transactions: KeptTransactions,
+    /// The offset after the last expired tombstone or marker that was removed.
     pub(super) removed_tombstones_end: Offset,
 }
 
@@ -61,6 +65,7 @@ impl Default for Rewrite {
             scratch: Scratch::default(),
             rewriter: BatchRewriter::default(),
             stays: Vec::new(),
+            transactions: KeptTransactions::default(),
             removed_tombstones_end: Offset::ZERO,
         }
     }
@@ -83,11 +88,7 @@ impl Rewrite {
             let header = &batch.header;
             let bytes = u64::try_from(header.total_bytes()).unwrap_or(u64::MAX);
             sum.read_bytes += bytes;
-            let records = self.records(&batch, source)?;
-            let remainder = match &records {
-                Some(records) => self.decide(header, records, segment, rules, sum, source)?,
-                None => empty_batch(header, rules),
-            };
+            let (remainder, records) = self.decide(&batch, segment, rules, sum, source)?;
             let before = output.bytes();
             let written = match (remainder, records) {
                 (Remainder::Whole, _) | (Remainder::Part { .. }, None) => {
@@ -127,22 +128,84 @@ impl Rewrite {
         Ok(())
     }
 
-    /// Decodes the records of a batch. `None` if it has none, or if compaction must not touch them: transaction markers
-    /// and transactional records, which may have been aborted.
+    /// Decodes the records of a batch; `None` if it has none.
     pub(super) fn records(
         &mut self,
         batch: &Batch,
         source: &Source,
     ) -> Result<Option<Records>, CompactionError> {
-        if batch.header.record_count <= 0 || !has_plain_records(&batch.header) {
+        if batch.header.record_count <= 0 {
             return Ok(None);
         }
         let records = batch.records_within(UNCOMPRESSED_BYTES_MAX, &mut self.scratch);
         records.map(Some).map_err(|it| source.corrupt(&it))
     }
 
-    /// Decides for each record, then for the batch.
+    /// Returns the remaining part of a batch, and its records if they had to be decoded.
     fn decide(
+        &mut self,
+        batch: &Batch,
+        segment: &Segment,
+        rules: &Rules<'_>,
+        sum: &mut CompactionStats,
+        source: &Source,
+    ) -> Result<(Remainder, Option<Records>), CompactionError> {
+        let header = &batch.header;
+        let content = rules.aborts.content_of(header);
+        let records = if content == Content::Aborted { None } else { self.records(batch, source)? };
+        let remainder = match (content, &records) {
+            (Content::Control, _) => {
+                let marker = ControlRecord::from_batch(batch).map_err(|it| source.corrupt(&it))?;
+                marker.map_or(Remainder::Whole, |_| self.decide_marker(header, segment, rules, sum))
+            }
+            (Content::Valid, Some(records)) => {
+                self.decide_records(header, records, segment, rules, sum, source)?
+            }
+            (Content::Valid | Content::Aborted, _) => {
+                sum.removed_records += u64::try_from(header.record_count).unwrap_or(0);
+                empty_batch(header, rules)
+            }
+        };
+        if content != Content::Control && remainder != Remainder::Nothing {
+            self.transactions.keep(header);
+        }
+        Ok((remainder, records))
+    }
+
+    /// A marker that is no longer needed expires like a tombstone: readers and replicas that have seen batches of its
+    /// transaction get the time to reach it.
+    fn decide_marker(
+        &mut self,
+        header: &BatchHeader,
+        segment: &Segment,
+        rules: &Rules<'_>,
+        sum: &mut CompactionStats,
+    ) -> Remainder {
+        let offset = header.base_offset;
+        if self.transactions.end(header) || rules.remembered.contains(&offset) {
+            return Remainder::Whole;
+        }
+        if !header.attributes.has_delete_horizon() {
+            self.stays.clear();
+            self.stays.push(true);
+            return Remainder::Part { horizon: Some(rules.now.plus(rules.delete_retention_ms)) };
+        }
+        if !has_expired(header, segment, rules) {
+            return Remainder::Whole;
+        }
+        if planted(Defect::CompactMarkerOfAbsentReplica) {
+            return Remainder::Nothing;
+        }
+        if offset >= rules.tombstones_kept_from {
+            return Remainder::Whole;
+        }
+        self.removed_tombstones_end = self.removed_tombstones_end.max(offset.next());
+        sum.removed_markers += 1;
+        Remainder::Nothing
+    }
+
+    /// Decides for each record, then for the batch.
+    fn decide_records(
         &mut self,
         header: &BatchHeader,
         records: &Records,
@@ -202,17 +265,11 @@ impl Rewrite {
 
 /// The remaining part of a batch that has no records.
 fn empty_batch(header: &BatchHeader, rules: &Rules<'_>) -> Remainder {
-    if !has_plain_records(header) {
-        Remainder::Whole
-    } else if rules.remembered.contains(&header.last_offset()) && header.is_idempotent() {
+    if rules.remembered.contains(&header.last_offset()) && header.is_idempotent() {
         Remainder::Header
     } else {
         Remainder::Nothing
     }
-}
-
-const fn has_plain_records(header: &BatchHeader) -> bool {
-    !header.attributes.is_control() && !header.attributes.is_transactional()
 }
 
 /// Whether a later record has the same key. False for records without a key.
@@ -221,7 +278,7 @@ fn is_superseded(record: &RecordRef<'_>, rules: &Rules<'_>) -> bool {
     latest.is_some_and(|latest| latest > record.offset)
 }
 
-/// Whether the tombstones of the batch have expired.
+/// Whether the tombstones or the marker of the batch have expired.
 fn has_expired(header: &BatchHeader, segment: &Segment, rules: &Rules<'_>) -> bool {
     if planted(Defect::HorizonFromFileTime) {
         return segment.newest().plus(rules.delete_retention_ms) <= rules.now;

@@ -2,7 +2,8 @@
 //!
 //! A pass reads keys from the end of the last pass, as many as the memory limit allows, and then rewrites all segments
 //! below that point. Each group of neighbouring segments becomes one segment, oldest first. So all records older than a
-//! tombstone are durably removed before the tombstone's batch gets its horizon.
+//! tombstone are durably removed before the tombstone's batch gets its horizon, and so are all batches of a transaction
+//! before its marker gets one.
 
 use std::collections::HashSet;
 use std::io;
@@ -21,9 +22,12 @@ use super::request::{CompactionRequest, CompactionStats, TombstonesKeptFrom, Wit
 use super::rewrite::{Rewrite, Rules};
 use super::source::Source;
 use super::swap::{FileChain, exchange};
+use super::transactions::{Aborts, KeptTransactions};
+use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::log::{CompactionOptions, LogOptions};
+use crate::producer::Abort;
 use crate::read::{LogReader, ScrubPosition};
 use crate::segment::{Segment, Segments};
 use crate::state::CompactionProgress;
@@ -35,8 +39,8 @@ impl LogReader {
         Offset::new(self.shared.cleaned_end.load(Ordering::Acquire))
     }
 
-    /// Expired tombstones below this offset may have been removed. A replica with records that ends below it must start
-    /// over: it would otherwise keep records whose deletion it never saw.
+    /// Expired tombstones and markers below this offset may have been removed. A replica with records that ends below it
+    /// must start over: it would otherwise keep records whose deletion or abort it never saw.
     pub fn removed_tombstones_end(&self) -> Offset {
         self.shared.compaction_progress().removed_tombstones_end
     }
@@ -56,9 +60,13 @@ impl LogReader {
             last_append: segment.last_append(),
         };
         let states: Vec<_> = segments.as_slice().iter().enumerate().map(state).collect();
+        let mut last_stable = self.last_stable_offset(request.high_watermark);
+        if planted(Defect::CompactOpenTransaction) {
+            last_stable = request.high_watermark;
+        }
         let log = LogState {
             cleaned_end: self.cleaned_end(),
-            stable_end: request.high_watermark.min(self.synced_end()),
+            stable_end: last_stable.min(self.synced_end()),
             now: request.now,
         };
         plan(&states, options, &log, request.is_asked)
@@ -135,8 +143,13 @@ impl Run<'_> {
     ) -> Result<Offset, CompactionError> {
         let shared = &self.reader.shared;
         let memory = self.request.memory_bytes_max;
-        let (keys, map_end) = map_keys(self.reader, segments, memory, (from, end), pace)?;
+        let aborts = self.reader.aborts_between(segments, Offset::ZERO, end);
+        let aborts =
+            aborts.map_err(|it| CompactionError::unknown_aborts(self.reader.folder(), it))?;
+        let aborts = Aborts::new(&aborts);
+        let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
         self.sum.passes += 1;
+        self.rewrite.transactions = KeptTransactions::default();
         let range: Vec<_> =
             segments.as_slice().iter().take_while(|it| it.base_offset() < map_end).collect();
         let range_end = segments.end_of(range.len().saturating_sub(1), self.reader.log_end());
@@ -145,6 +158,7 @@ impl Run<'_> {
         let rules = Rules {
             keys: &keys,
             map_end,
+            aborts: &aborts,
             remembered: &remembered,
             now: self.request.now,
             delete_retention_ms: rules.delete_retention_ms,
@@ -228,7 +242,8 @@ impl Run<'_> {
             return Err(CompactionError::Interrupted);
         }
         let bytes = output.bytes();
-        exchange(self.reader, self.with_log, group, &chain, output, &[])?;
+        let keeps = |abort: &Abort| self.rewrite.transactions.has_batches(abort);
+        exchange(self.reader, self.with_log, group, &chain, output, &[], keeps)?;
         self.sum.groups += 1;
         self.sum.before_bytes += self.sum.read_bytes - read_before;
         self.sum.after_bytes += bytes;

@@ -22,6 +22,7 @@ use super::request::WithLog;
 use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::log::Log;
+use crate::producer::Abort;
 use crate::read::LogReader;
 use crate::segment::{BadRange, IndexBuilder, PartitionDir, Segment, Segments};
 use crate::state::{FileKind, FileName};
@@ -101,7 +102,8 @@ impl<'a> FileChain<'a> {
     }
 }
 
-/// Replaces the segments of `group` by the file in `output`, which is synced. `damage` is what it still lacks.
+/// Replaces the segments of `group` by the file in `output`, which is synced. `damage` is what it still lacks. `keeps`
+/// selects the entries for its aborted index.
 pub(super) fn exchange(
     reader: &LogReader,
     with_log: WithLog<'_>,
@@ -109,11 +111,14 @@ pub(super) fn exchange(
     chain: &FileChain<'_>,
     output: Output,
     damage: &[BadRange],
+    keeps: impl Fn(&Abort) -> bool,
 ) -> Result<(), CompactionError> {
     let shared = &reader.shared;
     let path = output.path().to_owned();
     let new = Arc::new(new_segment(chain, group, output)?);
     new.record_reported_damage(damage.iter().copied());
+    // If this fails, the index stays unknown, and is rebuilt from the new file.
+    drop(reader.inherit_aborts(group, &new, keeps));
     let mut held: Option<MutexGuard<'_, ()>> = None;
     let open = with_log(&mut |log| {
         let exclusive = shared.exchange();
@@ -192,6 +197,7 @@ fn rename_files(
     new.slot().rename(&chain.log())?;
     sync()?;
     new.flush_indexes();
+    new.save_aborts(chain.end);
     for old in group {
         // If this fails, the next start deletes the file.
         drop(old.remove());
