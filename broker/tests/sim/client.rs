@@ -1,4 +1,4 @@
-//! A client process, which is a producer or a consumer, and its cache of partition leaders.
+//! A client process, with its role and its cache of partition leaders.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use crate::consumer::Consumer;
 use crate::machine::node_of;
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
 use crate::producer::Producer;
+use crate::transactions::{CommittedReader, Copier};
 
 /// Time without an answer after which another broker is asked.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -22,17 +23,19 @@ pub type AddressedRequest = (BrokerId, u64, ClientRequest);
 pub struct Leaders {
     known: BTreeMap<TopicPartition, (BrokerId, LeaderEpoch)>,
     /// Answers with an older leader epoch are ignored.
-    newest: LeaderEpoch,
+    newest: BTreeMap<TopicPartition, LeaderEpoch>,
     /// The partition whose leader is being looked up.
     wanted: Option<TopicPartition>,
+    /// The partition of the last lookup.
+    asked: Option<TopicPartition>,
     lookup: Option<(u64, Duration)>,
     last_number: u64,
 }
 
 impl Leaders {
     fn new() -> Self {
-        let (known, newest) = (BTreeMap::new(), LeaderEpoch::UNCHECKED);
-        Self { known, newest, wanted: None, lookup: None, last_number: 0 }
+        let (known, newest) = (BTreeMap::new(), BTreeMap::new());
+        Self { known, newest, wanted: None, asked: None, lookup: None, last_number: 0 }
     }
 
     pub fn next_number(&mut self) -> u64 {
@@ -56,6 +59,7 @@ impl Leaders {
             return None;
         }
         let number = self.next_number();
+        self.asked = Some(at);
         self.lookup = Some((number, now + ANSWER_TIMEOUT));
         let broker = crate::machine::broker_of(rng.usize(..brokers));
         Some((broker, number, ClientRequest::FindLeader { at }))
@@ -65,9 +69,11 @@ impl Leaders {
         if self.lookup.is_none_or(|(lookup, _)| lookup != number) {
             return;
         }
-        match (served, self.wanted) {
-            (ClientResponse::Leader { leader, epoch }, Some(at)) if *epoch >= self.newest => {
-                self.newest = *epoch;
+        match (served, self.wanted.filter(|at| self.asked == Some(*at))) {
+            (ClientResponse::Leader { leader, epoch }, Some(at))
+                if self.newest.get(&at).is_none_or(|newest| epoch >= newest) =>
+            {
+                self.newest.insert(at, *epoch);
                 self.known.insert(at, (*leader, *epoch));
                 self.lookup = None;
             }
@@ -81,6 +87,8 @@ impl Leaders {
 pub enum Role {
     Producer(Producer),
     Consumer(Consumer),
+    Copier(Box<Copier>),
+    CommittedReader(CommittedReader),
 }
 
 #[derive(Debug)]
@@ -99,6 +107,8 @@ impl Client {
         let mut requests = match &mut self.role {
             Role::Producer(producer) => producer.run(now, &mut self.leaders, rng),
             Role::Consumer(consumer) => consumer.run(now, &mut self.leaders, rng),
+            Role::Copier(copier) => copier.run(now, &mut self.leaders, rng),
+            Role::CommittedReader(reader) => reader.run(now, &mut self.leaders, rng),
         };
         requests.extend(self.leaders.run(now, brokers, rng));
         let send = |(broker, number, request)| {
@@ -114,6 +124,8 @@ impl Client {
                 let is_handled = match &mut self.role {
                     Role::Producer(it) => it.served(number, &served, now, leaders, rng),
                     Role::Consumer(it) => it.served(number, &served, leaders),
+                    Role::Copier(it) => it.served(number, &served, now, leaders, rng),
+                    Role::CommittedReader(it) => it.served(number, &served, leaders),
                 };
                 if !is_handled {
                     leaders.served(number, &served, now);
@@ -126,6 +138,8 @@ impl Client {
                     match &mut self.role {
                         Role::Producer(producer) => producer.disconnected(now, rng),
                         Role::Consumer(consumer) => consumer.disconnected(),
+                        Role::Copier(copier) => copier.disconnected(),
+                        Role::CommittedReader(reader) => reader.disconnected(),
                     }
                 }
             }

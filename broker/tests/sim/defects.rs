@@ -37,6 +37,8 @@ pub enum DriverDefect {
     ForgetResults,
     /// Voters support a candidate that lacks their last entry.
     ElectWithoutLastEntry,
+    /// A coordinator sends markers before their decision is committed.
+    SendMarkersEarly,
 }
 
 impl DriverDefect {

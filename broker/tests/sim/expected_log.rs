@@ -67,8 +67,7 @@ impl ExpectedLog {
             if let Some(before) = self.offsets.insert(record.number, offset) {
                 return Err(format!("{record:?} was committed before, at offset {before}"));
             }
-            let (producer, sequence) = record.writer();
-            self.sequences.insert(producer, sequence);
+            self.sequences.extend(record.writer());
             self.committed.push(*record);
         }
         Ok(())
@@ -112,8 +111,7 @@ impl ExpectedLog {
         for lost in self.committed.drain(start.min(self.committed.len())..) {
             self.offsets.remove(&lost.number);
         }
-        let known = self.committed.iter().filter(|record| !record.is_unknown());
-        self.sequences = known.map(Record::writer).collect();
+        self.sequences = self.committed.iter().filter_map(Record::writer).collect();
         self.acknowledged = self.acknowledged.min(start);
         self.deleted = self.deleted.min(start);
         Ok(())

@@ -15,13 +15,15 @@ const LINES_MAX: usize = 40;
 #[derive(Debug, Default)]
 pub struct History {
     lines: Option<Vec<(Node, String)>>,
+    /// Lines about the whole history, which are too many to show after a failure.
+    summary: String,
     now: Duration,
 }
 
 impl History {
     /// A history that records every event.
     pub fn recording() -> Self {
-        Self { lines: Some(Vec::new()), now: Duration::ZERO }
+        Self { lines: Some(Vec::new()), ..Self::default() }
     }
 
     pub fn set_now(&mut self, now: Duration) {
@@ -34,13 +36,19 @@ impl History {
         }
     }
 
-    /// All recorded events.
+    pub fn log_summary(&mut self, what: impl FnOnce() -> String) {
+        if self.lines.is_some() {
+            writeln!(self.summary, "{}", what()).unwrap();
+        }
+    }
+
+    /// All recorded events, and the summary.
     pub fn text(&self) -> String {
         let lines = self.lines.iter().flatten();
         lines.fold(String::new(), |mut text, (node, line)| {
             writeln!(text, "{node:?} {line}").unwrap();
             text
-        })
+        }) + &self.summary
     }
 
     /// The last events of each node.

@@ -352,6 +352,11 @@ impl Invariants {
         self.expected.get(&at).map_or(&[], |expected| &expected.committed)
     }
 
+    /// The records of the partition's replica on this machine, as of the last check.
+    pub fn observed(&self, index: usize, at: TopicPartition) -> Option<&ObservedLog> {
+        self.observed.get(&(index, at))
+    }
+
     /// The number of leader epochs in which a replica led.
     pub fn epochs(&self) -> usize {
         self.expected.values().map(|expected| expected.leaders.len()).sum()

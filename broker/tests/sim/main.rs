@@ -4,7 +4,8 @@
 //! disks, clocks and a simulated network. In a fifth of the histories a model of the quorum keeps the metadata. A seed
 //! determines the whole history, byte for byte: `SEED=7` repeats one, `N=50` runs that one and the 49 after it. `invariants`
 //! lists what is checked after every step. At the end all faults are repaired; within a minute every record must be present on
-//! all replicas, once and in order. Some histories also move replicas: see `moves`.
+//! all replicas, once and in order. Some histories also move replicas: see `moves`. Others run coordinators:
+//! see `transactions`.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -41,6 +42,7 @@ mod scenario;
 mod themes;
 mod topic;
 mod totals;
+mod transactions;
 mod voting;
 mod world;
 
@@ -56,12 +58,15 @@ const HISTORIES: u64 = 20;
 /// Number of histories with moves that `make test` runs.
 const HISTORIES_WITH_MOVES: u64 = 6;
 
+/// Number of histories with transactions that `make test-slow` runs. Every kind of event happens in that many.
+const HISTORIES_WITH_TRANSACTIONS: u64 = 40;
+
 /// Number of histories in which every fault is expected to happen.
 const COMPLETE_HISTORIES: u64 = 500;
 
 /// Runs one seed. A failed history is run again with recording on, to show the events that led to the failure.
-fn run(seed: u64, has_moves: bool) -> Totals {
-    let setup = Setup { theme: Theme::from_environment(), has_moves, ..Setup::default() };
+fn run(seed: u64, setup: Setup) -> Totals {
+    let setup = Setup { theme: Theme::from_environment(), ..setup };
     let (result, world) = scenario::run(seed, History::default(), setup);
     if let Err(wrong) = result {
         let (again, world) = scenario::run(seed, History::recording(), setup);
@@ -70,47 +75,66 @@ fn run(seed: u64, has_moves: bool) -> Totals {
         if let Some(file) = std::env::var_os("HISTORY") {
             std::fs::write(file, world.history.text()).unwrap();
         }
-        let moves = if has_moves { " MOVES=1" } else { "" };
+        let moves = if setup.has_moves { " MOVES=1" } else { "" };
+        let kind = if setup.has_transactions { " TRANSACTIONS=1" } else { moves };
         panic!(
-            "{events}\nseed {seed}: {wrong}\nrepeat with: make sim-cluster SEED={seed}{moves} (HISTORY=FILE writes all events to FILE)"
+            "{events}\nseed {seed}: {wrong}\nrepeat with: make sim-cluster SEED={seed}{kind} (HISTORY=FILE writes all events to FILE)"
         );
     }
     world.totals
 }
 
 /// Runs the seeds that `SEED` and `N` name, or else the first `histories` seeds.
-fn run_many(histories: u64, has_moves: bool) {
+fn run_many(histories: u64, setup: Setup) {
     let first = number("SEED");
     let count = number("N").unwrap_or(if first.is_some() { 1 } else { histories });
     let first = first.unwrap_or(0);
     let mut totals = Totals::default();
-    (first..first + count).for_each(|seed| totals.add(&run(seed, has_moves)));
+    (first..first + count).for_each(|seed| totals.add(&run(seed, setup)));
     eprintln!("{totals}");
-    if count >= COMPLETE_HISTORIES && Theme::from_environment().is_none() {
-        if has_moves { totals.assert_all_moves() } else { totals.assert_not_vacuous() }
+    if setup.has_transactions {
+        if count >= HISTORIES_WITH_TRANSACTIONS {
+            totals.transactions.assert_not_vacuous();
+        }
+    } else if count >= COMPLETE_HISTORIES && Theme::from_environment().is_none() {
+        if setup.has_moves { totals.assert_all_moves() } else { totals.assert_not_vacuous() }
     }
 }
 
 #[test]
 fn random_histories_lose_nothing() {
-    run_many(HISTORIES, false);
+    run_many(HISTORIES, Setup::default());
 }
 
 #[test]
 fn random_histories_with_moves_lose_nothing() {
-    run_many(HISTORIES_WITH_MOVES, true);
+    run_many(HISTORIES_WITH_MOVES, Setup::with_moves());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn random_histories_with_transactions() {
+    run_many(HISTORIES_WITH_TRANSACTIONS, Setup::with_transactions());
+}
+
+#[test]
+fn two_histories_with_transactions() {
+    for seed in 0..2 {
+        let totals = run(seed, Setup::with_transactions()).transactions;
+        assert!(totals.commits > 0 && totals.aborts > 0, "vacuous: seed {seed}: {totals}");
+    }
 }
 
 /// Histories that are rare, and that the code or the invariants once got wrong. Most faults of the code also have a unit test.
 #[test]
 fn rare_histories_lose_nothing() {
     for seed in [12_823, 19_715, 42_239, 43_452, 49_516, 55_508, 66_823, 95_792, 123_792] {
-        run(seed, false);
+        run(seed, Setup::default());
     }
     // A replica is rebuilt and then moved away; its old files once stayed until a restart.
-    run(205, true);
+    run(205, Setup::with_moves());
     // A new replica that has synced nothing wins the comparison after a recovery.
-    run(1_713, true);
+    run(1_713, Setup::with_moves());
 }
 
 #[test]
@@ -146,14 +170,13 @@ fn one_damaged_disk_loses_nothing() {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn same_seed_gives_the_same_history() {
-    let history = |seed, has_moves| {
-        let setup = Setup { has_moves, ..Setup::default() };
-        scenario::run(seed, History::recording(), setup).1.history.text()
-    };
+    let history = |seed, setup| scenario::run(seed, History::recording(), setup).1.history.text();
     // Seed 4 has a quorum, and with moves seed 2.
-    for (seed, has_moves) in [(0, false), (1, false), (2, false), (4, false), (1, true), (2, true)]
-    {
-        let (one, other) = (history(seed, has_moves), history(seed, has_moves));
+    let plain = [0, 1, 2, 4].map(|seed| (seed, Setup::default()));
+    let others = [Setup::with_moves(), Setup::with_transactions()];
+    let others = others.into_iter().flat_map(|setup| [(1, setup), (2, setup)]);
+    for (seed, setup) in plain.into_iter().chain(others) {
+        let (one, other) = (history(seed, setup), history(seed, setup));
         assert!(one.lines().count() > 100, "too few events to compare: {one}");
         assert!(one == other, "seed {seed} has two histories");
     }

@@ -9,6 +9,8 @@ use thalweg_broker::replication::{
 };
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 
+use crate::transactions::{Body, Call, Reply};
+
 /// A machine with its broker, or a client, by index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Node {
@@ -43,7 +45,7 @@ pub enum Message {
     Fetch(ReplicaFetch),
     Fetched(FetchId, ReplicaFetched),
     Synced(ReplicaSynced),
-    /// From a client to a broker.
+    /// From a client to a broker, and for transactions also between brokers.
     ClientRequest(u64, ClientRequest),
     ClientResponse(u64, ClientResponse),
     /// All connections to that process broke.
@@ -68,6 +70,7 @@ pub enum ClientRequest {
         offset: Offset,
         near: Option<BrokerId>,
     },
+    Transaction(Box<Call>),
 }
 
 /// The answer to a client.
@@ -81,13 +84,37 @@ pub enum ClientResponse {
     Consumed(Bytes),
     /// The leader sends the consumer to this follower.
     ReadFrom(BrokerId),
+    Transaction(Box<Reply>),
     Failed(ErrorCode),
+}
+
+impl ClientResponse {
+    /// The result of a [`ClientRequest::Transaction`].
+    pub fn into_reply(self) -> Result<Reply, ErrorCode> {
+        match self {
+            Self::Transaction(reply) => Ok(*reply),
+            Self::Failed(code) => Err(code),
+            other => panic!("a call of a transaction was answered with {other:?}"),
+        }
+    }
 }
 
 /// Maximum length of a message in a recorded history, in characters.
 const TEXT_MAX: usize = 240;
 
 impl Message {
+    /// The request, if this is a call of a transaction.
+    pub fn body(&self) -> Option<&Body> {
+        let Self::ClientRequest(_, ClientRequest::Transaction(call)) = self else { return None };
+        Some(&call.body)
+    }
+
+    /// The reply, if this is the successful answer to such a call.
+    pub fn reply(&self) -> Option<&Reply> {
+        let Self::ClientResponse(_, ClientResponse::Transaction(reply)) = self else { return None };
+        Some(reply)
+    }
+
     /// Whether a broker writes to its disk before it handles anything else of the same kind.
     pub fn needs_disk(&self) -> bool {
         matches!(
@@ -128,6 +155,15 @@ impl fmt::Display for Message {
                 }
                 f.write_str(if fetched.session_lost { " session lost" } else { "" })
             }
+            Self::ClientRequest(number, ClientRequest::Transaction(call)) => {
+                write!(f, "call {number} to {}: {:?}", call.at, call.body)
+            }
+            Self::ClientResponse(number, ClientResponse::Transaction(reply)) => match &**reply {
+                Reply::Read(batches, aborted) => {
+                    write!(f, "reply {number}: {} bytes, aborted {aborted:?}", batches.len())
+                }
+                reply => write!(f, "reply {number}: {reply:?}"),
+            },
             other => f.write_str(&format!("{other:?}").chars().take(TEXT_MAX).collect::<String>()),
         }
     }

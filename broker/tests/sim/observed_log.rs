@@ -4,7 +4,7 @@ use thalweg_broker::partition::{Durability, Partition};
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use crate::invariants::{CheckResult, ensure};
-use crate::records::{Record, records_of};
+use crate::records::{Kind, Record, records_of};
 
 /// Maximum number of bytes read from a log at once.
 const READ_BYTES: usize = 1 << 20;
@@ -123,7 +123,7 @@ impl ObservedLog {
     }
 
     /// Checks that compaction has removed only records with a later record of the same key, and tombstones whose older
-    /// records are all gone.
+    /// records are all gone. Histories with transactions check the records that are not plain themselves.
     pub fn check_gaps(&mut self, committed: &[Record]) -> CheckResult {
         if !std::mem::take(&mut self.has_gaps) {
             return Ok(());
@@ -135,7 +135,8 @@ impl ObservedLog {
         let mut present = [None; 256];
         for (ours, committed) in self.records.iter().zip(committed).skip(self.log_start) {
             let Some(key) = committed.key else {
-                ensure(ours.is_some(), || format!("lacks {committed:?}"))?;
+                let may_lack = committed.kind != Kind::Plain;
+                ensure(ours.is_some() || may_lack, || format!("lacks {committed:?}"))?;
                 continue;
             };
             let key = usize::from(key);

@@ -1,8 +1,25 @@
 //! Records in the form in which the checks compare them: offset, epoch, producer sequence, key.
 
 use bytes::Bytes;
+use thalweg_broker::coordinator::{self, Outcome};
+use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{BatchHeader, BatchReader, RecordRef};
-use thalweg_protocol::{LeaderEpoch, ProducerId};
+use thalweg_protocol::{LeaderEpoch, ProducerId, ProducerPair, TransactionNumber};
+
+use crate::transactions::Copied;
+
+/// Set in the number of a record that is not plain. The rest of such a number is the record's offset.
+const UNSEQUENCED: u64 = 1 << 63;
+
+/// Only histories with transactions have other records than plain ones.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Plain,
+    Transactional(ProducerPair, Copied),
+    Marker(Outcome),
+    /// A record of a shard, with the decision that it stores.
+    Shard(Option<Outcome>),
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Record {
@@ -14,6 +31,7 @@ pub struct Record {
     /// `None` in topics that are not compacted.
     pub key: Option<u8>,
     pub is_tombstone: bool,
+    pub kind: Kind,
 }
 
 impl Record {
@@ -26,6 +44,7 @@ impl Record {
             number: u64::MAX,
             key: None,
             is_tombstone: false,
+            kind: Kind::Plain,
         }
     }
 
@@ -33,10 +52,13 @@ impl Record {
         self.number == u64::MAX
     }
 
-    /// The producer id and sequence number.
-    pub fn writer(&self) -> (ProducerId, i32) {
+    /// The producer id and sequence number of a plain record that is known.
+    pub fn writer(&self) -> Option<(ProducerId, i32)> {
+        if self.is_unknown() || self.kind != Kind::Plain {
+            return None;
+        }
         let producer = ProducerId::new(i64::try_from(self.number >> 32).unwrap());
-        (producer, i32::try_from(self.number & 0xffff_ffff).unwrap())
+        Some((producer, i32::try_from(self.number & 0xffff_ffff).unwrap()))
     }
 }
 
@@ -56,15 +78,42 @@ pub fn records_of(batches: &Bytes) -> impl Iterator<Item = Record> {
 
 /// Computes the record's number from its position in the batch, because a tombstone has no value that could contain it.
 fn record_of(header: &BatchHeader, record: &RecordRef<'_>) -> Record {
+    let (offset, epoch, kind) = (record.offset.get(), header.leader_epoch, kind_of(header, record));
+    if kind != Kind::Plain {
+        let number = UNSEQUENCED | u64::try_from(offset).unwrap();
+        return Record { offset, epoch, number, key: None, is_tombstone: false, kind };
+    }
     let position = i32::try_from(record.offset.get() - header.base_offset.get()).unwrap();
     let number = number_of(header.producer, header.base_sequence.get() + position);
     let value = record.value.map(|value| u64::from_be_bytes(value.try_into().unwrap()));
     assert!(value.is_none_or(|value| value == number), "record {number} has the value {value:?}");
     Record {
-        offset: record.offset.get(),
-        epoch: header.leader_epoch,
+        offset,
+        epoch,
         number,
         key: record.key.map(|key| key[0]),
         is_tombstone: value.is_none(),
+        kind,
+    }
+}
+
+fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
+    let pair = ProducerPair { id: header.producer, epoch: header.producer_epoch };
+    if header.attributes.is_control() {
+        let control = ControlRecord::decode(record.key, record.value).unwrap().unwrap();
+        let number = TransactionNumber::new(control.coordinator_epoch);
+        Kind::Marker(Outcome { pair, number, marker: control.marker })
+    } else if header.attributes.is_transactional() {
+        Kind::Transactional(pair, Copied::of(record))
+    } else if header.is_idempotent() {
+        Kind::Plain
+    } else {
+        let [key, value] = [record.key, record.value].map(|it| it.map(Bytes::copy_from_slice));
+        Kind::Shard(match coordinator::Record::decode(key.unwrap(), value).unwrap() {
+            Some(coordinator::Record::Transaction(_, Some(stored))) => {
+                stored.ending.map(|ending| ending.outcome)
+            }
+            _ => None,
+        })
     }
 }

@@ -31,7 +31,8 @@ const FAULTS_MAX: Duration = Duration::from_mins(10);
 pub fn run(seed: u64, history: History, setup: Setup) -> (CheckResult, World) {
     thalweg_storage::invariants::panic_on_this_thread();
     let mut world = World::new(seed, history, setup);
-    let result = world.run();
+    let result = world.run(setup.has_transactions);
+    world.count_transactions();
     let committed = world.partitions.iter().map(|at| world.invariants.committed(*at).len());
     let records = committed.sum::<usize>() as u64;
     let World { totals, network, now, invariants, quorum, .. } = &mut world;
@@ -43,14 +44,25 @@ pub fn run(seed: u64, history: History, setup: Setup) -> (CheckResult, World) {
 }
 
 impl World {
-    fn run(&mut self) -> CheckResult {
+    pub fn form_cluster(&mut self) -> CheckResult {
         self.run_until(RECOVERY_MAX, "all brokers are unfenced", |world| {
             let live = world.controller().map(|it| it.core.image().live_brokers().count());
             live == Some(world.members().count())
         })?;
-        self.form_quorum()?;
-        self.create_topic()?;
-        self.start_clients();
+        self.form_quorum()
+    }
+
+    fn run(&mut self, has_transactions: bool) -> CheckResult {
+        self.form_cluster()?;
+        let roles = if has_transactions {
+            let plan = TopicPlan::for_transactions(self.theme, &mut self.rng);
+            self.create_transaction_topics(plan)?;
+            self.transaction_roles()
+        } else {
+            self.create_topic()?;
+            self.roles()
+        };
+        self.start_clients(roles);
         let begin = self.now + Duration::from_millis(500);
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
         let (theme, has_quorum) = (self.theme, self.has_quorum);
@@ -102,9 +114,14 @@ impl World {
             machine.disk.set_capacity(None);
         }
         for client in &mut self.clients {
-            if let Role::Producer(producer) = &mut client.role {
-                producer.until = end;
+            match &mut client.role {
+                Role::Producer(producer) => producer.until = end,
+                Role::Copier(copier) => copier.calm_from = self.now,
+                _ => {}
             }
+        }
+        if let Some(transactions) = &mut self.transactions {
+            transactions.holds.per_mille = 0;
         }
         self.end_operations();
         let began = self.now;
@@ -115,7 +132,8 @@ impl World {
         )?;
         self.totals.recovery_max = self.now.saturating_sub(began);
         self.check_balance()?;
-        self.check_records()
+        self.check_records()?;
+        self.judge_transactions()
     }
 
     pub fn is_settled(&mut self) -> bool {
@@ -127,11 +145,16 @@ impl World {
             Role::Consumer(consumer) => {
                 read_to(consumer.at, u64::try_from(consumer.offset.get()).unwrap())
             }
+            Role::CommittedReader(reader) => {
+                read_to(reader.at, u64::try_from(reader.offset.get()).unwrap())
+            }
+            Role::Copier(copier) => copier.is_done(read_to),
         };
         image.live_brokers().count() == self.members().count()
             && self.machines.iter().all(|it| it.presence != Presence::Awaited)
             && self.clients.iter().all(is_done)
             && self.partitions.iter().all(|at| self.invariants.is_settled(&image, *at))
+            && self.have_transactions_ended()
     }
 
     /// Describes the position of each replica and client, for the error message.
@@ -149,7 +172,8 @@ impl World {
                     (image.partition(partition.at()), partition.high_watermark());
                 writeln!(
                     text,
-                    "  {partition}: high watermark {high_watermark}, {:?}; {entry:?}",
+                    "  {partition}: high watermark {high_watermark}, last stable offset {}, {:?}; {entry:?}",
+partition.last_stable_offset(),
                     partition.position()
                 )
                 .unwrap();
@@ -200,7 +224,7 @@ impl World {
         self.check_node(Node::Broker(0))
     }
 
-    fn start_clients(&mut self) {
+    fn roles(&mut self) -> Vec<Role> {
         let mut roles = Vec::new();
         let workload = self.topic.as_ref().unwrap().workload;
         for (at, number) in self.partitions.iter().zip((0..).step_by(10)) {
@@ -214,6 +238,10 @@ impl World {
                 roles.push(Role::Consumer(Consumer::new(*at, Some(near))));
             }
         }
+        roles
+    }
+
+    pub fn start_clients(&mut self, roles: Vec<Role>) {
         for (index, role) in roles.into_iter().enumerate() {
             let address = Address { node: Node::Client(index), start: 1 };
             self.clients.push(Client::new(address, role));

@@ -93,6 +93,15 @@ impl Theme {
         }
     }
 
+    /// Any theme with faults, except that in which the topic may lose committed records: a loss may tear a transaction.
+    pub fn choose_for_transactions(rng: &mut Rng) -> Self {
+        match Self::choose(rng) {
+            Self::Load => Self::Elections,
+            Self::Alterations => Self::Absence,
+            chosen => chosen,
+        }
+    }
+
     /// The theme that the environment variable `THEME` names, for all histories.
     pub fn from_environment() -> Option<Self> {
         let name = std::env::var("THEME").ok().filter(|name| !name.is_empty())?;

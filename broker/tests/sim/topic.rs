@@ -66,6 +66,12 @@ impl TopicPlan {
         }
     }
 
+    /// The output of a history with transactions. It gets few records, so its segments are small.
+    pub fn for_transactions(theme: Theme, rng: &mut Rng) -> Self {
+        let plan = Self::new(theme, false, rng);
+        Self { partitions: 2, segment_bytes: rng.u32(1_024..2_000), ..plan }
+    }
+
     pub fn request(&self, name: &str) -> NewTopic {
         let durability = if self.is_synced { "synced" } else { "replicated" };
         let mut settings = vec![

@@ -10,6 +10,7 @@ use crate::crashes::Damage;
 use crate::faults::Fault;
 use crate::moves::Operation;
 use crate::quorum::Figures;
+use crate::transactions::TransactionTotals;
 
 /// A change of the topic by an operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,6 +52,7 @@ pub struct Totals {
     pub messages_lost: u64,
     pub messages_duplicated: u64,
     pub quorum: Figures,
+    pub transactions: TransactionTotals,
     /// The longest time from the end of all faults to full recovery.
     pub recovery_max: Duration,
 }
@@ -130,6 +132,7 @@ impl Totals {
         self.messages_lost += other.messages_lost;
         self.messages_duplicated += other.messages_duplicated;
         self.quorum.add(&other.quorum);
+        self.transactions.add(&other.transactions);
         self.recovery_max = self.recovery_max.max(other.recovery_max);
         for (fault, (times, hits)) in &other.faults {
             let (all_times, all_hits) = self.faults.entry(*fault).or_default();
@@ -174,6 +177,9 @@ impl fmt::Display for Totals {
         }
         for (alteration, times) in &self.alterations {
             writeln!(f, "{alteration:?}: {times}")?;
+        }
+        if self.transactions.comparisons > 0 {
+            writeln!(f, "{}", self.transactions)?;
         }
         if !self.operations.is_empty() {
             writeln!(f, "operations: {:?}\ncompleted moves: {:?}", self.operations, self.moves)?;

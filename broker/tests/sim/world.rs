@@ -24,6 +24,7 @@ use crate::quorum::{Quorum, QuorumHandle};
 use crate::themes::Theme;
 use crate::topic::TopicPlan;
 use crate::totals::Totals;
+use crate::transactions::{Envelope, Transactions};
 use crate::voting::choose_quorum;
 
 /// Longest time between two polls of a process.
@@ -63,7 +64,19 @@ pub struct Setup {
     pub has_quorum: Option<bool>,
     /// Whether the balancer runs and replicas are moved.
     pub has_moves: bool,
+    /// Whether coordinators run and the clients use transactions; not together with moves.
+    pub has_transactions: bool,
     pub driver_defect: Option<DriverDefect>,
+}
+
+impl Setup {
+    pub fn with_moves() -> Self {
+        Self { has_moves: true, ..Self::default() }
+    }
+
+    pub fn with_transactions() -> Self {
+        Self { has_transactions: true, ..Self::default() }
+    }
 }
 
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about one history")]
@@ -95,6 +108,8 @@ pub struct World {
     /// `None` in a history without moves.
     pub moves: Option<MovePlan>,
     pub stalls: Stalls,
+    /// `None` in a history without transactions, and until the topics exist.
+    pub transactions: Option<Transactions>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
     /// Ordered by time; events of the same time in the order in which they were added.
@@ -129,6 +144,8 @@ impl World {
         let mut rng = Rng::with_seed(seed);
         let chosen = if setup.has_moves {
             Theme::choose_for_moves(&mut rng)
+        } else if setup.has_transactions {
+            Theme::choose_for_transactions(&mut rng)
         } else {
             Theme::choose(&mut rng)
         };
@@ -146,7 +163,9 @@ impl World {
         let mut machines: Vec<Machine> = (0..count).map(machine).collect();
         let moves = setup.has_moves.then(|| MovePlan::new(&mut machines, &mut rng));
         let is_asked = std::env::var("DURABILITY").is_ok_and(|it| it == "replicated");
-        let may_lose = (is_asked || rng.u8(..8) == 0) && theme != Theme::DamagedDisks;
+        let may_lose = (is_asked || rng.u8(..8) == 0)
+            && theme != Theme::DamagedDisks
+            && !setup.has_transactions;
         let mut world = Self {
             now: Duration::ZERO,
             rng,
@@ -167,6 +186,7 @@ impl World {
             plan: Plan::default(),
             moves,
             stalls: Stalls::new(),
+            transactions: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
             events: BTreeMap::new(),
@@ -304,6 +324,9 @@ impl World {
         let compacted = replicas.map(Replicas::compact).unwrap_or_default();
         self.totals.compactions += compacted.len() as u64;
         self.invariants.rewritten(index, &compacted);
+        if let Some(transactions) = &mut self.transactions {
+            transactions.checks.compare_again(index, &compacted);
+        }
         self.history.log(to.node, || format!("compacted {compacted:?}"));
         let next = self.now + Duration::from_millis(self.rng.u64(100..3_000));
         self.add(next, Event::Compact(to));
@@ -354,6 +377,7 @@ impl World {
                     self.invariants.check_consumer(consumer)?;
                 }
                 outbox = client.run(now, brokers, &mut self.rng);
+                self.note_polls(index);
             }
             Node::Broker(index) => {
                 let ports = self.ports(node);
@@ -361,6 +385,7 @@ impl World {
                 machine.set_now(self.now);
                 let mut context = ProcessContext {
                     me: node,
+                    now: self.now,
                     rng: &mut self.rng,
                     ports: &ports,
                     disk: machine.speed,
@@ -431,6 +456,7 @@ impl World {
         self.log_partitions(node, &before);
         checked?;
         self.follow_controller(index)?;
+        self.check_transactions(index)?;
         if self.moves.is_some() {
             self.check_moves(index)?;
             self.retire_removed();
@@ -487,7 +513,7 @@ impl World {
         }
     }
 
-    fn send(&mut self, from: Address, outgoing: Outgoing) {
+    pub fn send(&mut self, from: Address, outgoing: Outgoing) {
         let (to, message) = match outgoing {
             Outgoing::Response(to, message) => (to, message),
             Outgoing::Request(node, message) => match self.address(node) {
@@ -501,8 +527,10 @@ impl World {
             self.disconnect(to, from, CONNECTION_TIMEOUT);
         }
         for at in times {
-            let message = message.clone();
-            self.add(at, Event::Arrive { from, to, message });
+            let passed = self.pass(Envelope { from, to, message: message.clone() });
+            if let Some(Envelope { message, .. }) = passed {
+                self.add(at, Event::Arrive { from, to, message });
+            }
         }
     }
 

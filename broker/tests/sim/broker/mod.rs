@@ -12,6 +12,7 @@
 //! | `replicas` | `AssignmentDriver`, `Maintenance` | `Assignment`, `IsrReporter`, `LogReports` |
 //! | `fetchers` | `Fetcher` | `FetchState`, `CatchUpRate` |
 //! | `serving` | the handlers in `api/` | `Partition`, `LeaderSessions` |
+//! | `coordinator`, `shard`, `outbound` | `coordinator/`, and the handlers of transactions; only in histories with them | `ShardState`, `Partition` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
 //!
@@ -22,17 +23,21 @@
 //! - `VoterSelection` does not run. A voter that leaves for good stops, and then the model gives its vote to another broker.
 //! - A damaged log is copied anew instead of repaired. The operator sends the request of a clean stop.
 //! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
-//! - No coordinator runs.
+//! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that relies on the order of
+//!   connections if the request is older than the load of its shard.
 
 mod balancing;
 mod calls;
 mod control;
 mod controller;
+mod coordinator;
 mod fetchers;
 mod membership;
+mod outbound;
 mod process;
 mod replicas;
 mod serving;
+mod shard;
 mod stale_reply;
 mod submissions;
 

@@ -9,8 +9,8 @@ use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::{
     BalanceReport, ClusterCall, ClusterReply, ControllerCore, ControllerRequest,
     ControllerResponse, Endpoint, EntryId, FileMetadataLog, FileMetadataLogOptions, Heartbeat,
-    Image, METADATA_VERSION, MetadataError, MetadataIndex, Observer, Probed, RegisteredDirectory,
-    Registering, Registration, Replies, Rules, Unfencing,
+    Image, METADATA_VERSION, MetadataError, MetadataIndex, OFFSETS_TOPIC, Observer, Probed,
+    RegisteredDirectory, Registering, Registration, Replies, Rules, Unfencing,
 };
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
@@ -23,14 +23,16 @@ use thalweg_storage::{LogDir, LogDirOptions, OpenFiles, Owner};
 use super::balancing::Balancing;
 use super::calls::{Calls, Ending};
 use super::controller::{Controller, Host};
+use super::coordinator::Surroundings;
 use super::membership::Membership;
 use super::replicas::Replicas;
+use super::shard::ImageTopics;
 use super::stale_reply::take_stale_for_refused;
 use super::submissions::{Purpose, Submissions};
 use crate::defects::DriverDefect;
 use crate::history::History;
 use crate::machine::{DiskSpeed, Machine, broker_of, node_of};
-use crate::messages::{Address, ClientResponse, Message, Node, Outgoing};
+use crate::messages::{Address, ClientRequest, ClientResponse, Message, Node, Outgoing};
 use crate::moves::Change;
 use crate::quorum::{QuorumHandle, QuorumLog};
 
@@ -46,6 +48,8 @@ const HANGS_AFTER: Duration = Duration::from_secs(2);
 /// The resources of a process while it handles one event.
 pub struct ProcessContext<'a> {
     pub me: Node,
+    /// The true time.
+    pub now: Duration,
     pub rng: &'a mut Rng,
     /// The result of probing each machine.
     pub ports: &'a [Probed],
@@ -251,6 +255,25 @@ impl Process {
         (known.incarnation == self.incarnation).then_some(known.epoch)
     }
 
+    /// What the coordinator needs to know; `None` while there are no shards or no replicas.
+    fn surroundings(&self) -> Option<Surroundings> {
+        let (image, now) = (self.core.image(), self.clock.now());
+        image.topic_named(OFFSETS_TOPIC)?;
+        Some(Surroundings {
+            table: Arc::clone(&self.replicas.as_ref()?.table),
+            topics: ImageTopics(image),
+            now,
+            wall: self.clock.wall(),
+            has_current_metadata: self.has_current_metadata(now),
+        })
+    }
+
+    /// Whether the shard is loaded here, and has no transaction that is open or ending.
+    pub fn is_idle(&self, shard: TopicPartition) -> bool {
+        let parts = self.surroundings().zip(self.replicas.as_ref());
+        parts.is_some_and(|(broker, replicas)| replicas.coordinator.is_idle(shard, &broker))
+    }
+
     /// Handles a message.
     pub fn receive(&mut self, from: Address, message: Message, context: &mut ProcessContext<'_>) {
         let now = self.clock.now();
@@ -268,6 +291,16 @@ impl Process {
             (Message::Fetched(id, fetched), Some(replicas)) => {
                 let Node::Broker(leader) = from.node else { return };
                 replicas.fetchers.answered(broker_of(leader), id, fetched, &self.clock, context);
+            }
+            (Message::ClientRequest(number, ClientRequest::Transaction(call)), Some(_)) => {
+                if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
+                    replicas.coordinator.serve((from, number), *call, &broker, context);
+                }
+            }
+            (Message::ClientResponse(number, response), Some(_)) => {
+                if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
+                    replicas.coordinator.answered(number, response, &broker, context);
+                }
             }
             (Message::ClientRequest(number, request), Some(replicas)) => {
                 let image = self.core.image();
@@ -401,8 +434,14 @@ impl Process {
             // Ignore the result: a failure changes the state of the directory.
             drop(self.dir.keep_mark(self.mark));
             let me = Follower { broker, epoch };
-            self.replicas =
-                Some(Replicas::new(me, &self.dir, &self.clock, &self.config, &self.metrics));
+            self.replicas = Some(Replicas::new(
+                me,
+                self.incarnation,
+                &self.dir,
+                &self.clock,
+                &self.config,
+                &self.metrics,
+            ));
         }
         let Some(replicas) = &mut self.replicas else { return };
         if context.blocked_for.is_some() {
@@ -430,6 +469,11 @@ impl Process {
             let request =
                 ControllerRequest::ChangeIsr { leader: broker, broker_epoch: epoch, changes };
             self.submit(Purpose::ChangeIsr(batch), &request);
+        }
+        if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
+            replicas.coordinator.run(&broker, context);
+            // The flusher must see the records that the coordinator has appended.
+            replicas.sync(now, context.disk, context.rng);
         }
         self.stay_unfenced(epoch, image);
         self.settle_restart(epoch, image);

@@ -19,6 +19,7 @@ use thalweg_broker::replication::{
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::{DirState, LogDir};
 
+use super::coordinator::Coordinator;
 use super::fetchers::Fetchers;
 use super::serving::Serving;
 use crate::machine::DiskSpeed;
@@ -83,6 +84,7 @@ pub struct Replicas {
     pub proposals: Arc<Proposals>,
     pub fetchers: Fetchers,
     pub serving: Serving,
+    pub coordinator: Coordinator,
     assignment: Assignment,
     background: SteppedDirectory,
     compactor: SteppedCompactor,
@@ -103,6 +105,7 @@ pub struct Replicas {
 impl Replicas {
     pub fn new(
         me: Follower,
+        incarnation: u64,
         dir: &Arc<LogDir>,
         clock: &Arc<ManualClock>,
         config: &Arc<BrokerConfig>,
@@ -132,6 +135,7 @@ impl Replicas {
             me,
             fetchers: Fetchers::new(me, Arc::clone(&table), ends),
             serving: Serving::new(Arc::clone(&table)),
+            coordinator: Coordinator::new(incarnation),
             table,
             proposals,
             assignment: Assignment::new(options),

@@ -126,6 +126,7 @@ impl Serving {
                 let consumed = self.consume(at, &request, near, image);
                 Some(consumed.unwrap_or_else(|error| ClientResponse::Failed(error.code())))
             }
+            ClientRequest::Transaction(_) => unreachable!("the coordinator serves these calls"),
         };
         if let Some(served) = served {
             context.send(Outgoing::Response(to.0, Message::ClientResponse(to.1, served)));

@@ -1,0 +1,420 @@
+//! The transactions of one broker: loads the shards that it leads, and carries permits, markers and questions about orphans.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_broker::base::Monotonic;
+use thalweg_broker::cluster::{Image, OFFSETS_TOPIC};
+use thalweg_broker::coordinator::{
+    Answer, Commit, CommitItem, Confirmation, EndMode, Enlistment, GroupContext, Markers, Outcome,
+    Request, TransactionRequest, TransactionalCommit, shard_of,
+};
+use thalweg_broker::partition::{
+    self, AppendAttempt, OpenTransaction, ReadFrom, ReadRequest, Table,
+};
+use thalweg_protocol::batch::BatchHeader;
+use thalweg_protocol::{
+    ErrorCode, Isolation, LeaderEpoch, MemberEpoch, Offset, ProducerId, TimestampMs,
+    TopicPartition, TransactionNumber,
+};
+use thalweg_storage::CheckedBatch;
+use tokio::sync::oneshot::error::TryRecvError;
+
+use super::outbound::{Awaited, Outbound, Suspect};
+use super::process::ProcessContext;
+use super::shard::{ImageTopics, Requester, Shard};
+use crate::messages::{ClientResponse, Message, Outgoing};
+use crate::transactions::{Body, Call, Content, Copied, Reply, Write};
+
+/// Far shorter than in the product, so that the questions meet transactions that are ending.
+const ORPHAN_CHECK: Duration = Duration::from_millis(700);
+
+/// The pause before a shard that has failed is loaded again.
+const RELOAD_PAUSE: Duration = Duration::from_millis(100);
+
+/// Small, so that responses begin and end within transactions.
+const READ_BYTES_MAX: usize = 700;
+
+/// The state of the broker during one event.
+pub struct Surroundings {
+    pub table: Arc<Table>,
+    pub topics: ImageTopics,
+    pub now: Monotonic,
+    pub wall: TimestampMs,
+    pub has_current_metadata: bool,
+}
+
+impl Surroundings {
+    fn image(&self) -> &Image {
+        &self.topics.0
+    }
+
+    fn group_context(&self) -> GroupContext<'_> {
+        GroupContext {
+            now: self.now,
+            wall: self.wall,
+            topics: &self.topics,
+            groups_elsewhere: 0,
+            members_elsewhere: 0,
+            classic_bytes_elsewhere: 0,
+            transactional_ids_elsewhere: 0,
+            is_upgraded: true,
+            has_current_lease: self.has_current_metadata,
+        }
+    }
+
+    fn shards(&self) -> Vec<TopicPartition> {
+        let Some(topic) = self.image().topic_named(OFFSETS_TOPIC) else { return Vec::new() };
+        topic.partitions.iter().map(|entry| TopicPartition::new(topic.id, entry.index)).collect()
+    }
+}
+
+/// A call fails at once, or it is answered when its records are committed.
+type Begun = Result<(), ErrorCode>;
+
+#[derive(Debug)]
+pub struct Coordinator {
+    shards: BTreeMap<TopicPartition, Shard>,
+    load_at: Monotonic,
+    outbound: Outbound,
+    uncommitted: Vec<(Requester, Option<partition::Commit>, Reply)>,
+    /// The transactions that were open at the last check for orphans.
+    open: Vec<(TopicPartition, OpenTransaction)>,
+    next_orphan_check: Monotonic,
+    last_producer: i64,
+}
+
+impl Coordinator {
+    /// Each incarnation has its own range of producer ids.
+    pub fn new(incarnation: u64) -> Self {
+        Self {
+            shards: BTreeMap::new(),
+            load_at: Monotonic::ZERO,
+            outbound: Outbound::default(),
+            uncommitted: Vec::new(),
+            open: Vec::new(),
+            next_orphan_check: Monotonic::ZERO,
+            last_producer: i64::try_from(incarnation).unwrap() * 10_000,
+        }
+    }
+
+    /// Whether the shard is loaded here, and has no transaction that is open or ending.
+    pub fn is_idle(&self, shard: TopicPartition, broker: &Surroundings) -> bool {
+        self.shards.get(&shard).is_some_and(|shard| shard.is_idle(&broker.group_context()))
+    }
+
+    /// The number of transactions that have timed out since the last call.
+    pub fn take_timeouts(&mut self) -> u64 {
+        self.shards.values_mut().map(|shard| std::mem::take(&mut shard.timeouts)).sum()
+    }
+
+    pub fn serve(
+        &mut self,
+        from: Requester,
+        Call { at, sent, body }: Call,
+        broker: &Surroundings,
+        context: &mut ProcessContext<'_>,
+    ) {
+        // The documented limit: a shard that was loaded after a request was sent cannot know that its connection is old.
+        let is_before_load = self.shards.get(&at).is_some_and(|shard| sent < shard.loaded);
+        let begun = match body {
+            _ if is_before_load && relies_on_connection(&body) => Err(ErrorCode::NotCoordinator),
+            Body::Shard(Request::FetchOffsets(_)) if !broker.has_current_metadata => {
+                Err(ErrorCode::NotCoordinator)
+            }
+            Body::Shard(request) => self.ask(at, request, Some(from), broker),
+            Body::Write(write) => self.write((from, at), write, None, broker, context),
+            Body::Marker { outcome, shard, epoch } => {
+                if broker.image().partition(shard).is_some_and(|it| it.leader_epoch > epoch) {
+                    Err(ErrorCode::NotCoordinator)
+                } else {
+                    self.mark((from, at), outcome, broker)
+                }
+            }
+            Body::Read(offset) => {
+                read(at, offset, broker).map(|reply| respond(from, Ok(reply), context))
+            }
+        };
+        if let Err(code) = begun {
+            respond(from, Err(code), context);
+        }
+    }
+
+    fn ask(
+        &mut self,
+        at: TopicPartition,
+        mut request: Request,
+        from: Option<Requester>,
+        broker: &Surroundings,
+    ) -> Begun {
+        let shard = self.shards.get_mut(&at).ok_or(ErrorCode::NotCoordinator)?;
+        if let Request::Transaction(_, TransactionRequest::Init { fresh_id, .. }) = &mut request {
+            self.last_producer += 1;
+            *fresh_id = Some(ProducerId::new(self.last_producer));
+        }
+        shard.ask(request, from, &broker.group_context());
+        Ok(())
+    }
+
+    /// Executes the write, or first asks for a permit.
+    fn write(
+        &mut self,
+        (from, at): (Requester, TopicPartition),
+        write: Write,
+        permit: Option<TransactionNumber>,
+        broker: &Surroundings,
+        context: &mut ProcessContext<'_>,
+    ) -> Begun {
+        let Write { id, pair, enlists, .. } = write;
+        match (&write.content, permit) {
+            (Content::Batch(sequence, records), _) => {
+                let bytes = Copied::batch(records, pair, *sequence, broker.wall);
+                let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
+                let batch = permit.into_iter().fold(batch, CheckedBatch::permitted);
+                let attempt = broker.table.get(at).and_then(|partition| {
+                    partition.try_append(&batch, LeaderEpoch::UNCHECKED, true, broker.wall)
+                });
+                if let AppendAttempt::Accepted(accepted) = attempt.map_err(|it| it.code())? {
+                    let reply = Reply::Written(accepted.base_offset);
+                    self.uncommitted.push((from, accepted.commit, reply));
+                    return Ok(());
+                }
+                assert!(permit.is_none(), "{write:?} was neither appended nor refused");
+            }
+            (&Content::Offset { group, input, offset, connection }, Some(permit)) => {
+                let commit = commit_of(group, input, offset);
+                let commit = Box::new(TransactionalCommit { commit, pair, permit, connection });
+                return self.ask(at, Request::CommitInTransaction(commit), Some(from), broker);
+            }
+            (Content::Offset { .. }, None) => {}
+        }
+        let shards = broker.shards();
+        let index = shard_of(id, shards.len());
+        let shard = shards.into_iter().find(|shard| shard.partition == index).unwrap();
+        let mode = if enlists { Enlistment::Implicit } else { Enlistment::Verify };
+        let enlist = TransactionRequest::Enlist { pair, participants: vec![at], mode };
+        let call = (shard, Body::Shard(Request::Transaction(id.to_owned(), enlist)));
+        self.outbound.call(call, Awaited::Permit(from, at, write), broker.image(), context);
+        Ok(())
+    }
+
+    fn mark(
+        &mut self,
+        (from, at): (Requester, TopicPartition),
+        outcome: Outcome,
+        broker: &Surroundings,
+    ) -> Begun {
+        if broker.shards().contains(&at) {
+            return self.ask(at, Request::WriteMarker(outcome), Some(from), broker);
+        }
+        let Outcome { pair, number, marker } = outcome;
+        let accepted = broker
+            .table
+            .get(at)
+            .and_then(|partition| partition.append_marker(pair, number, marker, broker.wall));
+        let accepted = accepted.map_err(|error| error.code())?;
+        let reply = Reply::Marked(accepted.number, accepted.epoch);
+        self.uncommitted.push((from, accepted.commit, reply));
+        Ok(())
+    }
+
+    /// Handles the answer to a call of this broker.
+    pub fn answered(
+        &mut self,
+        number: u64,
+        response: ClientResponse,
+        broker: &Surroundings,
+        context: &mut ProcessContext<'_>,
+    ) {
+        let Some(awaited) = self.outbound.take(number) else { return };
+        match (awaited, response.into_reply()) {
+            (Awaited::Permit(from, ..), Err(code)) => respond(from, Err(code), context),
+            (_, Err(_)) => {}
+            (Awaited::Permit(from, at, write), Ok(Reply::Shard(Answer::Permit(permit)))) => {
+                if let Err(code) = self.write((from, at), write, Some(permit), broker, context) {
+                    respond(from, Err(code), context);
+                }
+            }
+            (Awaited::Confirmation { shard, id, outcome, participant }, Ok(reply)) => {
+                let (last_number, last_epoch) = match reply {
+                    Reply::Marked(number, epoch) => (number, epoch),
+                    Reply::Shard(Answer::Marked(number)) => (number, outcome.pair.epoch),
+                    other => panic!("a marker was answered with {other:?}"),
+                };
+                let confirmed = Confirmation { id, outcome, participant, last_number, last_epoch };
+                // If the shard has moved, its next leader repeats the marker.
+                _ = self.ask(shard, Request::Confirm(vec![confirmed]), None, broker);
+            }
+            (Awaited::Suspects(at), Ok(Reply::Shard(Answer::Suspects(suspects)))) => {
+                for (producer, number) in suspects {
+                    let suspect = Suspect::Offsets(producer, number);
+                    self.inquire((at, suspect), broker.shards(), broker, context);
+                }
+            }
+            (
+                Awaited::Verdict { participant, suspect, remaining },
+                Ok(Reply::Shard(Answer::Known(known))),
+            ) => {
+                if known == [false] {
+                    self.inquire((participant, suspect), remaining, broker, context);
+                }
+            }
+            (awaited, Ok(reply)) => panic!("{awaited:?} was answered with {reply:?}"),
+        }
+    }
+
+    /// Asks the next shard about the suspect, or aborts the suspect if no shard is left.
+    fn inquire(
+        &mut self,
+        (participant, suspect): (TopicPartition, Suspect),
+        mut remaining: Vec<TopicPartition>,
+        broker: &Surroundings,
+        context: &mut ProcessContext<'_>,
+    ) {
+        let producer = match suspect {
+            Suspect::Batches(open) => open.pair.id,
+            Suspect::Offsets(producer, _) => producer,
+        };
+        if let Some(shard) = remaining.pop() {
+            let call = (shard, Body::Shard(Request::CheckOrphans(vec![(producer, participant)])));
+            let awaited = Awaited::Verdict { participant, suspect, remaining };
+            return self.outbound.call(call, awaited, broker.image(), context);
+        }
+        context.log(|| format!("{participant}: aborts {suspect:?} if it is still open"));
+        // After a failure the next check finds the suspect again.
+        match suspect {
+            Suspect::Batches(open) => {
+                let partition = broker.table.get(participant);
+                drop(partition.and_then(|partition| partition.abort_orphan(open, broker.wall)));
+            }
+            Suspect::Offsets(_, number) => {
+                _ = self.ask(participant, Request::AbortOrphan(producer, number), None, broker);
+            }
+        }
+    }
+
+    /// Does all work that is due.
+    pub fn run(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
+        for (at, shard) in &mut self.shards {
+            let released = shard.run(&broker.group_context(), context.driver_defect);
+            for (to, answer) in released.answers {
+                respond(to, answer.map(Reply::Shard), context);
+            }
+            for Markers { id, outcome, participants } in released.markers {
+                for participant in participants {
+                    let body = Body::Marker { outcome, shard: *at, epoch: shard.epoch };
+                    let id = Arc::clone(&id);
+                    let awaited = Awaited::Confirmation { shard: *at, id, outcome, participant };
+                    self.outbound.call((participant, body), awaited, broker.image(), context);
+                }
+            }
+        }
+        self.follow_image(broker, context);
+        for (to, mut commit, reply) in std::mem::take(&mut self.uncommitted) {
+            let committed = Ok(partition::Outcome::Committed);
+            match commit.as_mut().map_or(committed, partition::Commit::try_recv) {
+                Ok(partition::Outcome::Committed) => respond(to, Ok(reply), context),
+                Err(TryRecvError::Empty) => self.uncommitted.push((to, commit, reply)),
+                _ => respond(to, Err(ErrorCode::NotEnoughReplicas), context),
+            }
+        }
+        if self.next_orphan_check <= broker.now {
+            self.next_orphan_check = broker.now.plus(ORPHAN_CHECK);
+            self.check_orphans(broker, context);
+        }
+    }
+
+    /// Loads the shards that this broker leads, and unloads the others.
+    fn follow_image(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
+        for at in broker.shards() {
+            let entry = broker.image().partition(at).filter(|it| it.leader == broker.table.me());
+            let epoch = entry.map(|entry| entry.leader_epoch);
+            if self.shards.get(&at).is_some_and(|it| it.has_failed || Some(it.epoch) != epoch) {
+                context.log(|| format!("{at}: unloads the shard"));
+                self.load_at = broker.now.plus(RELOAD_PAUSE);
+                for to in self.shards.remove(&at).unwrap().unload() {
+                    respond(to, Err(ErrorCode::NotCoordinator), context);
+                }
+            }
+            if let Some(epoch) = epoch.filter(|_| !self.shards.contains_key(&at))
+                && self.load_at <= broker.now
+                && let Ok(partition) = broker.table.get(at)
+                && let Some(shard) =
+                    Shard::load(&partition, epoch, context.now, &broker.group_context())
+            {
+                context.log(|| format!("{at}: has loaded the shard in epoch {epoch}"));
+                self.shards.insert(at, shard);
+            }
+        }
+    }
+
+    fn check_orphans(&mut self, broker: &Surroundings, context: &mut ProcessContext<'_>) {
+        let before = std::mem::take(&mut self.open);
+        for partition in broker.table.online() {
+            for open in partition.open_transactions().unwrap_or_default() {
+                let at = partition.at();
+                if before.contains(&(at, open)) {
+                    self.inquire((at, Suspect::Batches(open)), broker.shards(), broker, context);
+                }
+                self.open.push((at, open));
+            }
+        }
+        for at in self.shards.keys() {
+            let call = (*at, Body::Shard(Request::SuspectOrphans(ORPHAN_CHECK)));
+            self.outbound.call(call, Awaited::Suspects(*at), broker.image(), context);
+        }
+    }
+}
+
+/// Whether only the order of connections tells a late copy of the request from a current one.
+fn relies_on_connection(body: &Body) -> bool {
+    use TransactionRequest::{End, Enlist};
+    matches!(
+        body,
+        Body::Write(Write { content: Content::Offset { .. }, .. })
+            | Body::Shard(Request::Transaction(
+                _,
+                End { mode: EndMode::KeepEpoch(_), .. }
+                    | Enlist { mode: Enlistment::Explicit(_), .. }
+            ))
+    )
+}
+
+fn commit_of(group: &str, partition: TopicPartition, offset: Offset) -> Commit {
+    let leader_epoch = LeaderEpoch::UNCHECKED;
+    Commit {
+        group: group.to_owned(),
+        member: String::new(),
+        instance: None,
+        epoch: MemberEpoch::NONE,
+        is_strict: false,
+        items: vec![CommitItem { partition, offset, leader_epoch, metadata: String::new() }],
+    }
+}
+
+fn read(at: TopicPartition, offset: Offset, broker: &Surroundings) -> Result<Reply, ErrorCode> {
+    let request = ReadRequest {
+        from: ReadFrom::Leader,
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        last_epoch: LeaderEpoch::UNCHECKED,
+        offset,
+        bytes_max: READ_BYTES_MAX,
+        at_least_one: true,
+        isolation: Isolation::ReadCommitted,
+    };
+    let fetched = broker.table.ask(at, |partition| partition.fetch(&request));
+    let mut fetched = fetched.map_err(|error| error.code())?;
+    let aborted = std::mem::take(&mut fetched.aborted);
+    Ok(Reply::Read(fetched.into_records(), aborted))
+}
+
+fn respond(
+    (to, number): Requester,
+    reply: Result<Reply, ErrorCode>,
+    context: &mut ProcessContext<'_>,
+) {
+    let response =
+        reply.map_or_else(ClientResponse::Failed, |it| ClientResponse::Transaction(Box::new(it)));
+    context.send(Outgoing::Response(to, Message::ClientResponse(number, response)));
+}

@@ -1,0 +1,34 @@
+//! Histories with transactions: brokers also run coordinators, and clients copy a topic exactly once.
+//!
+//! Two transactional ids copy the same input, each for its own group. Each id has two instances, which fence each other
+//! (`copier`). Readers follow the output with `read_committed` (`reader`). Besides the faults of other histories, single
+//! messages are held until a transaction has ended (`holds`). Besides the invariants of all histories, these hold:
+//!
+//! | invariant | checked by |
+//! |---|---|
+//! | A marker carries the committed decision of its producer id and number. No marker is committed twice, and no abort of a supposed orphan is committed. | `replay` |
+//! | Log start <= last stable offset <= high watermark. The last stable offset never passes an undecided transaction, and never falls within a leader epoch. | `checks` |
+//! | After every start, election, truncation and compaction, a replica has the open transactions, last markers and aborted records of a full replay. | `checks` |
+//! | Compaction keeps the last committed record of each key, and the marker of every record that it keeps. | `checks` |
+//! | After the last fault every transaction ends, and the whole input is copied. | `course` |
+//! | The clients have seen no anomaly: see `thalweg_test::history::check_transactions`. | `course` |
+//!
+//! `scripted` has fixed schedules for rare failures, and plants defects in them.
+
+mod calls;
+mod checks;
+mod copier;
+mod course;
+mod holds;
+mod journal;
+mod reader;
+mod replay;
+mod session;
+mod totals;
+
+pub use calls::{Body, Call, Content, Copied, Reply, Write};
+pub use copier::Copier;
+pub use course::Transactions;
+pub use holds::Envelope;
+pub use reader::CommittedReader;
+pub use totals::TransactionTotals;
