@@ -1,13 +1,15 @@
 //! Translates requests about groups.
 
 use thalweg_protocol::native::{self, ApiError, GroupPartitions};
-use thalweg_protocol::{BrokerId, ErrorCode, GroupEpoch, Offset, PartitionIndex, TopicPartition};
+use thalweg_protocol::{
+    BrokerId, ErrorCode, GroupEpoch, Offset, PartitionIndex, ProducerPair, TopicPartition,
+};
 
 use super::by_topic::by_topic;
 use super::fields::error;
 use super::frames::Effect;
 use super::request::{Decoded, RequestContext, Translate};
-use crate::api::{Failure, groups};
+use crate::api::{Failure, groups, transactions};
 use crate::coordinator::{
     AssignedTopic, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,
     DescribedMember, DescribedOffset, FetchOffsets, GroupKind, GroupState, Heartbeat, ListedGroup,
@@ -23,7 +25,7 @@ impl Translate for native::FindCoordinatorRequest {
             Reply::new(codes, native::FindCoordinatorResponse { coordinators })
         };
         if self.transactional {
-            super::transactions::unsupported(context)
+            context.read(transactions::Find(self.groups), respond)
         } else {
             context.read(groups::Find(self.groups), respond)
         }
@@ -78,10 +80,11 @@ impl Translate for native::CommitOffsetsRequest {
             let codes = error_codes(&items);
             Reply::new(codes, native::CommitOffsetsResponse { topics: results(items) })
         };
-        if transaction.is_some() {
-            return super::transactions::unsupported(context);
-        }
-        context.change(commit, respond)
+        let Some(writer) = transaction else { return context.change(commit, respond) };
+        let pair = ProducerPair { id: writer.producer, epoch: writer.epoch };
+        let transactional_id = writer.transactional_id;
+        let call = transactions::CommitOffsets { transactional_id, pair, enlists: true, commit };
+        context.change(call, respond)
     }
 }
 
@@ -94,7 +97,7 @@ impl Translate for native::FetchOffsetsRequest {
             member,
             epoch,
             partitions: topics.map(partitions),
-            requires_stable: false,
+            requires_stable: true,
         };
         let encoder = context.encoder(Effect::Read, |items: Vec<_>| {
             Reply::new(error_codes(&items), native::FetchOffsetsResponse { topics: offsets(items) })
