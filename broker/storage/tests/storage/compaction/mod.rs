@@ -18,6 +18,7 @@ mod model;
 mod regressions;
 mod schedule;
 mod seen;
+mod transactions;
 mod world;
 
 use crate::lives::{a_crash_at_every_sync, random_lives};

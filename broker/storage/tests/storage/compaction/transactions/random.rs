@@ -1,0 +1,133 @@
+//! Random schedules: interleaved transactions, compaction of both logs, power failures during a run, and a follower that is
+//! away at times. `SEED` runs a single seed.
+
+use fastrand::Rng;
+use thalweg_protocol::batch::control::Marker;
+use thalweg_storage::defects::{Defect, plant};
+
+use super::pair::{NOT_KEPT, Pair};
+use crate::lives::number;
+
+const STEPS: usize = 150;
+
+/// Counts of all runs together.
+#[derive(Debug, Default)]
+struct Seen {
+    removed_records: u64,
+    removed_markers: u64,
+    further_passes: u64,
+    interrupted_runs: u64,
+    started_over: u64,
+}
+
+struct Life<'a> {
+    pair: Pair,
+    rng: Rng,
+    is_away: bool,
+    seen: &'a mut Seen,
+}
+
+impl Life<'_> {
+    fn step(&mut self) -> Result<(), String> {
+        let Self { pair, rng, .. } = self;
+        pair.now = pair.now.plus(rng.i64(0..100));
+        match rng.u8(0..100) {
+            0..40 => {
+                // Now and then a batch has more keys than the smallest key map.
+                let (count, keys) =
+                    if rng.u8(0..20) == 0 { (70, 255) } else { (rng.usize(1..4), 12) };
+                let records =
+                    (0..count).map(|_| (rng.u8(0..keys), (rng.u8(0..4) > 0).then(|| rng.u8(..))));
+                let records: Vec<_> = records.collect();
+                pair.append(Some(rng.i64(0..4)).filter(|id| *id > 0), &records);
+            }
+            40..72 => {
+                let marker = if rng.bool() { Marker::Commit } else { Marker::Abort };
+                pair.end(rng.i64(1..4), marker);
+            }
+            72..82 => return self.compact_leader(),
+            82..85 => self.is_away = !self.is_away,
+            _ if self.is_away => {}
+            85..89 => return self.compact_follower(),
+            _ => self.seen.started_over += u64::from(pair.fetch(rng.usize(1..1_000))),
+        }
+        Ok(())
+    }
+
+    fn compact_leader(&mut self) -> Result<(), String> {
+        let Self { pair, rng, seen, .. } = self;
+        let kept_from = if self.is_away { NOT_KEPT } else { pair.follower.reader().log_end() };
+        let (memory, crashes) = (if rng.bool() { 256 } else { 1 << 20 }, rng.u8(0..4) == 0);
+        pair.leader.roll();
+        if crashes {
+            pair.leader.machine.disk.crash_at_sync(rng.u64(1..12));
+        }
+        match pair.leader.compact(pair.now, kept_from, memory) {
+            Ok(stats) => {
+                seen.removed_records += stats.removed_records;
+                seen.removed_markers += stats.removed_markers;
+                seen.further_passes += u64::from(stats.passes.saturating_sub(1));
+            }
+            Err(_) if crashes => seen.interrupted_runs += 1,
+            Err(error) if error.is_passing() => {}
+            Err(error) => return Err(error.to_string()),
+        }
+        if crashes {
+            pair.leader.crash(rng.u64(..));
+        }
+        pair.check(&pair.leader)
+    }
+
+    fn compact_follower(&mut self) -> Result<(), String> {
+        let pair = &mut self.pair;
+        self.seen.started_over += u64::from(pair.catch_up());
+        pair.follower.roll();
+        pair.follower.compact(pair.now, NOT_KEPT, 1 << 20).map_err(|error| error.to_string())?;
+        pair.check(&pair.follower).map_err(|it| format!("follower: {it}"))
+    }
+}
+
+fn lives(seeds: u64) -> Result<Seen, String> {
+    let mut seen = Seen::default();
+    for seed in number("SEED").map_or(0..seeds, |seed| seed..seed + 1) {
+        let (pair, rng) = (Pair::new(seed), Rng::with_seed(seed));
+        let mut life = Life { pair, rng, is_away: false, seen: &mut seen };
+        let lived = (0..STEPS).try_for_each(|_| life.step()).and_then(|()| life.compact_follower());
+        lived.map_err(|error| format!("SEED={seed}: {error}"))?;
+    }
+    Ok(seen)
+}
+
+fn assert_matches_model(seeds: u64) {
+    let seen = lives(seeds).unwrap();
+    let Seen { removed_records, removed_markers, further_passes, interrupted_runs, started_over } =
+        seen;
+    let all = [removed_records, removed_markers, further_passes, interrupted_runs, started_over];
+    assert!(number("SEED").is_some() || !all.contains(&0), "vacuous: {seen:?}");
+}
+
+#[test]
+fn a_few_schedules_match_the_model() {
+    assert_matches_model(10);
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn many_schedules_match_the_model() {
+    assert_matches_model(500);
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn schedules_catch_each_defect() {
+    for defect in [
+        Defect::CompactOpenTransaction,
+        Defect::CompactByAbortedRecord,
+        Defect::CompactMarkerBeforeData,
+        Defect::CompactMarkerByKey,
+        Defect::CompactMarkerOfAbsentReplica,
+    ] {
+        let _planted = plant(defect);
+        assert!(lives(200).is_err(), "{defect} is not caught");
+    }
+}

@@ -1,0 +1,175 @@
+//! One compacted log on its own disk.
+
+use std::cell::RefCell;
+use std::collections::HashMap;
+use std::path::PathBuf;
+
+use thalweg_protocol::batch::control::{ControlRecord, Marker};
+use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader, RecordRef};
+use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_storage::fs::sim::Crash;
+use thalweg_storage::{
+    BadRange, CompactionError, CompactionOptions, CompactionRequest, CompactionStats, FileKind,
+    FileName, Log, LogOptions, LogReader, RepairError, WithLog, compact, repair,
+};
+
+use super::super::world::partition;
+use super::model::Record;
+use crate::lives::Machine;
+
+pub(super) const DELETE_RETENTION_MS: i64 = 1_000;
+
+const READ_BYTES: usize = 300;
+
+pub(super) struct Replica {
+    pub(super) machine: Machine<()>,
+    log: Option<Log>,
+}
+
+fn options() -> LogOptions {
+    let compaction = CompactionOptions {
+        delete_retention_ms: DELETE_RETENTION_MS,
+        ..CompactionOptions::default()
+    };
+    LogOptions { segment_bytes: 1024, compaction: Some(compaction), ..LogOptions::default() }
+}
+
+impl Replica {
+    pub(super) fn new(seed: u64) -> Self {
+        let mut replica = Self { machine: Machine::new(seed), log: None };
+        replica.start();
+        replica
+    }
+
+    fn start(&mut self) {
+        let dir = self.machine.open_dir(0, 0).unwrap();
+        self.log = Some(self.machine.create_log(&dir, partition(), &options()).unwrap());
+        self.machine.dir = Some(dir);
+    }
+
+    /// Cuts the power and starts again. Only synced records are certain to survive.
+    pub(super) fn crash(&mut self, seed: u64) {
+        self.machine.disk.crash(Crash::seeded(seed));
+        (self.log, self.machine.dir) = (None, None);
+        self.start();
+    }
+
+    pub(super) const fn log(&mut self) -> &mut Log {
+        self.log.as_mut().unwrap()
+    }
+
+    pub(super) fn reader(&self) -> LogReader {
+        self.log.as_ref().unwrap().reader()
+    }
+
+    pub(super) fn path(&self, base: i64, kind: FileKind) -> PathBuf {
+        FileName::new(Offset::new(base), kind).path(self.reader().folder())
+    }
+
+    /// Closes the active segment, and syncs it.
+    pub(super) fn roll(&mut self) {
+        self.log().roll().unwrap();
+        self.reader().sync().unwrap();
+    }
+
+    /// Compacts with the whole log below the high watermark.
+    pub(super) fn compact(
+        &mut self,
+        now: TimestampMs,
+        kept_from: Offset,
+        memory_bytes_max: usize,
+    ) -> Result<CompactionStats, CompactionError> {
+        let reader = self.reader();
+        let request = CompactionRequest {
+            high_watermark: reader.log_end(),
+            now,
+            memory_bytes_max,
+            is_asked: true,
+        };
+        self.locked(|with_log| compact(&reader, with_log, &|| kept_from, &request, &mut |_| true))
+    }
+
+    /// Repairs the first damaged range with the batches of `other`.
+    pub(super) fn repair_from(&mut self, other: &Self) -> Result<u64, RepairError> {
+        let (reader, other) = (self.reader(), other.reader());
+        let mut find = |range: BadRange| {
+            Some(other.read_replica(range.from, 1 << 20, true).ok()?.into_bytes())
+        };
+        let at = reader.bad_ranges()[0].from;
+        self.locked(|with_log| repair(&reader, with_log, at, &mut find, &|| true))
+    }
+
+    fn locked<T>(&mut self, work: impl FnOnce(WithLog<'_>) -> T) -> T {
+        let log = RefCell::new(self.log());
+        work(&|with| {
+            with(&mut log.borrow_mut());
+            true
+        })
+    }
+
+    pub(super) fn last_stable_offset(&self) -> Offset {
+        self.reader().last_stable_offset(self.reader().log_end())
+    }
+
+    /// All batches as they are stored.
+    pub(super) fn batches(&self) -> Vec<Batch> {
+        let reader = self.reader();
+        let (mut at, mut batches) = (reader.log_start(), Vec::new());
+        while at < reader.log_end() {
+            let read = reader.read(at, 1 << 20, reader.log_end(), true).unwrap();
+            at = read.next();
+            batches.extend(BatchReader::new(read.into_bytes()).map(Result::unwrap));
+        }
+        batches
+    }
+
+    /// The records that a consumer gets with `read_committed`, in several fetches.
+    pub(super) fn consumed(&self) -> Vec<Record> {
+        let (reader, end) = (self.reader(), self.last_stable_offset());
+        let (mut at, mut consumed) = (reader.log_start(), Vec::new());
+        while at < end {
+            let read = reader.read_committed(at, READ_BYTES, end, true).unwrap();
+            at = read.next();
+            let mut filter = AbortFilter::new(read.aborted().iter().copied());
+            let batches = BatchReader::new(read.into_bytes()).map(Result::unwrap);
+            consumed
+                .extend(batches.filter(|it| filter.admits(&it.header)).flat_map(|it| records(&it)));
+        }
+        consumed
+    }
+
+    /// The valid records below the last stable offset according to the markers alone, and that offset.
+    pub(super) fn replayed(&self) -> (Vec<Record>, Offset) {
+        let (mut valid, mut open) = (Vec::new(), HashMap::new());
+        for batch in self.batches() {
+            let header = &batch.header;
+            if let Some(control) = ControlRecord::from_batch(&batch).unwrap() {
+                let ended = open.remove(&header.producer);
+                let committed = ended.filter(|_| control.marker == Marker::Commit);
+                valid.extend(committed.into_iter().flat_map(|(_, records)| records));
+            } else if header.attributes.is_transactional() {
+                let (_, of_producer) =
+                    open.entry(header.producer).or_insert((header.base_offset, Vec::new()));
+                of_producer.extend(records(&batch));
+            } else {
+                valid.extend(records(&batch));
+            }
+        }
+        let oldest_open = open.values().map(|(first, _)| *first).min();
+        let end = oldest_open.unwrap_or(self.reader().log_end());
+        valid.retain(|record| record.offset < end);
+        valid.sort_by_key(|record| record.offset);
+        (valid, end)
+    }
+}
+
+fn records(batch: &Batch) -> Vec<Record> {
+    let records = batch.records().unwrap();
+    let records = records.iter().map(Result::unwrap);
+    let record = |it: RecordRef<'_>| Record {
+        offset: it.offset,
+        key: it.key.unwrap()[0],
+        value: it.value.map(|value| value[0]),
+    };
+    records.map(record).collect()
+}
