@@ -1,7 +1,7 @@
 //! Writes the data folder of a new cluster's only broker from the content of a backup. Knows no format of backups.
 //!
-//! The logs are written as a follower writes them, so they get their indexes, leader epochs and producers. The metadata comes
-//! last: a folder that names a cluster and lacks its metadata starts no broker, so an interrupted restore cannot pass for complete.
+//! The logs are written as a follower writes them, so they get their indexes, leader epochs, producers and transactions. The
+//! metadata comes last: a folder that names a cluster and lacks its metadata starts no broker, so an interrupted restore cannot pass for complete.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::io;
@@ -231,9 +231,13 @@ impl RestoringLog {
         Ok(())
     }
 
-    /// Syncs and closes the log.
+    /// Aborts the open transactions, which no coordinator of the new cluster knows. Then syncs and closes the log.
     pub fn close(self) -> Result<RestoredLog, RestoreError> {
-        let Self { log, producer_max, .. } = self;
+        let Self { mut log, now, producer_max } = self;
+        let epoch = log.latest_epoch().unwrap_or(LeaderEpoch::FIRST);
+        for open in log.reader().open_transactions() {
+            log.abort_orphan(open, epoch, now)?;
+        }
         let (at, start, end) = (log.partition(), log.log_start(), log.log_end());
         log.close()?;
         Ok(RestoredLog { at, start, end, producer_max })

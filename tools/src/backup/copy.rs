@@ -10,7 +10,8 @@
 //! The complete files of unfinished runs count, too, if they continue the kept files and the log still has their records.
 //!
 //! Compaction removes a record because of a later record. So a copy that meets compacted batches continues up to the high
-//! watermark of that moment: otherwise it could lack a key altogether. It keeps nothing of a former run, because a tombstone
+//! watermark of that moment: otherwise it could lack a key altogether, or the marker that commits its later record.
+//! It keeps nothing of a former run, because a tombstone
 //! for those records may have expired since.
 
 use std::fmt;

@@ -8,6 +8,7 @@ use clap_complete::ArgValueCandidates;
 use thalweg_client::{ClusterId, TopicName};
 
 use super::copy::{Run, Source};
+use super::decided::await_markers;
 use super::folder::Folder;
 use super::inventory::{Inventory, export_access};
 use super::journal::Journal;
@@ -67,6 +68,15 @@ impl CreateArgs {
             let hidden_groups =
                 runtime.block_on(inventory.hidden_groups(&admin, &former.groups))?;
             check_complete(former, &inventory, &hidden_groups, access.is_some())?;
+        }
+
+        // After the groups were read: a transaction whose offsets are in the backup is decided by now.
+        let unfinished_commits = runtime.block_on(await_markers(&admin, self.connect.timeout))?;
+        if !unfinished_commits.is_empty() {
+            console.note(&format!(
+                "warning: the backup may have only a part of the last commit of {}, whose markers are not written yet",
+                first_names(&unfinished_commits)
+            ));
         }
 
         let sources = sources(&inventory, former);

@@ -4,12 +4,14 @@
 //! nothing in the cluster. Restoring it uses no network.
 //!
 //! Invariants: a backup is exactly the files that its manifest names; these files never change, and are synced before the
-//! manifest replaces the former one; each partition is a gapless range of its committed log.
+//! manifest replaces the former one; each partition is a gapless range of its log below the high watermark, with markers and
+//! aborted records. The restore aborts the transactions that are open at its end.
 
 mod batches;
 mod command;
 mod copy;
 mod create;
+mod decided;
 mod folder;
 mod inventory;
 mod journal;
