@@ -12,7 +12,7 @@ use crate::failure::Failure;
 /// The subcommands of `thalweg log`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LogCommand {
-    /// Print the contents of files: batches, index entries, checkpoints, producers
+    /// Print the contents of files: batches, markers, index entries, checkpoints, producers
     Dump(DumpArgs),
     /// Check everything: checksums, continuity, records, indexes; exit code 1 if something is damaged
     Verify(VerifyArgs),

@@ -4,12 +4,12 @@ use std::io;
 use std::path::Path;
 
 use thalweg_protocol::batch::Scratch;
-use thalweg_storage::{EpochTable, FileKind, Identity, PartitionMetadata};
+use thalweg_storage::{AbortedFile, EpochTable, FileKind, Identity, PartitionMetadata};
 
 use super::checkpoints::{self, Kind};
 use super::files::{self, FileType};
 use super::indexes;
-use super::item::{BatchItem, Item, RecordItem};
+use super::item::{BatchItem, Item, ProducerItem, RecordItem};
 use super::metadata::{self, Content};
 use super::producers;
 use super::segment::{Found, Segment, Step};
@@ -92,7 +92,7 @@ impl<'a> Dump<'a> {
     }
 
     fn batch(&mut self, found: &Found) -> Result<(), Failure> {
-        self.item(&Item::Batch(BatchItem::new(found.position, &found.batch.header)))?;
+        self.item(&Item::Batch(BatchItem::new(found.position, &found.batch)))?;
         if !self.deep {
             return Ok(());
         }
@@ -143,8 +143,9 @@ impl<'a> Dump<'a> {
                 };
                 (entries.iter().map(item).collect(), spare)
             }
+            FileKind::AbortedIndex => return self.aborted_index(&bytes),
             FileKind::Snapshot => return self.snapshot(&bytes),
-            FileKind::Log | FileKind::TruncatedTail | FileKind::AbortedIndex => (Vec::new(), 0),
+            FileKind::Log | FileKind::TruncatedTail => (Vec::new(), 0),
         };
         items.iter().try_for_each(|item| self.item(item))?;
         if spare > 0 {
@@ -153,22 +154,31 @@ impl<'a> Dump<'a> {
         Ok(())
     }
 
+    fn aborted_index(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+        let index = match AbortedFile::decode(bytes) {
+            Ok(index) => index,
+            Err(damage) => return self.damaged(damage.to_string(), bytes.len() as u64),
+        };
+        self.item(&Item::AbortedIndex {
+            end_offset: index.end.get(),
+            segment_bytes: index.bytes,
+            open_from: index.open_from.get(),
+        })?;
+        index.aborts.iter().try_for_each(|abort| {
+            self.item(&Item::Abort {
+                producer: abort.producer.get(),
+                first_offset: abort.first_offset.get(),
+                marker_offset: abort.marker_offset.get(),
+            })
+        })
+    }
+
     fn snapshot(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         let rows = match producers::rows(bytes) {
             Ok(rows) => rows,
             Err(error) => return self.damaged(error.to_string(), bytes.len() as u64),
         };
-        rows.iter().try_for_each(|row| {
-            self.item(&Item::Producer {
-                producer: row.producer,
-                producer_epoch: row.epoch,
-                epoch: row.epoch,
-                last_sequence: row.last_sequence,
-                last_offset: row.last_offset,
-                records: row.records(),
-                appended: row.appended,
-            })
-        })
+        rows.iter().try_for_each(|row| self.item(&Item::Producer(ProducerItem::new(row))))
     }
 
     fn metadata(&mut self, content: &Content, bytes: u64) -> Result<(), Failure> {

@@ -3,9 +3,11 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Serialize;
-use thalweg_protocol::batch::{BatchHeader, RecordRef};
+use thalweg_protocol::batch::control::{ControlRecord, Marker};
+use thalweg_protocol::batch::{Batch, RecordRef};
 use thalweg_protocol::{Offset, TimestampMs};
 
+use super::producers::Row;
 use super::segment::BadRange;
 use crate::timestamp;
 use crate::values::{self, exact};
@@ -40,22 +42,23 @@ pub(super) enum Item {
         last_offset: i64,
         last_stable_offset: i64,
     },
+    /// The part of its segment that an aborted index covers.
+    AbortedIndex {
+        end_offset: i64,
+        segment_bytes: u64,
+        /// No transaction that is open at `end_offset` begins below this offset.
+        open_from: i64,
+    },
+    Abort {
+        producer: i64,
+        first_offset: i64,
+        marker_offset: i64,
+    },
     LeaderEpoch {
         leader_epoch: i32,
         first_offset: i64,
     },
-    /// Kafka's snapshots can have a row for a producer without a batch since its last transaction: its sequence and offset
-    /// are -1, and it has no records.
-    Producer {
-        producer: i64,
-        producer_epoch: i16,
-        /// The released name of `producer_epoch`.
-        epoch: i16,
-        last_sequence: i32,
-        last_offset: i64,
-        records: i64,
-        appended: i64,
-    },
+    Producer(ProducerItem),
     Checkpoint {
         partition: String,
         segment: Option<i64>,
@@ -89,6 +92,9 @@ pub(super) struct BatchItem {
     timestamp_type: String,
     transactional: bool,
     control: bool,
+    marker: Option<&'static str>,
+    /// Kafka's markers have the coordinator's epoch here.
+    transaction_number: Option<i32>,
     base_timestamp: i64,
     max_timestamp: i64,
     crc: u32,
@@ -97,7 +103,9 @@ pub(super) struct BatchItem {
 }
 
 impl BatchItem {
-    pub(super) fn new(position: u64, header: &BatchHeader) -> Self {
+    pub(super) fn new(position: u64, batch: &Batch) -> Self {
+        let header = &batch.header;
+        let control = ControlRecord::from_batch(batch).ok().flatten();
         let codec = header.attributes.compression();
         Self {
             position,
@@ -114,6 +122,11 @@ impl BatchItem {
             timestamp_type: header.attributes.timestamp_type().to_string(),
             transactional: header.attributes.is_transactional(),
             control: header.attributes.is_control(),
+            marker: control.map(|it| match it.marker {
+                Marker::Abort => "abort",
+                Marker::Commit => "commit",
+            }),
+            transaction_number: control.map(|it| it.coordinator_epoch),
             base_timestamp: header.base_timestamp.get(),
             max_timestamp: header.max_timestamp.get(),
             crc: header.crc,
@@ -130,7 +143,10 @@ impl BatchItem {
             ),
         };
         let marks = [(self.transactional, "  transactional"), (self.control, "  control")];
-        let marks: String = marks.iter().filter(|(on, _)| *on).map(|(_, mark)| *mark).collect();
+        let mut marks: String = marks.iter().filter(|(on, _)| *on).map(|(_, mark)| *mark).collect();
+        if let Some((marker, number)) = self.marker.zip(self.transaction_number) {
+            marks = format!("{marks}: {marker} marker of transaction {number}");
+        }
         format!(
             "  @{:<10} offsets {}–{}  {} records  leader epoch {}  {producer}  codec {}  {} bytes  \
              crc {:#010x} valid  {} to {}{marks}",
@@ -145,6 +161,56 @@ impl BatchItem {
             timestamp::print(TimestampMs::new(self.base_timestamp)),
             timestamp::print(TimestampMs::new(self.max_timestamp)),
         )
+    }
+}
+
+/// A row of a producer snapshot: a batch, or without records the producer's last marker. Kafka's snapshots can have a row for a
+/// producer without a batch since its last transaction, whose sequence and offset are -1.
+#[derive(Debug, Serialize)]
+pub(super) struct ProducerItem {
+    producer: i64,
+    producer_epoch: i16,
+    /// The released name of `producer_epoch`.
+    epoch: i16,
+    last_sequence: i32,
+    last_offset: i64,
+    records: i64,
+    appended: i64,
+    transaction_number: Option<i32>,
+    open_from: Option<i64>,
+}
+
+impl ProducerItem {
+    pub(super) fn new(row: &Row) -> Self {
+        Self {
+            producer: row.producer,
+            producer_epoch: row.epoch,
+            epoch: row.epoch,
+            last_sequence: row.last_sequence,
+            last_offset: row.last_offset,
+            records: row.records(),
+            appended: row.appended,
+            transaction_number: row.transaction_number,
+            open_from: row.open_from,
+        }
+    }
+
+    fn text(&self) -> String {
+        let Self { producer, epoch, last_sequence, last_offset, records, .. } = *self;
+        let appended = timestamp::print(TimestampMs::new(self.appended));
+        let content = match self.transaction_number {
+            _ if records > 0 => format!(
+                "sequences up to {last_sequence} at offset {last_offset}, {records} records, appended {appended}"
+            ),
+            Some(number) if last_offset >= 0 => {
+                format!(
+                    "marker of transaction {number} at offset {last_offset}, appended {appended}"
+                )
+            }
+            _ => format!("no batch is remembered, last seen {appended}"),
+        };
+        let open = self.open_from.map(|first| format!(", transaction open from offset {first}"));
+        format!("  producer {producer} epoch {epoch}: {content}{}", open.unwrap_or_default())
     }
 }
 
@@ -237,30 +303,18 @@ impl Item {
                     "  producer {producer} aborted offsets {first_offset}–{last_offset}, last stable {last_stable_offset}"
                 )
             }
+            Self::AbortedIndex { end_offset, segment_bytes, open_from } => {
+                format!(
+                    "  covers {segment_bytes} bytes, up to offset {end_offset}; all transactions below offset {open_from} have ended"
+                )
+            }
+            Self::Abort { producer, first_offset, marker_offset } => {
+                format!("  producer {producer} aborted offsets {first_offset}–{marker_offset}")
+            }
             Self::LeaderEpoch { leader_epoch, first_offset } => {
                 format!("  leader epoch {leader_epoch} from offset {first_offset}")
             }
-            Self::Producer { producer, epoch, records: 0, appended, .. } => {
-                format!(
-                    "  producer {producer} epoch {epoch}: no batch is remembered, last seen {}",
-                    timestamp::print(TimestampMs::new(*appended))
-                )
-            }
-            Self::Producer {
-                producer,
-                epoch,
-                last_sequence,
-                last_offset,
-                records,
-                appended,
-                ..
-            } => {
-                format!(
-                    "  producer {producer} epoch {epoch}: sequences up to {last_sequence} at offset {last_offset}, \
-                 {records} records, appended {}",
-                    timestamp::print(TimestampMs::new(*appended))
-                )
-            }
+            Self::Producer(producer) => producer.text(),
             Self::Checkpoint { partition, segment, value } => {
                 let segment = segment
                     .map(|base| format!(" segment {}", Offset::new(base)))

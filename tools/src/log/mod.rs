@@ -14,6 +14,7 @@ mod metadata;
 mod partition;
 mod producers;
 mod segment;
+mod transactions;
 mod verify;
 
 pub(crate) use command::LogCommand;

@@ -8,12 +8,13 @@ use std::path::{Path, PathBuf};
 
 use thalweg_protocol::batch::{BatchHeader, Scratch};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{EpochTable, FileKind, FileName};
+use thalweg_storage::{AbortedFile, EpochTable, FileKind, FileName};
 
 use super::files;
 use super::findings::{Finding, Findings, Sum};
 use super::indexes::{self, OffsetEntry, TimeEntry};
 use super::segment::{BadRange, Found, Segment, Step};
+use super::transactions::Transactions;
 
 /// Maximum number of bytes to which one batch may decompress.
 const UNCOMPRESSED_BYTES_MAX: usize = 1024 * 1024 * 1024;
@@ -44,6 +45,7 @@ struct Check<'a> {
     expected: Option<Offset>,
     epoch: LeaderEpoch,
     scratch: Scratch,
+    transactions: Transactions,
 }
 
 /// The state of the check in the current segment.
@@ -134,6 +136,7 @@ impl Partition {
             expected: None,
             epoch: LeaderEpoch::UNCHECKED,
             scratch: Scratch::new(),
+            transactions: Transactions::default(),
         };
         let segments: Vec<(Offset, &PathBuf)> = self.segments().collect();
         for (place, (base, path)) in segments.iter().enumerate() {
@@ -193,13 +196,17 @@ impl Check<'_> {
                     break;
                 }
                 Step::Batch(found) => self.batch(&mut here, &found),
-                Step::Bad(range) => here.bad = Some(range),
+                Step::Bad(range) => {
+                    self.transactions.skip_damage();
+                    here.bad = Some(range);
+                }
             }
             (self.progress)(segment.position() - told);
             told = segment.position();
         }
         (self.progress)(segment.end() - told);
         self.end_of_segment(here);
+        self.compare_aborts(base);
         Ok(())
     }
 
@@ -237,7 +244,10 @@ impl Check<'_> {
             wrong
                 .push(format!("leader epoch {} follows epoch {}", header.leader_epoch, self.epoch));
         }
-        match self.records(found) {
+        match self
+            .records(found)
+            .and_then(|records| self.transactions.observe(&found.batch).map(|()| records))
+        {
             Ok(records) => self.sum.records += records,
             Err(reason) => wrong.push(reason),
         }
@@ -267,6 +277,18 @@ impl Check<'_> {
             count += 1;
         }
         Ok(count)
+    }
+
+    /// Compares the aborted index of the segment that has just ended. A broker rebuilds a missing index, and an index that
+    /// covers more than its segment has, as after a crash.
+    fn compare_aborts(&mut self, base: Offset) {
+        let path = self.partition.file(base, FileKind::AbortedIndex);
+        let index = path.and_then(|path| AbortedFile::decode(&files::read_small(path).ok()?).ok());
+        let index = index.filter(|index| Some(index.end) <= self.expected);
+        if let Some((wrong, path)) = self.transactions.end_segment(index.as_ref()).zip(path) {
+            let what = format!("{wrong}; delete this file while the broker is stopped");
+            self.findings.damages.push(Finding::of_file(path, what));
+        }
     }
 
     fn compare_epoch(&mut self, here: &Here<'_>, header: &BatchHeader) {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_broker::cluster::check_voter_log;
 use thalweg_protocol::Offset;
-use thalweg_storage::{EpochTable, FileKind, FolderName, Identity, PartitionMetadata};
+use thalweg_storage::{AbortedFile, EpochTable, FileKind, FolderName, Identity, PartitionMetadata};
 
 use super::checkpoints::{self, Kind};
 use super::files::{self, FileType};
@@ -102,11 +102,11 @@ fn check_folder(
     partition.check(folder, findings, progress).map_err(failed)
 }
 
-/// Checks a file that is neither a segment nor an index. Those are checked together, by partition.
+/// Checks a file that has its own checksum. Segments and their indexes are compared later, by partition.
 fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
     let what = files::file_type(path);
     let bytes = match what {
-        FileType::Named(FileKind::Snapshot, _)
+        FileType::Named(FileKind::Snapshot | FileKind::AbortedIndex, _)
         | FileType::MetadataLog
         | FileType::MetadataSnapshot
         | FileType::VoterLog
@@ -118,6 +118,10 @@ fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
     let (result, is_vital) = match what {
         FileType::Named(FileKind::Snapshot, _) => {
             (producers::rows(&bytes).map(drop).map_err(|error| error.to_string()), false)
+        }
+        FileType::Named(FileKind::AbortedIndex, _) => {
+            let decoded = AbortedFile::decode(&bytes).map(drop);
+            (decoded.map_err(|damage| format!("{damage}; a broker rebuilds the index")), false)
         }
         FileType::Epochs => {
             (EpochTable::decode(&bytes).map(drop).map_err(|error| error.to_string()), false)
