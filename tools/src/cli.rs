@@ -25,6 +25,7 @@ use crate::security::SecurityCommand;
 use crate::serve::ServeArgs;
 use crate::top::TopArgs;
 use crate::topic::TopicCommand;
+use crate::transaction::TransactionCommand;
 
 /// How each shell loads the script.
 const INSTALL: &str = "Have your shell load it each time it starts:\n\n  \
@@ -75,6 +76,9 @@ enum Command {
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(GroupCommand),
+    /// List, describe and abort transactions
+    #[command(subcommand)]
+    Transaction(TransactionCommand),
     /// Show the cluster, move leaders, rebuild replicas
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -132,6 +136,7 @@ impl Cli {
             Command::Produce(args) => args.run(console),
             Command::Consume(args) => args.run(console),
             Command::Group(command) => command.run(console),
+            Command::Transaction(command) => command.run(console),
             Command::Cluster(command) => command.run(console),
             Command::Backup(command) => command.run(console),
             Command::Security(command) => command.run(console),

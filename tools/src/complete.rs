@@ -59,6 +59,15 @@ pub(crate) fn topics() -> Vec<CompletionCandidate> {
     candidates(names)
 }
 
+/// The transactional ids that have a transaction.
+pub(crate) fn transactions() -> Vec<CompletionCandidate> {
+    let ids = ask(async |admin| {
+        let listed = admin.list_transactions(true).await.map(|it| it.transactions);
+        listed.unwrap_or_default().into_iter().map(|it| it.transactional_id).collect()
+    });
+    candidates(ids)
+}
+
 /// The names of all groups.
 pub(crate) fn groups() -> Vec<CompletionCandidate> {
     let names = ask(async |admin| {

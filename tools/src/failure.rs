@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use thalweg_client::{
-    AdminError, CallError, CommitError, ConfigError, ConsumeError, ErrorCode, FlushError, SendError,
+    AdminError, CallError, CommitError, ConfigError, ConsumeError, ErrorCode, FlushError,
+    SendError, TransactionError,
 };
 
 use crate::stderr::note;
@@ -193,6 +194,9 @@ fn hint(code: ErrorCode) -> Option<&'static str> {
         ),
         ErrorCode::TopicExists => Some("`thalweg topic describe NAME` shows it"),
         ErrorCode::UnknownGroup => Some("`thalweg group list` shows what there is"),
+        ErrorCode::UnknownTransactionalId => {
+            Some("`thalweg transaction list --all` shows what there is")
+        }
         ErrorCode::GroupNotEmpty => Some("`thalweg group describe GROUP` shows its members"),
         ErrorCode::InstanceInUse => {
             Some("end the other one, or give this one another name (`--instance`)")
@@ -242,6 +246,22 @@ impl From<SendError> for Failure {
                 Self::with_hint(&undelivered(&error), Some(NOT_READY))
             }
             _ => Self::with_hint(&undelivered(&error), error.code().and_then(hint)),
+        }
+    }
+}
+
+impl From<TransactionError> for Failure {
+    fn from(error: TransactionError) -> Self {
+        match error {
+            TransactionError::Config(error) => error.into(),
+            TransactionError::Unknown { id, reason, .. } => Self::with_hint(
+                &format!("the transaction of {id} may be committed or not: {reason}"),
+                Some(
+                    "`thalweg transaction describe ID` shows the outcome, until the id is used again",
+                ),
+            ),
+            // The hint for an unknown transactional id does not fit a producer.
+            error => Self::Failed(error.to_string()),
         }
     }
 }

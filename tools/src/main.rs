@@ -44,6 +44,7 @@ mod text;
 mod timestamp;
 mod top;
 mod topic;
+mod transaction;
 mod values;
 mod wrap;
 

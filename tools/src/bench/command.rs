@@ -9,6 +9,7 @@ use super::plan::Workload;
 use super::progress::Progress;
 use super::run::run;
 use super::show::show;
+use super::transactions::TransactionsArgs;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::runtime::runtime;
@@ -28,6 +29,8 @@ pub(crate) enum BenchCommand {
     Mixed(WorkloadArgs),
     /// Consumer groups: commits, heartbeats, joining, stalls, loading
     Groups(GroupsArgs),
+    /// Transactions: one after another, and the cost of regular commits at full speed
+    Transactions(TransactionsArgs),
 }
 
 impl BenchCommand {
@@ -38,6 +41,7 @@ impl BenchCommand {
         let (workload, args) = match self {
             Self::Machine(args) => return args.run(console),
             Self::Groups(args) => return args.run(console),
+            Self::Transactions(args) => return args.run(console),
             Self::Produce(args) => (Workload::Produce, args),
             Self::Consume(args) => (Workload::Consume, args),
             Self::EndToEnd(args) => (Workload::EndToEnd, args),

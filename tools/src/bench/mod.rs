@@ -36,6 +36,7 @@ mod show;
 mod source;
 mod stamp;
 mod target;
+mod transactions;
 mod write;
 
 pub(crate) use command::BenchCommand;

@@ -1,6 +1,5 @@
 //! The options of a run, and the check of their combinations.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
@@ -8,7 +7,7 @@ use clap::{Args, ValueEnum};
 use super::payload::Kind;
 use super::plan::{Durability, Limit, Plan, Workload};
 use super::stamp::STAMP_BYTES;
-use crate::context::Credentials;
+use super::target::TargetArgs;
 use crate::failure::Failure;
 use crate::produce::{AcksName, CompressionName};
 use crate::values;
@@ -21,39 +20,10 @@ const WARM_UP_PART: u64 = 10;
 /// The client's own default; the control needs the number.
 const BATCH_BYTES_DEFAULT: usize = 1024 * 1024;
 
-#[expect(clippy::struct_excessive_bools, reason = "switches of a command line")]
 #[derive(Clone, Debug, Args)]
 pub(crate) struct WorkloadArgs {
-    /// Start a broker for this run, in a process and a temporary folder of its own
-    #[arg(long, conflicts_with_all = ["broker", "context", "http", "Credentials"])]
-    pub(super) embedded: bool,
-
-    /// Number of brokers that --embedded starts as one cluster; each partition then has up to three replicas
-    #[arg(long, value_name = "COUNT", default_value = "1", requires = "embedded", value_parser = clap::value_parser!(u8).range(1..=9))]
-    pub(super) brokers: u8,
-
-    /// Addresses to connect to, separated by commas (default: as for the other commands)
-    #[arg(long, value_name = "HOST:PORT[,…]")]
-    pub(super) broker: Option<String>,
-
-    /// The name of a connection that was stored with `thalweg context add`
-    #[arg(long, value_name = "NAME")]
-    pub(super) context: Option<String>,
-
     #[command(flatten)]
-    pub(super) credentials: Box<Credentials>,
-
-    /// The HTTP address of that broker, to read its metrics; without it the report lacks the broker's CPU time and flushes
-    #[arg(long, value_name = "HOST:PORT")]
-    pub(super) http: Option<String>,
-
-    /// How long to try before giving up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = values::wait)]
-    pub(super) timeout: Duration,
-
-    /// Where to create the temporary folder for brokers and controls (default: on the disk of the current folder)
-    #[arg(long, value_name = "FOLDER")]
-    pub(super) data_dir: Option<PathBuf>,
+    pub(super) target: TargetArgs,
 
     /// The topic; if it does not exist, the run creates it and deletes it at the end
     #[arg(long, value_name = "NAME", default_value = "bench")]
@@ -181,7 +151,7 @@ impl WorkloadArgs {
             verify: self.verify,
             limit,
             warm_up: Limit { records: limit_warm_up, time: self.warm_up },
-            timeout: self.timeout,
+            timeout: self.target.timeout,
             control: !self.no_control,
         })
     }

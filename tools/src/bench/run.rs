@@ -22,7 +22,7 @@ pub(super) async fn run(
 ) -> Result<Report, Failure> {
     let payload = Payload::new(&plan.payload, plan.record_bytes)
         .map_err(|error| Failure::failed(format!("--payload: {error}")))?;
-    let folder = folder(args.data_dir.as_deref())?;
+    let folder = folder(args.target.data_dir.as_deref())?;
     let path = folder.path().to_owned();
     if plan.control {
         progress.phase("preparing memory");
@@ -30,7 +30,7 @@ pub(super) async fn run(
         let touched = blocking(move || touch_memory(&path, bytes)).await;
         touched.map_err(|error| Failure::failed(format!("cannot write to the disk: {error}")))?;
     }
-    let mut target = Target::open(args, folder.path()).await?;
+    let mut target = Target::open(&args.target, folder.path()).await?;
     let runner = Runner { target: &mut target, plan: &mut plan, payload: &payload, progress };
     let phase = match runner.measure().await {
         Ok(phase) => phase,

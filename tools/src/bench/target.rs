@@ -1,26 +1,61 @@
 //! The measured brokers: a cluster that this run starts, or one that is already running.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use clap::Args;
 use thalweg_broker::base::process_cpu;
 use thalweg_client::{Client, ClientBuilder, DescribedTopic, NewTopic};
 use thalweg_harness::process::ANY_PORT;
 
 use super::counters::Counters;
 use super::http_port::HttpPort;
-use super::options::WorkloadArgs;
 use super::plan::Plan;
 use crate::advertised;
 use crate::broker::Broker;
 use crate::context::{self, Credentials, Prompt};
 use crate::failure::Failure;
+use crate::values;
 
 /// The setting with which embedded brokers leave some space on the disk.
 const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1GiB";
 
 /// The subfolder with a folder for each embedded broker.
 pub(super) const BROKERS: &str = "brokers";
+
+#[derive(Clone, Debug, Args)]
+pub(super) struct TargetArgs {
+    /// Start a broker for this run, in a process and a temporary folder of its own
+    #[arg(long, conflicts_with_all = ["broker", "context", "http", "Credentials"])]
+    embedded: bool,
+
+    /// Number of brokers that --embedded starts as one cluster; each partition then has up to three replicas
+    #[arg(long, value_name = "COUNT", default_value = "1", requires = "embedded", value_parser = clap::value_parser!(u8).range(1..=9))]
+    brokers: u8,
+
+    /// Addresses to connect to, separated by commas (default: as for the other commands)
+    #[arg(long, value_name = "HOST:PORT[,…]")]
+    broker: Option<String>,
+
+    /// The name of a connection that was stored with `thalweg context add`
+    #[arg(long, value_name = "NAME")]
+    context: Option<String>,
+
+    #[command(flatten)]
+    credentials: Box<Credentials>,
+
+    /// The HTTP address of that broker, to read its metrics; without it the report lacks the broker's CPU time and flushes
+    #[arg(long, value_name = "HOST:PORT")]
+    http: Option<String>,
+
+    /// How long to try before giving up
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = values::wait)]
+    pub(super) timeout: Duration,
+
+    /// Where to create the temporary folder for brokers and controls (default: on the disk of the current folder)
+    #[arg(long, value_name = "FOLDER")]
+    pub(super) data_dir: Option<PathBuf>,
+}
 
 #[derive(Debug)]
 pub(super) struct Target {
@@ -45,7 +80,7 @@ pub(super) struct Usage {
 
 impl Target {
     /// Connects to the brokers, or starts them with their data in `folder`.
-    pub(super) async fn open(args: &WorkloadArgs, folder: &Path) -> Result<Self, Failure> {
+    pub(super) async fn open(args: &TargetArgs, folder: &Path) -> Result<Self, Failure> {
         let (address, secured, http) = if args.embedded {
             (String::new(), Client::builder(), None)
         } else {

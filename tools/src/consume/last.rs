@@ -1,10 +1,11 @@
 //! `consume --last N`: the newest records of a topic, ordered by timestamp.
 //!
-//! Reads each partition from N offsets before its end. Compacted logs may have fewer records there; then it reads again from
+//! Reads each partition from N offsets before its end. Compaction and transactions leave fewer records there; then it reads again from
 //! further back.
 
 use std::collections::{BTreeMap, VecDeque};
 
+use futures_util::future::try_join_all;
 use thalweg_client::{
     Client, ConsumerBuilder, Offset, OffsetQuery, PartitionIndex, StartAt, TimestampMs,
 };
@@ -60,6 +61,19 @@ impl<'a> Tail<'a> {
             .map(|(start, end)| (start.partition, Range { start: start.offset, end: end.offset }));
         let is_wanted = |at: &PartitionIndex| partition.is_none_or(|wanted| wanted == at.get());
         Ok(Self { topic, ranges: ranges.filter(|(at, _)| is_wanted(at)).collect() })
+    }
+
+    /// Lowers the ends to the last stable offsets. Returns whether an open transaction has lowered any.
+    pub(super) async fn end_at_stable(&mut self, client: &Client) -> Result<bool, Failure> {
+        let admin = client.admin();
+        let asked = self.ranges.keys().map(|at| admin.last_stable_offset(self.topic, *at));
+        let stable = try_join_all(asked).await?;
+        let mut is_held_back = false;
+        for (range, stable) in self.ranges.values_mut().zip(stable) {
+            is_held_back |= stable < range.end;
+            range.end = range.end.min(stable);
+        }
+        Ok(is_held_back)
     }
 
     /// Prints the newest `count` records; returns how many were printed.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Client, ConsumerBuilder};
+use thalweg_client::{Client, ConsumerBuilder, Isolation};
 
 use super::format::{Encoding, Format};
 use super::start::{EndBefore, StartFrom};
@@ -87,12 +87,27 @@ pub(crate) struct ConsumeArgs {
     #[arg(long, value_name = "TIME", default_value = "3s", value_parser = values::wait, requires = "group")]
     pub(super) session_timeout: Duration,
 
+    /// Which records of transactions are printed
+    #[arg(long, value_enum, value_name = "LEVEL", default_value = "read_committed")]
+    isolation: IsolationName,
+
     /// The rack or zone of this reader: read from replicas in that rack instead of the leaders
     #[arg(long, value_name = "RACK", value_parser = NonEmptyStringValueParser::new())]
     rack: Option<String>,
 
     #[command(flatten)]
     pub(super) connect: Connect,
+}
+
+/// Isolation levels, with the names that Kafka's tools have for them.
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+enum IsolationName {
+    /// No aborted records; the log ends where its oldest open transaction begins
+    #[value(name = "read_committed", aliases = ["committed", "read-committed"])]
+    Committed,
+    /// All records, also those of open and aborted transactions
+    #[value(name = "read_uncommitted", aliases = ["uncommitted", "read-uncommitted"])]
+    Uncommitted,
 }
 
 /// Assignors of a consumer group.
@@ -138,11 +153,19 @@ impl ConsumeArgs {
         }
     }
 
-    /// The builder of a consumer in the requested rack.
+    pub(super) const fn isolation(&self) -> Isolation {
+        match self.isolation {
+            IsolationName::Committed => Isolation::ReadCommitted,
+            IsolationName::Uncommitted => Isolation::ReadUncommitted,
+        }
+    }
+
+    /// The builder of a consumer with the requested isolation and rack.
     pub(super) fn builder(&self, client: &Client) -> ConsumerBuilder {
+        let builder = client.consumer().isolation(self.isolation());
         match &self.rack {
-            Some(rack) => client.consumer().rack(rack),
-            None => client.consumer(),
+            Some(rack) => builder.rack(rack),
+            None => builder,
         }
     }
 

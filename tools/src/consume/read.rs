@@ -5,8 +5,8 @@ use std::pin::pin;
 use std::task::Poll;
 
 use thalweg_client::{
-    Client, ConsumeError, ConsumedRecord, Consumer, DescribedPartition, DescribedTopic, Offset,
-    StartAt,
+    Client, ConsumeError, ConsumedRecord, Consumer, DescribedPartition, DescribedTopic, Isolation,
+    Offset, StartAt,
 };
 
 use super::format::{Format, Printer};
@@ -58,6 +58,9 @@ impl ConsumeArgs {
                  group stands"
             )),
             (0, None) if self.follow || self.last == Some(0) => {}
+            (0, None) if self.is_held_back(&client).await => console.note(&format!(
+                "note: an open transaction holds back records of {subject}; `thalweg transaction list` names it"
+            )),
             (0, None) => {
                 let partition = self.partition.map(|it| format!("partition {it} of "));
                 let read = format!("{}{subject}", partition.unwrap_or_default());
@@ -70,6 +73,14 @@ impl ConsumeArgs {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Whether an open transaction hides records from this reader. False if that cannot be found out.
+    async fn is_held_back(&self, client: &Client) -> bool {
+        let topic = self.topic.as_deref().unwrap_or_default();
+        let find =
+            async { Tail::find(client, topic, self.partition).await?.end_at_stable(client).await };
+        self.isolation() == Isolation::ReadCommitted && find.await.unwrap_or(false)
     }
 
     fn check(&self, topic: &str, described: &DescribedTopic) -> Result<(), Failure> {
@@ -139,7 +150,10 @@ impl ConsumeArgs {
         let mut records = 0;
         let mut consumer = if let Some(count) = self.last {
             let topic = self.topic.as_deref().unwrap_or_default();
-            let tail = Tail::find(client, topic, self.partition).await?;
+            let mut tail = Tail::find(client, topic, self.partition).await?;
+            if self.isolation() == Isolation::ReadCommitted {
+                tail.end_at_stable(client).await?;
+            }
             records = tail.print(count, &self.builder(client), printer, console).await?;
             if !self.follow {
                 return Ok(records);

@@ -12,6 +12,8 @@ mod progress;
 mod refusal;
 mod run;
 mod shape;
+mod sink;
 mod source;
+mod summary;
 
 pub(crate) use options::{AcksName, CompressionName, ProduceArgs};

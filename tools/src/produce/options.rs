@@ -4,15 +4,18 @@ use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Acks, Client, Compression, Producer, SendError};
+use thalweg_client::{Acks, Client, Compression, Producer, ProducerBuilder};
 
 use super::fields::FieldPath;
 use super::lines::{Input, total_bytes};
 use super::progress::{Audience, Progress};
 use super::run::Run;
 use super::shape::{Format, KeySource, Shape};
+use super::summary::Summary;
+use crate::clock::Started;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -86,6 +89,14 @@ pub(crate) struct ProduceArgs {
     #[arg(long, value_name = "TIME", default_value = "2min", value_parser = values::wait)]
     delivery_timeout: Duration,
 
+    /// Publish all lines or none, in one transaction with this transactional id; fences any other producer with the id
+    #[arg(long, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
+    transaction: Option<String>,
+
+    /// Time from the first record after which the broker aborts the transaction
+    #[arg(long, value_name = "TIME", default_value = "1min", value_parser = values::wait, requires = "transaction")]
+    transaction_timeout: Duration,
+
     #[command(flatten)]
     connect: Connect,
 }
@@ -153,12 +164,45 @@ impl ProduceArgs {
 
     async fn publish(self, console: &mut Console) -> Result<(), Failure> {
         let shape = self.shape()?;
+        if self.transaction.is_some() && !matches!(self.acks, AcksName::All) {
+            return Err(Failure::usage("--transaction needs --acks all: leave out --acks"));
+        }
         let client = self.connect.client()?;
         // Check first, so that an unreachable broker or an unknown topic is reported at once.
         client.admin().describe_topic(&self.topic).await?;
         let signals = EndSignals::watch()?;
         let input = Input::read(&self.files, self.format == Format::Bytes)?;
-        let producer = self.producer(&client).await?;
+        let (builder, topic) = (self.producer(&client), self.topic.as_str());
+        let Some(id) = &self.transaction else {
+            let mut producer = builder.build().await?;
+            let progress = self.progress(Some(producer.clone()), console);
+            let started = Started::now();
+            let mut run = Run::new(&shape, input, &mut producer, progress);
+            let result = run.all(signals).await;
+            let counts = run.end();
+            let summary =
+                Summary { topic, counts, stats: producer.stats(), time: started.elapsed() };
+            result.inspect_err(|_| summary.print_failed(console))?;
+            return summary.print(console);
+        };
+        let builder = builder.transaction_timeout(self.transaction_timeout);
+        let mut producer = builder.transactional(id).await?;
+        let mut transaction = producer.begin().await?;
+        let started = Started::now();
+        let mut run = Run::new(&shape, input, &mut transaction, self.progress(None, console));
+        let result = run.all(signals).await;
+        let counts = run.end();
+        if result.is_err() {
+            // If the abort fails, the transaction's timeout or the next producer with this id ends it.
+            drop(tokio::time::timeout(self.connect.timeout, transaction.abort()).await);
+            console.note(&format!("nothing was committed to {topic}"));
+            return result;
+        }
+        transaction.commit().await?;
+        Summary { topic, counts, stats: producer.stats(), time: started.elapsed() }.print(console)
+    }
+
+    fn progress(&self, producer: Option<Producer>, console: &Console) -> Progress {
         let audience = match console.errors_are_terminal() {
             false => Audience::Nobody,
             true if self.is_typed() => Audience::Typing,
@@ -167,11 +211,7 @@ impl ProduceArgs {
         if audience == Audience::Typing {
             console.note("type a record and press Enter; Ctrl-D ends");
         }
-        let bytes = total_bytes(&self.files);
-        let progress = Progress::new(bytes, audience, producer.clone());
-        let mut run = Run::new(&shape, input, producer, progress);
-        let result = run.all(signals).await;
-        run.end(result, &self.topic, console)
+        Progress::new(total_bytes(&self.files), audience, producer)
     }
 
     /// Whether the records are typed on a terminal.
@@ -180,7 +220,7 @@ impl ProduceArgs {
         reads_input && std::io::stdin().is_terminal()
     }
 
-    async fn producer(&self, client: &Client) -> Result<Producer, SendError> {
+    fn producer(&self, client: &Client) -> ProducerBuilder {
         let mut builder = client
             .producer()
             .acks(self.acks.into())
@@ -194,7 +234,7 @@ impl ProduceArgs {
         if let Some(bytes) = self.batch_bytes {
             builder = builder.batch_bytes(bytes);
         }
-        builder.build().await
+        builder
     }
 
     fn shape(&self) -> Result<Shape, Failure> {

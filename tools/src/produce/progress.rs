@@ -33,7 +33,8 @@ pub(super) struct Progress {
     audience: Audience,
     /// Hidden unless the audience is `Watching`.
     bar: ProgressBar,
-    producer: Producer,
+    /// `None` in a transaction, which has the only access to its producer.
+    producer: Option<Producer>,
     looks: Interval,
     delivered: u64,
     /// The time of the last observed delivery.
@@ -44,7 +45,7 @@ pub(super) struct Progress {
 
 impl Progress {
     /// Starts the display. `bytes` is the total size of the input, if it is known.
-    pub(super) fn new(bytes: Option<u64>, audience: Audience, producer: Producer) -> Self {
+    pub(super) fn new(bytes: Option<u64>, audience: Audience, producer: Option<Producer>) -> Self {
         const KNOWN: &str = "{wide_bar} {percent:>3}%  {binary_bytes_per_sec}  {msg}  {eta} left";
         const UNKNOWN: &str = "{spinner} {binary_bytes}  {binary_bytes_per_sec}  {msg}";
         let (bar, template) = match bytes {
@@ -86,7 +87,8 @@ impl Progress {
     }
 
     fn look(&mut self) {
-        let stats = self.producer.stats();
+        let Some(producer) = &self.producer else { return };
+        let stats = producer.stats();
         self.bar.set_message(message(&stats));
         if stats.records > self.delivered || stats.buffered_bytes == 0 {
             (self.delivered, self.still, self.tell_after) =
@@ -94,7 +96,7 @@ impl Progress {
         }
         let waited = self.still.elapsed();
         if waited >= self.tell_after
-            && let Some(trouble) = self.producer.last_trouble()
+            && let Some(trouble) = producer.last_trouble()
         {
             self.tell_after = waited * 2;
             let waited = values::age(waited);

@@ -3,46 +3,17 @@
 use std::collections::VecDeque;
 use std::pin::pin;
 
-use serde::Serialize;
-use thalweg_client::{Delivered, Producer, Receipt, SendError};
+use thalweg_client::{Delivered, Receipt, SendError};
 
 use super::lines::{EXACT_HINT, Input, LinePosition, Piece};
-use super::progress::{Progress, retries};
+use super::progress::Progress;
 use super::refusal::{culprit, is_of};
 use super::shape::Shape;
-use crate::clock::Started;
-use crate::console::Console;
+use super::sink::Sink;
+use super::summary::Counts;
 use crate::failure::{Failure, undelivered};
 use crate::signals::EndSignals;
 use crate::{text, values};
-
-/// The progress so far.
-#[derive(Default)]
-struct Counts {
-    /// Records that were sent.
-    sent: u64,
-    /// The size of their lines in bytes.
-    bytes: u64,
-    /// Records that the broker has acknowledged.
-    delivered: u64,
-    /// Lines that are no UTF-8 text.
-    odd: u64,
-}
-
-/// The result as JSON.
-#[derive(Serialize)]
-struct Summary<'a> {
-    topic: &'a str,
-    records: u64,
-    bytes: u64,
-    seconds: f64,
-    records_per_second: u64,
-    batches: u64,
-    /// The size of all batches as they were sent, after compression.
-    sent_bytes: u64,
-    /// The number of retries of batches.
-    retries: u64,
-}
 
 /// A record that was sent, and its line.
 struct Sent {
@@ -51,30 +22,23 @@ struct Sent {
 }
 
 /// One run of the command.
-pub(super) struct Run<'a> {
+pub(super) struct Run<'a, S> {
     shape: &'a Shape,
     input: Input,
-    producer: Producer,
+    sink: &'a mut S,
     /// Records without a receipt, in the order of their lines.
     waiting: VecDeque<Sent>,
     counts: Counts,
     progress: Progress,
-    started: Started,
 }
 
-impl<'a> Run<'a> {
-    pub(super) fn new(
-        shape: &'a Shape,
-        input: Input,
-        producer: Producer,
-        progress: Progress,
-    ) -> Self {
-        let (waiting, counts, started) = (VecDeque::new(), Counts::default(), Started::now());
-        Self { shape, input, producer, waiting, counts, progress, started }
+impl<'a, S: Sink> Run<'a, S> {
+    pub(super) fn new(shape: &'a Shape, input: Input, sink: &'a mut S, progress: Progress) -> Self {
+        Self { shape, input, sink, waiting: VecDeque::new(), counts: Counts::default(), progress }
     }
 
     /// Publishes all lines and waits for all receipts. The first signal stops reading the input, the second ends the run at
-    /// once.
+    /// once. In a transaction, the first signal ends the run.
     pub(super) async fn all(&mut self, mut signals: EndSignals) -> Result<(), Failure> {
         let stopper = self.input.stopper();
         let mut publishing = pin!(self.publish());
@@ -83,6 +47,9 @@ impl<'a> Run<'a> {
             signal = signals.next() => signal,
         };
         stopper.stop();
+        if !S::KEEPS_DELIVERED {
+            return Err(Failure::failed(format!("ended by {signal}")));
+        }
         tokio::select! {
             result = publishing => result.and_then(|()| {
                 let rest = match stopper.unfinished_bytes() {
@@ -148,12 +115,12 @@ impl<'a> Run<'a> {
                 self.shape.draft(line).map_err(|problem| self.failed(position, &problem))?;
             let Some(draft) = draft else { continue };
             let record = self.shape.record(&draft);
-            let receipt = match self.producer.try_send(&record) {
+            let receipt = match self.sink.try_send(&record) {
                 Ok(Some(receipt)) => Ok(receipt),
-                Ok(None) => self.progress.during(self.producer.send(record)).await,
+                Ok(None) => self.progress.during(self.sink.send(record)).await,
                 Err(error) => Err(error),
             };
-            let receipt = receipt.map_err(|error| self.failed(position, &undelivered(&error)))?;
+            let receipt = receipt.map_err(|problem| self.failed(position, &problem))?;
             self.waiting.push_back(Sent { position, receipt });
             self.counts.sent += 1;
             self.counts.bytes += u64::try_from(line.len()).unwrap_or(u64::MAX);
@@ -171,8 +138,8 @@ impl<'a> Run<'a> {
 
     /// Waits for all receipts. Returns the first error.
     async fn deliver_rest(&mut self) -> Result<(), Failure> {
-        // Flush, so as not to wait for a long linger. Ignore the result, because the receipts contain the errors.
-        drop(self.progress.during(self.producer.flush()).await);
+        // Flush, so as not to wait for a long linger.
+        self.progress.during(self.sink.flush()).await;
         let mut first = Ok(());
         while !self.waiting.is_empty() {
             let (position, result) = oldest(&mut self.waiting).await;
@@ -210,58 +177,10 @@ impl<'a> Run<'a> {
         Failure::failed(format!("{}: {problem}", self.input.describe(position)))
     }
 
-    /// Prints the summary.
-    pub(super) fn end(
-        self,
-        result: Result<(), Failure>,
-        topic: &str,
-        console: &mut Console,
-    ) -> Result<(), Failure> {
+    /// Removes the progress bar, and returns the totals.
+    pub(super) fn end(self) -> Counts {
         self.progress.finish();
-        let time = self.started.elapsed();
-        let Counts { sent, bytes, delivered, odd } = self.counts;
-        let stats = self.producer.stats();
-        if odd > 1 {
-            console.note(&format!("warning: {} are not UTF-8 text", values::count(odd, "line")));
-        }
-        if result.is_err() && sent == 0 {
-            console.note(&format!("nothing was sent to {topic}"));
-            return result;
-        }
-        if result.is_err() {
-            console.note(&format!(
-                "{} of {} records that were sent were delivered to {topic}, in {} ({})",
-                values::grouped(delivered),
-                values::grouped(sent),
-                values::time(time),
-                retries(stats.retries),
-            ));
-            return result;
-        }
-        let per_second = values::rate(delivered, time);
-        if console.is_json() {
-            let seconds = time.as_secs_f64();
-            console.json(&Summary {
-                topic,
-                records: delivered,
-                bytes,
-                seconds,
-                records_per_second: per_second,
-                batches: stats.batches,
-                sent_bytes: stats.bytes,
-                retries: stats.retries,
-            })?;
-        }
-        console.note(&format!(
-            "published {}, {}, to {topic} in {} ({} records/s, {}/s, {})",
-            values::count(delivered, "record"),
-            values::size(bytes),
-            values::time(time),
-            values::grouped(per_second),
-            values::size(values::rate(bytes, time)),
-            retries(stats.retries),
-        ));
-        Ok(())
+        self.counts
     }
 }
 

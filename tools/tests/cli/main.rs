@@ -18,3 +18,4 @@ mod examples;
 mod groups;
 mod screen;
 mod tour;
+mod transactions;

@@ -29,7 +29,9 @@ fn invalid_options_are_rejected() {
 
 #[test]
 fn every_command_has_help() {
-    for workload in ["machine", "produce", "consume", "end-to-end", "mixed", "groups"] {
+    for workload in
+        ["machine", "produce", "consume", "end-to-end", "mixed", "groups", "transactions"]
+    {
         let ran = run(thalweg().args(["bench", workload, "--help"]), b"").good();
         assert!(ran.stdout.contains("Usage: thalweg bench"), "{ran:?}");
     }

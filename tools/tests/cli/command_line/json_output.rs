@@ -31,7 +31,7 @@ fn inline(text: &str, names: &mut Names) {
 }
 
 /// The fields that the page lists for a command, either in a separate block or in a row of a table.
-pub(super) fn documented(command: &str) -> Names {
+pub fn documented(command: &str) -> Names {
     let mut names = Names::new();
     let mut lines = PAGE.lines();
     if lines.any(|line| line == command) {
@@ -88,7 +88,7 @@ fn collect(value: &Value, names: &mut Names) {
     }
 }
 
-pub(super) fn compare(what: &str, printed: &[Value], documented: &Names) {
+pub fn compare(what: &str, printed: &[Value], documented: &Names) {
     let mut names = Names::new();
     for value in printed {
         collect(value, &mut names);
@@ -130,7 +130,7 @@ fn check_group(broker: &Broker) {
 }
 
 /// Checks that each kind of item has its own row.
-fn check_dump(data: &Path) {
+pub fn check_dump(data: &Path) {
     let dump = ["log", "dump", "--records", "--output", "json"];
     let items = run(thalweg().args(dump).arg(data), b"").good().json_lines();
     let rows = PAGE.lines().skip_while(|line| !line.starts_with("| `kind` |")).skip(2);

@@ -8,7 +8,7 @@ mod contexts;
 mod demo;
 mod from_kafka;
 mod input;
-mod json_output;
+pub mod json_output;
 mod logs;
 pub mod moves;
 mod packaging;

@@ -8,7 +8,7 @@ fn usage(args: &[&str], texts: &[&str]) {
 
 #[test]
 fn help_and_version_are_no_errors() {
-    let commands: [&[&str]; 30] = [
+    let commands: [&[&str]; 33] = [
         &[],
         &["serve"],
         &["topic"],
@@ -26,6 +26,9 @@ fn help_and_version_are_no_errors() {
         &["group", "reset"],
         &["group", "delete"],
         &["group", "delete-offsets"],
+        &["transaction", "list"],
+        &["transaction", "describe"],
+        &["transaction", "abort"],
         &["cluster", "status"],
         &["user", "add"],
         &["user", "can"],

@@ -1,0 +1,51 @@
+//! The target of the records: a producer, or one transaction.
+
+use thalweg_client::{Producer, Receipt, Record, Transaction};
+
+use crate::failure::undelivered;
+
+/// Errors are texts for the user.
+pub(super) trait Sink {
+    /// Whether a record stays when the run fails after its delivery.
+    const KEEPS_DELIVERED: bool;
+
+    /// Sends a record if that is possible without waiting.
+    fn try_send(&mut self, record: &Record<'_>) -> Result<Option<Receipt>, String>;
+
+    async fn send(&mut self, record: Record<'_>) -> Result<Receipt, String>;
+
+    /// Sends the lingering batches. The receipts contain the errors.
+    async fn flush(&mut self);
+}
+
+impl Sink for Producer {
+    const KEEPS_DELIVERED: bool = true;
+
+    fn try_send(&mut self, record: &Record<'_>) -> Result<Option<Receipt>, String> {
+        Self::try_send(self, record).map_err(|error| undelivered(&error))
+    }
+
+    async fn send(&mut self, record: Record<'_>) -> Result<Receipt, String> {
+        Self::send(self, record).await.map_err(|error| undelivered(&error))
+    }
+
+    async fn flush(&mut self) {
+        drop(Self::flush(self).await);
+    }
+}
+
+impl Sink for Transaction<'_> {
+    const KEEPS_DELIVERED: bool = false;
+
+    fn try_send(&mut self, _: &Record<'_>) -> Result<Option<Receipt>, String> {
+        Ok(None)
+    }
+
+    async fn send(&mut self, record: Record<'_>) -> Result<Receipt, String> {
+        self.send_with_receipt(record).await.map_err(|error| error.to_string())
+    }
+
+    async fn flush(&mut self) {
+        drop(Self::flush(self).await);
+    }
+}

@@ -1,0 +1,98 @@
+//! The totals of a run, and how they are printed.
+
+use std::time::Duration;
+
+use serde::Serialize;
+use thalweg_client::ProducerStats;
+
+use super::progress::retries;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::values;
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counts {
+    /// Records that were sent.
+    pub(super) sent: u64,
+    /// The size of their lines in bytes.
+    pub(super) bytes: u64,
+    /// Records that the broker has acknowledged.
+    pub(super) delivered: u64,
+    /// Lines that are no UTF-8 text.
+    pub(super) odd: u64,
+}
+
+/// The result as JSON.
+#[derive(Serialize)]
+struct Published<'a> {
+    topic: &'a str,
+    records: u64,
+    bytes: u64,
+    seconds: f64,
+    records_per_second: u64,
+    batches: u64,
+    /// The size of all batches as they were sent, after compression.
+    sent_bytes: u64,
+    /// The number of retries of batches.
+    retries: u64,
+}
+
+pub(super) struct Summary<'a> {
+    pub(super) topic: &'a str,
+    pub(super) counts: Counts,
+    pub(super) stats: ProducerStats,
+    pub(super) time: Duration,
+}
+
+impl Summary<'_> {
+    /// Says which part of the input a failed run has published.
+    pub(super) fn print_failed(&self, console: &Console) {
+        let (topic, Counts { sent, delivered, .. }) = (self.topic, self.counts);
+        self.warn_of_odd_lines(console);
+        if sent == 0 {
+            return console.note(&format!("nothing was sent to {topic}"));
+        }
+        console.note(&format!(
+            "{} of {} records that were sent were delivered to {topic}, in {} ({})",
+            values::grouped(delivered),
+            values::grouped(sent),
+            values::time(self.time),
+            retries(self.stats.retries),
+        ));
+    }
+
+    pub(super) fn print(&self, console: &mut Console) -> Result<(), Failure> {
+        let (topic, time, Counts { bytes, delivered, .. }) = (self.topic, self.time, self.counts);
+        self.warn_of_odd_lines(console);
+        let per_second = values::rate(delivered, time);
+        if console.is_json() {
+            console.json(&Published {
+                topic,
+                records: delivered,
+                bytes,
+                seconds: time.as_secs_f64(),
+                records_per_second: per_second,
+                batches: self.stats.batches,
+                sent_bytes: self.stats.bytes,
+                retries: self.stats.retries,
+            })?;
+        }
+        console.note(&format!(
+            "published {}, {}, to {topic} in {} ({} records/s, {}/s, {})",
+            values::count(delivered, "record"),
+            values::size(bytes),
+            values::time(time),
+            values::grouped(per_second),
+            values::size(values::rate(bytes, time)),
+            retries(self.stats.retries),
+        ));
+        Ok(())
+    }
+
+    fn warn_of_odd_lines(&self, console: &Console) {
+        if self.counts.odd > 1 {
+            let lines = values::count(self.counts.odd, "line");
+            console.note(&format!("warning: {lines} are not UTF-8 text"));
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! The commands of `thalweg transaction`.
+
+use clap::Subcommand;
+
+use super::abort::AbortArgs;
+use super::describe::DescribeArgs;
+use super::list::ListArgs;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::runtime::runtime;
+
+/// The subcommands of `thalweg transaction`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum TransactionCommand {
+    /// List the transactions that hold readers back, oldest first
+    List(ListArgs),
+    /// Show the producer of a transactional id, and how far its partitions can be read
+    Describe(DescribeArgs),
+    /// Abort the open transaction of a transactional id, and fence its producer
+    Abort(AbortArgs),
+}
+
+impl TransactionCommand {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        runtime()?.block_on(async {
+            match self {
+                Self::List(args) => args.run(console).await,
+                Self::Describe(args) => args.run(console).await,
+                Self::Abort(args) => args.run(console).await,
+            }
+        })
+    }
+}

@@ -1,0 +1,74 @@
+//! `thalweg transaction describe`.
+
+use std::io;
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use futures_util::future::join_all;
+use thalweg_client::{Admin, Offset, OffsetQuery, TimestampMs};
+
+use super::shown::{Ends, ShownPartition, ShownTransaction};
+use crate::clock::wall_clock;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::failure::Failure;
+use crate::table::Table;
+use crate::{complete, timestamp, values};
+
+/// Options of `thalweg transaction describe`.
+#[derive(Debug, Args)]
+pub(crate) struct DescribeArgs {
+    /// The transactional id
+    #[arg(add = ArgValueCandidates::new(complete::transactions))]
+    id: String,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl DescribeArgs {
+    pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let admin = self.connect.client()?.admin();
+        let described = admin.describe_transaction(&self.id).await?;
+        let mut shown = ShownTransaction::new(described, wall_clock());
+        let found = join_all(shown.partitions.iter().map(|it| ends(&admin, it))).await;
+        for (partition, ends) in shown.partitions.iter_mut().zip(found) {
+            partition.ends = Some(ends);
+        }
+        if console.is_json() { console.json(&shown) } else { Ok(print(&shown, console)?) }
+    }
+}
+
+/// A partition without a leader may be the reason why the transaction does not end, so it does not fail the command.
+async fn ends(admin: &Admin, at: &ShownPartition) -> Ends {
+    let Ok(stable) = admin.last_stable_offset(&at.topic, at.partition).await else {
+        return Ends::default();
+    };
+    let latest = admin.list_offset(&at.topic, at.partition, OffsetQuery::Latest).await;
+    Ends {
+        last_stable_offset: Some(stable.get()),
+        high_watermark: latest.ok().map(|it| it.offset).map(Offset::get),
+    }
+}
+
+fn print(shown: &ShownTransaction, console: &mut Console) -> io::Result<()> {
+    console.line(&format!("transactional id {}: {}", shown.id(), shown.state))?;
+    let (producer, epoch, timeout) = (shown.producer, shown.producer_epoch, shown.timeout());
+    console.line(&format!("producer {producer} with epoch {epoch}, timeout {timeout}"))?;
+    if let Some(start) = shown.started_at {
+        let start = timestamp::print(TimestampMs::new(start));
+        console.line(&format!("began {} ago, at {start}", shown.age()))?;
+    }
+    if shown.partitions.is_empty() {
+        return Ok(());
+    }
+    let mut table =
+        Table::new(&["topic", "#partition", "#last stable", "#?high watermark", "#held back"]);
+    for it in &shown.partitions {
+        let Ends { last_stable_offset: stable, high_watermark: end } = it.ends.unwrap_or_default();
+        let held_back = end.zip(stable).map(|(end, stable)| (end - stable).max(0));
+        let numbers = [stable, end, held_back].map(|it| it.map_or("?".to_owned(), values::grouped));
+        table.row([it.topic.clone(), it.partition.to_string()].into_iter().chain(numbers));
+    }
+    console.line("")?;
+    console.table(&table)
+}

@@ -1,0 +1,11 @@
+//! `thalweg transaction`: lists and describes transactional ids, and aborts their open transactions.
+//!
+//! Owns the options and the output of these commands.
+
+mod abort;
+mod command;
+mod describe;
+mod list;
+mod shown;
+
+pub(crate) use command::TransactionCommand;
