@@ -15,3 +15,4 @@ mod golden;
 mod kafka_segments;
 mod lives;
 mod model;
+mod transactions;

@@ -1,0 +1,87 @@
+//! Damaged markers, and aborted indexes that are not in memory: no aborted record may reach a reader.
+
+use std::cell::RefCell;
+
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::control::Marker::{Abort, Commit};
+use thalweg_storage::fs::FileSystem;
+use thalweg_storage::fs::sim::SimDisk;
+use thalweg_storage::{FileKind, Log, ReadError, repair};
+
+use super::bench::{Bench, pair, permitted, plain};
+
+/// A plain batch, an aborted one at offset 1, and a committed one at 3. Also returns the byte that tells the abort marker
+/// from a commit marker.
+fn aborted_then_committed() -> (Bench, usize) {
+    let mut bench = Bench::new();
+    bench.store(&plain(pair(2, 0), 0));
+    bench.store(&permitted(pair(1, 0), 0, 1));
+    bench.mark(pair(1, 0), 1, Abort);
+    // After the key come the value with its length, and the number of headers.
+    let kind = usize::try_from(bench.reader().bytes_on_disk()).unwrap() - 9;
+    bench.store(&permitted(pair(1, 0), 1, 2));
+    bench.mark(pair(1, 0), 2, Commit);
+    bench.checkpoint();
+    (bench, kind)
+}
+
+fn assert_doubted(bench: &Bench) {
+    let read = bench.reader().read_committed(Offset::ZERO, usize::MAX, Offset::new(5), true);
+    assert_eq!(read.unwrap().next().get(), 1, "records before the transaction are readable");
+    let error = bench.committed(1).unwrap_err();
+    assert!(
+        matches!(error, ReadError::Corrupt { next_good, .. } if next_good.get() == 3),
+        "{error}"
+    );
+    assert_eq!(bench.committed(3).unwrap(), [3]);
+}
+
+#[test]
+fn rebuild_around_a_damaged_marker_fails_reads() {
+    let (mut bench, kind) = aborted_then_committed();
+    bench.log().roll().unwrap();
+    bench.disk.flip_bit(&bench.path(0, FileKind::Log), kind, 0).unwrap();
+    bench.disk.remove(&bench.path(0, FileKind::AbortedIndex)).unwrap();
+    bench.restart(SimDisk::kill);
+    assert_doubted(&bench);
+}
+
+#[test]
+fn marker_that_a_start_has_skipped_counts_after_repair() {
+    let ((mut bench, kind), (intact, _)) = (aborted_then_committed(), aborted_then_committed());
+    bench.disk.flip_bit(&bench.path(0, FileKind::Log), kind, 0).unwrap();
+    bench.restart(SimDisk::kill);
+    assert_doubted(&bench);
+    bench.close();
+    bench.restart(SimDisk::kill);
+    assert_doubted(&bench);
+
+    let reader = bench.reader();
+    let log = RefCell::new(bench.log());
+    let with_log = |with: &mut dyn FnMut(&mut Log)| {
+        with(&mut log.borrow_mut());
+        true
+    };
+    let mut find =
+        |_| Some(intact.reader().read_replica(Offset::new(2), 0, true).ok()?.into_bytes());
+    assert_eq!(repair(&reader, &with_log, Offset::new(2), &mut find, &|| true).unwrap(), 1);
+    assert_eq!(bench.committed(0).unwrap(), [0, 3]);
+}
+
+#[test]
+fn large_index_leaves_memory_and_returns() {
+    let mut bench = Bench::new();
+    for number in 1..=200 {
+        bench.store(&permitted(pair(1, 0), number - 1, number));
+        bench.mark(pair(1, 0), number, if number == 7 { Commit } else { Abort });
+    }
+    bench.log().roll().unwrap();
+    let (reader, end) = (bench.reader(), Offset::new(400));
+    let is_resident =
+        || reader.read_committed_nonblocking(Offset::ZERO, 0, end, true).unwrap().is_some();
+    assert!(is_resident());
+    reader.expire_freshness();
+    assert!(!is_resident());
+    assert_eq!(bench.committed(0).unwrap(), [12]);
+    assert!(is_resident());
+}
