@@ -1,4 +1,4 @@
-//! Tests the state machine of groups with both protocols. Each module says what it proves, and how.
+//! Tests the state machine of groups with both protocols, and of transactions. Each module says what it proves, and how.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -11,5 +11,6 @@
 
 mod classic;
 mod groups;
+mod transactions;
 
 use thalweg_harness::histories;

@@ -1,0 +1,15 @@
+//! Tests of transactions in a shard: random histories, single rules, and planted defects.
+//!
+//! `model` runs the whole protocol under faults. One seed is one history; `SEED=7` repeats it and prints its events, and
+//! `N=100000` runs that many. `defects` shows that the model fails without any one of the protocol's rules.
+
+use crate::histories;
+
+mod defects;
+mod fixture;
+mod model;
+
+#[test]
+fn random_histories_keep_the_guarantees() {
+    histories::run_all(1_000, model::run);
+}

@@ -1,0 +1,165 @@
+//! The driver of the shard that has the transactional id.
+
+use std::collections::BTreeMap;
+
+use thalweg_groups::{
+    Answer, Cause, EndMode, GroupContext, GroupError, MARKER_REPEAT, PendingId, Request, Round,
+    ShardState, TransactionError, TransactionRequest,
+};
+use thalweg_protocol::{ErrorCode, ProducerId};
+
+use super::log::Log;
+use super::message::{Body, Call, Message, Node, Place, Refusal};
+use super::network::{Event, FAULTS_END, Network};
+use super::weather::Omission;
+use crate::transactions::fixture::{ID, YEAR, context};
+
+pub struct Coordinator {
+    pub log: Log,
+    pub state: ShardState,
+    /// Whether it gets no confirmations anymore, as a deposed leader that is cut off.
+    pub is_deaf: bool,
+    /// The number of entries that it has loaded.
+    loaded: usize,
+    pending: BTreeMap<PendingId, (Call, Body)>,
+    is_ticking: bool,
+}
+
+impl Coordinator {
+    pub fn load(log: Log, network: &mut Network) -> Self {
+        let (mut state, loaded) = (log.replay(), log.entries.len());
+        let round = state.loaded(&context(network.now));
+        let pending = BTreeMap::new();
+        let mut this = Self { log, state, is_deaf: false, loaded, pending, is_ticking: false };
+        this.execute(round, network);
+        this
+    }
+
+    pub fn receive(&mut self, call: Call, body: Body, network: &mut Network) {
+        let request = match body.clone() {
+            Body::Request(request) => Request::Transaction(ID.to_owned(), request),
+            Body::CheckOrphan(producer, at) => Request::CheckOrphans(vec![(producer, at)]),
+            Body::Confirm(_) if self.is_deaf => return,
+            Body::Confirm(confirmation) => Request::Confirm(vec![confirmation]),
+            other => panic!("the coordinator got {other:?}"),
+        };
+        let mut round = self.state.round(vec![request], &context(network.now));
+        let answer = round.answers.remove(0);
+        self.execute(round, network);
+        self.respond(call, body, answer, network);
+    }
+
+    fn respond(
+        &mut self,
+        call: Call,
+        body: Body,
+        answer: Result<Answer, GroupError>,
+        network: &mut Network,
+    ) {
+        match answer {
+            Ok(Answer::Noted) => {}
+            Ok(Answer::Pending(id)) => {
+                network.totals.waiting_requests += 1;
+                self.pending.insert(id, (call, body));
+            }
+            Ok(Answer::NeedsProducerId) => {
+                self.receive(call, with_fresh_id(body, network), network)
+            }
+            Err(GroupError::Transaction(TransactionError::OldConnection)) => {
+                network.totals.old_connections += 1;
+            }
+            answer => {
+                self.release(call.respond(answer.map_err(|error| refusal(error.code()))), network)
+            }
+        }
+    }
+
+    fn execute(&mut self, mut round: Round, network: &mut Network) {
+        self.log.append_round(&self.state, &mut round, network);
+        for decision in round.decisions {
+            network.totals.timeouts += u64::from(decision.cause == Cause::Timeout);
+            network.totals.aborts_by_init += u64::from(decision.cause == Cause::Init);
+        }
+        for markers in round.markers {
+            for participant in markers.participants {
+                let (from, body) = (Node::Leader(self.log.leader), Body::Marker(markers.outcome));
+                let message = network.request(from, None, Place::of(participant), body);
+                if network.omits(Omission::DecisionFirst) {
+                    network.send(message);
+                } else {
+                    self.release(message, network);
+                }
+            }
+        }
+        for (id, answer) in round.completed {
+            let (call, body) = self.pending.remove(&id).expect("a request is completed once");
+            self.respond(call, body, answer, network);
+        }
+        let figures = self.state.transaction_figures(&context(network.now));
+        let has_ended = self.log.is_deposed && network.now > FAULTS_END;
+        if figures.open + figures.ending > 0 && !self.is_ticking && !has_ended {
+            self.is_ticking = true;
+            network.later(network.weather.tick, Event::Tick(self.log.leader));
+        }
+    }
+
+    /// Sends a message once all records so far are committed.
+    fn release(&mut self, message: Message, network: &mut Network) {
+        let end = self.log.entries.len();
+        let skips_tail = end == self.loaded && network.omits(Omission::LoadedTail);
+        self.log.send_after(if skips_tail { 0 } else { end }, message, network);
+    }
+
+    pub fn tick(&mut self, network: &mut Network) {
+        self.is_ticking = false;
+        self.process_deadlines(network);
+    }
+
+    fn process_deadlines(&mut self, network: &mut Network) {
+        let context = context(network.now);
+        let round = self.state.tick(&context, context.now);
+        self.execute(round, network);
+    }
+
+    /// Waits until the confirmations are written.
+    pub fn write_confirmations(&mut self, network: &mut Network) {
+        network.now += u64::try_from(MARKER_REPEAT.as_millis()).unwrap();
+        self.process_deadlines(network);
+    }
+
+    /// Lets the id expire if it is idle.
+    pub fn expire(&mut self, network: &mut Network) {
+        let now = context(network.now);
+        let round = self.state.clean(&GroupContext { wall: now.wall.plus(YEAR), ..now });
+        network.totals.expired_ids += round.records.len() as u64;
+        self.execute(round, network);
+    }
+
+    pub fn cancel(&mut self, is_lost: impl Fn(&Call) -> bool, network: &mut Network) {
+        let gone = self.pending.extract_if(.., |_, (call, _)| is_lost(call));
+        let gone: Vec<PendingId> = gone.map(|(id, _)| id).collect();
+        let round = self.state.abandon(&gone, &context(network.now));
+        self.execute(round, network);
+        self.log.cancel(is_lost);
+    }
+}
+
+fn with_fresh_id(mut body: Body, network: &mut Network) -> Body {
+    let Body::Request(
+        TransactionRequest::Init { fresh_id, .. }
+        | TransactionRequest::End { mode: EndMode::RaiseEpoch { fresh_id }, .. },
+    ) = &mut body
+    else {
+        panic!("{body:?} cannot need a producer id");
+    };
+    assert_eq!(*fresh_id, None, "the request had a producer id");
+    *fresh_id = Some(ProducerId::new(network.next_number().try_into().unwrap()));
+    network.totals.new_producer_ids += 1;
+    body
+}
+
+/// The reaction of clients to an error.
+pub fn refusal(code: ErrorCode) -> Refusal {
+    let retriable = [ErrorCode::ConcurrentTransactions, ErrorCode::CoordinatorNotAvailable];
+    if retriable.contains(&code) { Refusal::Retriable } else { Refusal::Final }
+}

@@ -1,0 +1,227 @@
+//! Runs one history: creates the nodes, and passes each event to its node.
+
+use std::collections::BTreeMap;
+
+use fastrand::Rng;
+use thalweg_groups::{Record, StoredTransaction};
+use thalweg_harness::number;
+use thalweg_protocol::{ProducerEpoch, ProducerId};
+use thalweg_storage::invariants::panic_on_this_thread;
+
+use super::Totals;
+use super::checker::{Checker, Status};
+use super::client::Client;
+use super::coordinator::Coordinator;
+use super::log::{Entry, Log};
+use super::message::{Body, Call, Leader, Message, Node, Place};
+use super::network::{Event, FAULTS_END, Network};
+use super::participant::Participant;
+use super::weather::{Style, Weather};
+use crate::histories::{Totals as _, Verdict};
+use crate::transactions::fixture::{ID, context};
+
+/// The time within which all faults of leaders begin.
+const FAULTS_BEGIN: u64 = 5_000;
+
+struct History {
+    network: Network,
+    checker: Checker,
+    /// By leader epoch.
+    coordinators: Vec<Coordinator>,
+    participants: BTreeMap<Leader, Participant>,
+    clients: Vec<Client>,
+}
+
+/// Runs the history of a seed. Prints its events if `SEED` has chosen it.
+pub fn run(seed: u64, totals: &mut Totals) -> Verdict {
+    let mut history = History::new(seed, |_| {});
+    let verdict = history.run(number("SEED") == Some(seed));
+    totals.add(&history.network.totals);
+    verdict
+}
+
+/// Runs the history of a seed after `adjust` has changed its random choices.
+pub fn run_in(seed: u64, adjust: impl FnOnce(&mut Weather)) -> Verdict {
+    History::new(seed, adjust).run(false)
+}
+
+impl History {
+    fn new(seed: u64, adjust: impl FnOnce(&mut Weather)) -> Self {
+        panic_on_this_thread();
+        let mut rng = Rng::with_seed(seed);
+        let mut weather = Weather::random(&mut rng);
+        adjust(&mut weather);
+        let mut network = Network::new(rng, weather.clone());
+        let entries: Vec<Entry> = weather.first_epoch.map(used_id).into_iter().collect();
+        let committed = entries.len();
+        let log = Log::new(Leader { place: Place::Coordinator, epoch: 0 }, entries, committed);
+        let coordinators = vec![Coordinator::load(log, &mut network)];
+        let participants = Place::PARTICIPANTS.map(|place| {
+            let leader = Leader { place, epoch: 0 };
+            (leader, Participant::load(Log::new(leader, Vec::new(), 0), &mut network))
+        });
+        let mut clients = Vec::new();
+        for (index, style) in weather.clients.into_iter().enumerate() {
+            clients.push(Client::new(index, style));
+            network.within(if index == 0 { 0 } else { 4_000 }, Event::Resume(index));
+        }
+        let faults = (weather.failovers.into_iter().map(Event::Failover))
+            .chain((0..weather.orphan_checks).map(|_| Event::CheckOrphans))
+            .chain((0..weather.expiries).map(|_| Event::ExpireId))
+            .chain((0..weather.pauses).map(|_| Event::Pause));
+        faults.for_each(|fault| network.within(FAULTS_BEGIN, fault));
+        let (checker, participants) = (Checker::default(), participants.into());
+        Self { network, checker, coordinators, participants, clients }
+    }
+
+    fn run(&mut self, is_shown: bool) -> Verdict {
+        if is_shown {
+            eprintln!("{:?}", self.network.weather);
+        }
+        while let Some(event) =
+            self.network.next_event().filter(|_| self.network.now < 4 * FAULTS_END)
+        {
+            if is_shown {
+                eprintln!("{:6} {event:?}", self.network.now);
+            }
+            self.step(event);
+            self.checker.violation.take().map_or(Ok(()), Err)?;
+        }
+        for transaction in &self.checker.transactions {
+            let totals = &mut self.network.totals;
+            match transaction.status {
+                Status::Aborted => totals.aborts += 1,
+                Status::Unknown => totals.unknown_outcomes += 1,
+                Status::Committed => totals.commits += 1,
+            }
+        }
+        self.checker.finish()?;
+        self.check_shards()
+    }
+
+    fn check_shards(&self) -> Verdict {
+        let coordinator = self.coordinators.last().unwrap();
+        let figures = coordinator.state.transaction_figures(&context(self.network.now));
+        if figures.open + figures.ending > 0 {
+            return Err(format!("hanging: {:?}", coordinator.state.stored()));
+        }
+        let offsets = &self.participants[&self.newest(Place::Offsets)];
+        for (state, log) in [(&coordinator.state, &coordinator.log), (&offsets.state, &offsets.log)]
+        {
+            let (live, replayed) = (state.stored(), log.replay().stored());
+            if live != replayed {
+                return Err(format!("replay: {replayed:?} instead of {live:?}"));
+            }
+        }
+        Ok(())
+    }
+
+    fn newest(&self, place: Place) -> Leader {
+        Leader { place, epoch: self.network.epochs[&place] }
+    }
+
+    fn step(&mut self, event: Event) {
+        let network = &mut self.network;
+        match event {
+            Event::Deliver(message) => self.deliver(message),
+            Event::Replicate(leader) => self.replicate(leader),
+            Event::Tick(leader) => self.coordinators[leader.epoch].tick(network),
+            Event::Resume(client) => self.clients[client].resume(network, &mut self.checker),
+            Event::TimeOut(client, call) => self.time_out(client, call),
+            Event::Failover(place) => self.fail_over(place),
+            Event::CheckOrphans => {
+                for place in Place::PARTICIPANTS {
+                    let leader = network.leader(place);
+                    self.participants.get_mut(&leader).unwrap().check_orphans(network);
+                }
+            }
+            Event::ExpireId => self.coordinators.last_mut().unwrap().expire(network),
+            Event::Pause => self.pause(),
+        }
+    }
+
+    fn deliver(&mut self, Message { to, call, body }: Message) {
+        let network = &mut self.network;
+        match (to, body) {
+            (Node::Leader(leader), body) => {
+                let is_deposed = leader.epoch < network.epochs[&leader.place];
+                network.totals.deposed_deliveries += u64::from(is_deposed);
+                match self.participants.get_mut(&leader) {
+                    Some(participant) => participant.receive(call, body, network),
+                    None => self.coordinators[leader.epoch].receive(call, body, network),
+                }
+            }
+            (Node::Client(client), Body::Response(response)) => {
+                if self.clients[client].call == Some(call.number) {
+                    self.clients[client].receive(response, network, &mut self.checker);
+                }
+            }
+            (Node::Client(_), other) => panic!("a client got {other:?}"),
+        }
+    }
+
+    fn replicate(&mut self, leader: Leader) {
+        let log = match self.participants.get_mut(&leader) {
+            Some(participant) => &mut participant.log,
+            None => &mut self.coordinators[leader.epoch].log,
+        };
+        for entry in log.replicate(&mut self.network) {
+            self.checker.committed(leader.place, entry);
+        }
+    }
+
+    fn time_out(&mut self, client: usize, call: u64) {
+        if self.clients[client].call != Some(call) {
+            return;
+        }
+        if self.clients[client].style == Style::Kafkajs {
+            // A documented limit: a late batch of a client that keeps its epoch could join its next transaction.
+            self.cancel(|call| call.client == Some(client));
+        }
+        self.clients[client].time_out(&mut self.network, &mut self.checker);
+    }
+
+    fn cancel(&mut self, is_lost: impl Fn(&Call) -> bool) {
+        for coordinator in &mut self.coordinators {
+            coordinator.cancel(&is_lost, &mut self.network);
+        }
+        self.participants.values_mut().for_each(|participant| participant.log.cancel(&is_lost));
+        self.network.cancel(is_lost);
+    }
+
+    fn fail_over(&mut self, place: Place) {
+        let (newest, network) = (self.newest(place), &mut self.network);
+        if let Some(deposed) = self.participants.get_mut(&newest) {
+            let log = deposed.log.fail_over(network);
+            self.participants.insert(log.leader, Participant::load(log, network));
+            return;
+        }
+        let deposed = &mut self.coordinators[newest.epoch];
+        deposed.is_deaf = network.chance(0.5);
+        let log = deposed.log.fail_over(network);
+        self.coordinators.push(Coordinator::load(log, network));
+        if network.chance(0.2) {
+            network.within(100, Event::Failover(place));
+        }
+    }
+
+    /// Five minutes pass. Deposed leaders may have been suspended meanwhile, and continue afterwards.
+    fn pause(&mut self) {
+        self.coordinators.last_mut().unwrap().write_confirmations(&mut self.network);
+        self.replicate(self.newest(Place::Coordinator));
+        for place in Place::PARTICIPANTS {
+            let leader = self.newest(place);
+            self.participants.get_mut(&leader).unwrap().forget_producers(&mut self.network);
+            self.replicate(leader);
+        }
+        self.network.known_epochs = self.network.epochs.clone();
+        self.cancel(|_| true);
+    }
+}
+
+/// The record of an id whose producer id has this epoch.
+fn used_id(epoch: i16) -> Entry {
+    let mut stored = StoredTransaction::new(ProducerId::new(0), 1_000, context(0).wall);
+    stored.current.epoch = ProducerEpoch::new(epoch);
+    Entry::Record(Record::Transaction(ID.into(), Some(stored)))
+}

@@ -1,0 +1,103 @@
+//! The choices that distinguish histories: clients, rates of faults, and timeouts. Times are milliseconds.
+
+use fastrand::Rng;
+
+use super::message::{Kind, Place};
+
+/// The behaviour of a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Style {
+    /// Enlists by writing, and gets a new epoch from each end, as in KIP-890.
+    Implicit,
+    /// Enlists explicitly, and raises its epoch only after it has given up a request.
+    Explicit,
+    /// Like `Explicit`, but never raises its epoch, and uses the sequence of a failed batch again.
+    Kafkajs,
+    /// Writes like `Implicit`, then commits its stored pair several times in either way.
+    Flink,
+}
+
+/// A rule that the model's drivers leave out. The rules of the state machines have planted defects instead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Omission {
+    /// Markers are sent only after the decision is committed.
+    DecisionFirst,
+    /// A loaded shard waits until the records that it has read are committed.
+    LoadedTail,
+    /// A partition ignores a marker whose number is not above that of the last marker.
+    MarkerNumber,
+    /// A partition appends a marker even if nothing is open.
+    EmptyMarker,
+    /// A marker is confirmed only when it is committed.
+    ConfirmCommitted,
+    /// A transactional batch is acknowledged only when it is committed.
+    AcksAll,
+    /// The markers of a coordinator that is known to be deposed are refused.
+    ShardEpoch,
+    /// A replica that starts over gets the numbers of the last markers.
+    StartOver,
+}
+
+#[derive(Clone, Debug)]
+pub struct Weather {
+    pub clients: Vec<Style>,
+    /// The probabilities that a message is lost, late or duplicated.
+    pub loss: f64,
+    pub late: f64,
+    pub copies: f64,
+    /// Messages of these kinds may be held back until a client is in a later step.
+    pub parked: &'static [Kind],
+    /// The probability that a message goes to any leader that is not known to be deposed.
+    pub stale: f64,
+    /// The probability that a client gives up a request instead of repeating it.
+    pub give_up: f64,
+    pub request_timeout: u64,
+    pub transaction_timeout: i32,
+    pub tick: u64,
+    /// The epoch of the transactional id before the first init; `None` if the id is unknown.
+    pub first_epoch: Option<i16>,
+    /// One entry for each change of a leader.
+    pub failovers: Vec<Place>,
+    pub orphan_checks: usize,
+    pub expiries: usize,
+    /// The number of times that five minutes pass.
+    pub pauses: usize,
+    pub omission: Option<Omission>,
+}
+
+impl Weather {
+    pub fn random(rng: &mut Rng) -> Self {
+        use Kind::{Confirm, End, Enlist, Marker, Permit, Write};
+        use Style::{Explicit, Flink, Implicit, Kafkajs};
+        let (often, seldom) = ([0, 0, 1, 2, 5], [0, 0, 0, 1, 2]);
+        let styles = [Implicit, Implicit, Explicit, Explicit, Kafkajs, Flink];
+        let parked: [&[Kind]; 8] =
+            [&[], &[], &[End], &[Enlist, End], &[Write], &[Marker], &[Confirm], &[Permit]];
+        let mut failovers = vec![Place::Coordinator; pick(rng, often)];
+        for place in Place::PARTICIPANTS {
+            failovers.extend(vec![place; pick(rng, seldom)]);
+        }
+        Self {
+            clients: (0..rng.usize(1..=2)).map(|_| pick(rng, styles)).collect(),
+            loss: pick(rng, [0.0, 0.03]),
+            late: pick(rng, [0.0, 0.04, 0.15]),
+            copies: pick(rng, [0.0, 0.1]),
+            parked: pick(rng, parked),
+            stale: pick(rng, [0.05, 0.4]),
+            give_up: pick(rng, [0.0, 0.3, 0.8]),
+            request_timeout: pick(rng, [350, 750]),
+            transaction_timeout: pick(rng, [1_000, 6_000, 6_000]),
+            tick: pick(rng, [100, 1_000]),
+            first_epoch: pick(rng, [None, None, Some(i16::MAX - 3), Some(i16::MAX - 2)]),
+            failovers,
+            orphan_checks: pick(rng, often),
+            expiries: pick(rng, seldom),
+            pauses: pick(rng, seldom),
+            omission: None,
+        }
+    }
+}
+
+fn pick<T: Copy, const N: usize>(rng: &mut Rng, choices: [T; N]) -> T {
+    choices[rng.usize(..N)]
+}
