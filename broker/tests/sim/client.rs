@@ -89,6 +89,8 @@ pub enum Role {
     Consumer(Consumer),
     Copier(Box<Copier>),
     CommittedReader(CommittedReader),
+    /// Keeps the responses to the requests that a script sends.
+    Scripted(Vec<(u64, ClientResponse)>),
 }
 
 #[derive(Debug)]
@@ -109,6 +111,7 @@ impl Client {
             Role::Consumer(consumer) => consumer.run(now, &mut self.leaders, rng),
             Role::Copier(copier) => copier.run(now, &mut self.leaders, rng),
             Role::CommittedReader(reader) => reader.run(now, &mut self.leaders, rng),
+            Role::Scripted(_) => Vec::new(),
         };
         requests.extend(self.leaders.run(now, brokers, rng));
         let send = |(broker, number, request)| {
@@ -126,6 +129,7 @@ impl Client {
                     Role::Consumer(it) => it.served(number, &served, leaders),
                     Role::Copier(it) => it.served(number, &served, now, leaders, rng),
                     Role::CommittedReader(it) => it.served(number, &served, leaders),
+                    Role::Scripted(responses) => return responses.push((number, served)),
                 };
                 if !is_handled {
                     leaders.served(number, &served, now);
@@ -140,6 +144,7 @@ impl Client {
                         Role::Consumer(consumer) => consumer.disconnected(),
                         Role::Copier(copier) => copier.disconnected(),
                         Role::CommittedReader(reader) => reader.disconnected(),
+                        Role::Scripted(_) => {}
                     }
                 }
             }

@@ -118,6 +118,18 @@ const DEFECTS_OF_MOVES: [Shown<Defect>; 4] = [
     (Defect::FinishInSameEpoch, None, Some(0)),
 ];
 
+/// Defects that need compaction, restarts or many segments. `transactions::scripted` plants the others of transactions.
+const DEFECTS_OF_TRANSACTIONS: [Shown<Defect>; 8] = [
+    (Defect::CompactByAbortedRecord, Some(Theme::Absence), None),
+    (Defect::CompactMarkerBeforeData, Some(Theme::Absence), None),
+    (Defect::CompactMarkerByKey, Some(Theme::Absence), None),
+    (Defect::CompactMarkerOfAbsentReplica, Some(Theme::Absence), None),
+    (Defect::CompactOpenTransaction, Some(Theme::Absence), None),
+    (Defect::MissingAbortsAsEmpty, Some(Theme::Restarts), None),
+    (Defect::SearchAbortsInOneSegment, None, None),
+    (Defect::StartOverWithoutMarkers, Some(Theme::Deletions), None),
+];
+
 /// The first of these seeds whose history fails, with the first line of the error.
 fn caught(setup: Setup, seeds: impl Iterator<Item = u64>) -> Option<(u64, String)> {
     let mut seeds = seeds;
@@ -166,10 +178,14 @@ fn planted_defects_are_caught() {
             seed,
         );
     }
-    for (defects, has_moves) in [(&DEFECTS[..], false), (&DEFECTS_OF_MOVES[..], true)] {
+    for (defects, kind) in [
+        (&DEFECTS[..], plain),
+        (&DEFECTS_OF_MOVES[..], Setup { has_moves: true, ..plain }),
+        (&DEFECTS_OF_TRANSACTIONS[..], Setup { has_transactions: true, ..plain }),
+    ] {
         for &(defect, theme, seed) in defects {
             let _planted = plant(defect);
-            check(defect.name(), Setup { theme, has_moves, ..plain }, seed);
+            check(defect.name(), Setup { theme, ..kind }, seed);
         }
     }
     assert!(planted > 0, "there is no defect {asked:?}");

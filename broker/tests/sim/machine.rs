@@ -21,7 +21,7 @@ use crate::messages::Node;
 use crate::quorum::QuorumHandle;
 
 /// The wall clock when the simulation starts.
-const EPOCH_MS: i64 = 1_700_000_000_000;
+pub const EPOCH_MS: i64 = 1_700_000_000_000;
 
 /// How long syncs take.
 #[derive(Clone, Copy, Debug)]

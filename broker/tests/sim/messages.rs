@@ -4,6 +4,7 @@ use std::fmt;
 
 use bytes::Bytes;
 use thalweg_broker::cluster::{ClusterCall, ClusterReply};
+use thalweg_broker::coordinator::{Answer, Request};
 use thalweg_broker::replication::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaSynced,
 };
@@ -131,7 +132,8 @@ impl Message {
             self,
             Self::Call(_, ClusterCall::Heartbeat(_) | ClusterCall::ReportUsage(_))
                 | Self::Reply(_, ClusterReply::Heartbeat(_))
-        )
+        ) || matches!(self.body(), Some(Body::Shard(Request::SuspectOrphans(_))))
+            || matches!(self.reply(), Some(Reply::Shard(Answer::Suspects(it))) if it.is_empty())
     }
 }
 

@@ -149,6 +149,7 @@ impl World {
                 read_to(reader.at, u64::try_from(reader.offset.get()).unwrap())
             }
             Role::Copier(copier) => copier.is_done(read_to),
+            Role::Scripted(_) => true,
         };
         image.live_brokers().count() == self.members().count()
             && self.machines.iter().all(|it| it.presence != Presence::Awaited)

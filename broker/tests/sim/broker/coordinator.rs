@@ -169,15 +169,14 @@ impl Coordinator {
         let Write { id, pair, enlists, .. } = write;
         match (&write.content, permit) {
             (Content::Batch(sequence, records), _) => {
-                let bytes = Copied::batch(records, pair, *sequence, broker.wall);
+                let bytes = Copied::batch(records, pair, *sequence);
                 let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
                 let batch = permit.into_iter().fold(batch, CheckedBatch::permitted);
                 let attempt = broker.table.get(at).and_then(|partition| {
                     partition.try_append(&batch, LeaderEpoch::UNCHECKED, true, broker.wall)
                 });
                 if let AppendAttempt::Accepted(accepted) = attempt.map_err(|it| it.code())? {
-                    let reply = Reply::Written(accepted.base_offset);
-                    self.uncommitted.push((from, accepted.commit, reply));
+                    self.uncommitted.push((from, accepted.commit, Reply::Written));
                     return Ok(());
                 }
                 assert!(permit.is_none(), "{write:?} was neither appended nor refused");

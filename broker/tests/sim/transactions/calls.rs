@@ -12,6 +12,8 @@ use thalweg_protocol::{
 };
 use thalweg_test::history::RecordId;
 
+use crate::machine::EPOCH_MS;
+
 /// A request to the leader of a partition or shard.
 #[derive(Clone, Debug)]
 pub struct Call {
@@ -60,7 +62,7 @@ pub enum Content {
 #[derive(Clone, Debug)]
 pub enum Reply {
     Shard(Answer),
-    Written(Offset),
+    Written,
     /// The number of the producer's last marker, and its epoch.
     Marked(TransactionNumber, ProducerEpoch),
     Read(Bytes, Vec<AbortedTransaction>),
@@ -85,11 +87,13 @@ impl Copied {
         Self { key: number(record.key.unwrap()), id }
     }
 
-    pub fn batch(records: &[Self], pair: ProducerPair, first: Sequence, now: TimestampMs) -> Bytes {
+    /// The timestamp is fixed, because a retry must have the bytes of its original.
+    pub fn batch(records: &[Self], pair: ProducerPair, first: Sequence) -> Bytes {
+        let time = TimestampMs::new(EPOCH_MS);
         let mut builder = BatchBuilder::new(Compression::None, 4_096);
         for Self { key, id } in records {
             let value = [id.producer.to_be_bytes(), id.number.to_be_bytes()].concat();
-            builder.try_append(now, Some(&key.to_be_bytes()[..]), Some(&value[..]), &[]).unwrap();
+            builder.try_append(time, Some(&key.to_be_bytes()[..]), Some(&value[..]), &[]).unwrap();
         }
         builder.build_transactional(pair.id, pair.epoch, first)
     }

@@ -27,7 +27,7 @@ use crate::world::{Event, World};
 
 /// The first id shares its shard with its group, and the second does not.
 pub const NAMES: [Names; 2] =
-    [Names { id: "first", group: "first" }, Names { id: "second", group: "group" }];
+    [Names { id: "billing", group: "billing" }, Names { id: "orders", group: "shipping" }];
 
 /// The input grows about as fast as the copiers work.
 const INPUT_WORKLOAD: Workload = Workload {
@@ -164,10 +164,11 @@ impl World {
             leader.and_then(|it| it.process.as_ref()).is_some_and(|it| it.is_idle(*shard))
         };
         let replicas = self.machines.iter().filter_map(|it| it.process.as_ref()?.replicas.as_ref());
-        let mut partitions = replicas.flat_map(|replicas| replicas.table.online());
+        let partitions = replicas.flat_map(|replicas| replicas.table.online());
+        let mut outputs = partitions.filter(|it| layout.outputs.contains(&it.at()));
         holds.is_empty()
             && layout.shards.iter().all(is_idle)
-            && partitions.all(|it| it.last_stable_offset() == it.reader().log_end())
+            && outputs.all(|it| it.last_stable_offset() == it.reader().log_end())
     }
 
     /// Compares every replica with a replay, and judges what the clients have seen.

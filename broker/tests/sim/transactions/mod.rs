@@ -23,6 +23,8 @@ mod holds;
 mod journal;
 mod reader;
 mod replay;
+mod script;
+mod scripted;
 mod session;
 mod totals;
 

@@ -115,16 +115,16 @@ impl Session {
     pub fn follow(&mut self, step: &Step, reply: Reply) -> Result<Reply, ErrorCode> {
         match (step, &reply) {
             (_, Reply::Shard(Answer::Done(each))) => {
-                each[0].1.as_ref().map_err(GroupError::code).copied()?
+                each[0].1.as_ref().map_err(GroupError::code).copied()?;
             }
             (_, Reply::Shard(Answer::Offsets(each))) => {
                 each[0].1.as_ref().map_err(GroupError::code)?;
             }
-            (_, Reply::Shard(Answer::Producer(pair))) if self.pair != Some(*pair) => {
-                if self.is_new_protocol || *step == Step::Init {
-                    self.pair = Some(*pair);
-                    self.sequences.clear();
-                }
+            (_, Reply::Shard(Answer::Producer(pair)))
+                if self.is_new_protocol || *step == Step::Init =>
+            {
+                self.pair = Some(*pair);
+                self.sequences.clear();
             }
             (Step::Write(at, records), _) => {
                 *self.sequences.entry(*at).or_default() += i32::try_from(records.len()).unwrap();
