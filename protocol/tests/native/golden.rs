@@ -22,6 +22,7 @@ use super::cluster_samples;
 use super::group_samples;
 use super::move_samples;
 use super::samples;
+use super::transaction_samples;
 use super::vectors::{self, Kind};
 use super::whole::echo;
 
@@ -146,6 +147,20 @@ fn group_requests_match_vectors() {
     check(group_samples::list_groups());
     check(group_samples::delete_groups());
     check(group_samples::delete_offsets());
+}
+
+#[test]
+fn transaction_requests_match_vectors() {
+    check_version("produce_1", 1, transaction_samples::produce_1());
+    check_version("fetch_2", 2, transaction_samples::fetch_2());
+    check_version("list_offsets_1", 1, transaction_samples::list_offsets_1());
+    check_version("init_producer_1", 1, transaction_samples::init_producer_1());
+    check_version("find_coordinator_1", 1, transaction_samples::find_coordinator_1());
+    check_version("commit_offsets_1", 1, transaction_samples::commit_offsets_1());
+    check_version("fetch_offsets_1", 1, transaction_samples::fetch_offsets_1());
+    check(transaction_samples::end_transaction());
+    check(transaction_samples::list_transactions());
+    check(transaction_samples::describe_transaction());
 }
 
 #[test]

@@ -18,5 +18,6 @@ mod move_samples;
 mod random;
 mod ranges;
 mod samples;
+mod transaction_samples;
 mod vectors;
 mod whole;
