@@ -31,4 +31,5 @@ mod scrub;
 mod strays;
 mod support;
 mod topics;
+mod transactions;
 mod upkeep;

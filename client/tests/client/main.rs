@@ -25,3 +25,4 @@ mod recreated;
 mod security;
 #[path = "../support/mod.rs"]
 mod support;
+mod transactions;

@@ -49,6 +49,8 @@ pub struct State {
     pub fetches: Vec<Vec<(i32, i64)>>,
     pub requests_in_flight_max: u32,
     pub frame_bytes_max: u32,
+    /// Whether the brokers offer only what the first release has for records and groups.
+    pub is_first_release: bool,
     pub access: access::Access,
     pub groups: groups::Groups,
     pub membership: leaders::Membership,
@@ -102,6 +104,7 @@ impl Cluster {
             fetches: Vec::new(),
             requests_in_flight_max: 64,
             frame_bytes_max: 64 * 1024 * 1024,
+            is_first_release: false,
             access: access::Access::default(),
             groups: groups::Groups::default(),
             membership: leaders::Membership::default(),

@@ -207,7 +207,7 @@ impl Server {
             broker: BrokerId::new(self.id),
             broker_epoch: BrokerEpoch::new(1),
             broker_version: "fake".to_owned(),
-            apis: Api::ALL.iter().map(|api| -> ApiRange { api.range() }).collect(),
+            apis: Api::ALL.iter().filter_map(|api| offered(*api, state.is_first_release)).collect(),
             features: Vec::new(),
             mechanisms: match state.access.secret {
                 Some(_) => ["SCRAM-SHA-512", "PLAIN", "OAUTHBEARER"].map(str::to_owned).into(),
@@ -679,6 +679,14 @@ fn topic_metadata(topics: &BTreeMap<String, Topic>, name: String) -> TopicMetada
             })
             .collect(),
         partitioning: KeyPartitioning::Murmur2Modulo,
+    }
+}
+
+fn offered(api: Api, is_first_release: bool) -> Option<ApiRange> {
+    match api.number() {
+        20..=39 if is_first_release => Some(ApiRange { version_max: 0, ..api.range() }),
+        60.. if is_first_release => None,
+        _ => Some(api.range()),
     }
 }
 

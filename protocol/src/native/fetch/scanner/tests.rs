@@ -157,3 +157,21 @@ fn preferred_replica_of_version_1_is_skipped() {
     let scanned = FetchScanner::in_version(1).scan(frame, frame.len());
     assert_eq!(scanned, FetchScan::Known(vec![next_offset(topic, 1, 41)]));
 }
+
+#[test]
+fn aborted_transactions_of_version_2_are_skipped() {
+    let producer = crate::ProducerId::new(4000);
+    let aborted = vec![AbortedTransaction { producer, first_offset: Offset::new(40) }; 3];
+    let last_stable = Some(Offset::new(900));
+    let partitions =
+        vec![FetchedPartition { last_stable, aborted, ..partition(1, batch(40, 300)) }];
+    let body =
+        FetchResponse { topics: vec![FetchedTopic { topic: TopicId::random(), partitions }] };
+    let scan = |version| {
+        let frame = response_frame_in(version, &ResponseHeader::ok(7), Some(&body)).concat();
+        let frame = &frame[LENGTH_BYTES..];
+        FetchScanner::in_version(version).scan(frame, frame.len())
+    };
+    assert!(matches!(scan(2), FetchScan::Known(_)));
+    assert_eq!(scan(2), scan(0));
+}
