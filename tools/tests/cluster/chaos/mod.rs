@@ -1,5 +1,5 @@
-//! Faults of every kind hit three brokers while producers, consumers and a group run. All that the clients see goes into a
-//! history, which `thalweg_test::history` judges at the end.
+//! Faults of every kind hit three brokers while producers, consumers, a group and transactional copiers run. All that the
+//! clients see goes into a history, which `thalweg_test::history` judges at the end.
 //!
 //! `SEED` chooses the faults, their order, their length and the brokers. The run ends after `MINUTES`, or after `N` faults;
 //! without either, after one fault of each kind. The first fault of each kind hits the controller, because a run in which one
@@ -9,6 +9,7 @@
 //! fault of each kind, and half of the later ones, last until all partitions are written to in spite of it.
 
 mod bits;
+pub mod copiers;
 mod disks;
 mod faults;
 mod guest;
@@ -28,6 +29,7 @@ use thalweg_test::history::{Journal, TopicPartition};
 use tokio::time::Instant;
 
 use crate::brokers::{BROKERS, Cluster, lead};
+use copiers::Copiers;
 use disks::Disks;
 use faults::{Chaos, Plan, Target};
 use readers::Readers;
@@ -38,12 +40,22 @@ use writers::Writers;
 /// A topic that is acknowledged when it is synced on disk, and one that is acknowledged when it is in memory.
 pub const TOPICS: [&str; 2] = ["synced", "replicated"];
 
+/// The output of the copiers.
+pub const COPIES: &str = "copies";
+
+pub const ALL_TOPICS: [&str; 3] = [TOPICS[0], TOPICS[1], COPIES];
+
 const PARTITIONS: i32 = 3;
 
+/// The partitions of the writers.
 fn partitions() -> impl Iterator<Item = TopicPartition> {
+    partitions_of(&TOPICS)
+}
+
+fn partitions_of(topics: &'static [&'static str]) -> impl Iterator<Item = TopicPartition> {
     let of_topic =
         |topic| (0..PARTITIONS).map(move |partition| TopicPartition { topic, partition });
-    TOPICS.into_iter().flat_map(of_topic)
+    topics.iter().copied().flat_map(of_topic)
 }
 
 pub async fn create_topics(client: &Client) {
@@ -93,10 +105,11 @@ async fn clients_see_no_anomaly() {
     say(&format!("seed {seed}; logs of the brokers: {}", cluster.folder().display()));
     let client = cluster.client();
     create_topics(&client).await;
-    let journal = Journal::start(&TOPICS);
+    let journal = Journal::start(&ALL_TOPICS);
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
     let writers = Writers::start(&client, &journal).await;
     let readers = Readers::start(&client, &journal, random.fork()).await;
+    let copiers = Copiers::start(&client, &journal).await;
     writers.go_on().await;
 
     let mut chaos = Chaos::new(&mut cluster, disks.as_ref(), &writers, &journal);
@@ -105,9 +118,10 @@ async fn clients_see_no_anomaly() {
     chaos.until_healthy(None).await;
     let sent = writers.finish().await;
     readers.finish(&client).await;
+    copiers.finish(&client).await;
     for place in 0..BROKERS {
         // Consumers read from leaders, so this compares the copies of all brokers.
-        lead(&client.admin(), &TOPICS, place).await;
+        lead(&client.admin(), &ALL_TOPICS, place).await;
         readers::read_everything(&client, &journal).await;
     }
     journal.check_troubles();

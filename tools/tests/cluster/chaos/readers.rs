@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
 
 use super::member::Member;
-use super::{TOPICS, partitions};
+use super::{ALL_TOPICS, TOPICS, partitions, partitions_of};
 
 pub const GROUP: &str = "readers";
 
@@ -34,8 +34,8 @@ pub struct Readers {
 impl Readers {
     pub async fn start(client: &Client, journal: &Journal, random: Rng) -> Self {
         let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
-        let consumer = from_start(client).build().await.unwrap();
-        tasks.spawn(follow(consumer, journal.clone(), stop.subscribe()));
+        let consumer = from_start(client, &TOPICS).build().await.unwrap();
+        tasks.spawn(follow(consumer, &TOPICS, journal.clone(), stop.subscribe()));
         tasks.spawn(stay(client.clone(), journal.clone(), stop.subscribe()));
         tasks.spawn(come_and_go(client.clone(), journal.clone(), stop.subscribe(), random));
         tasks.spawn(fetch_offsets(client.clone(), journal.clone(), stop.subscribe()));
@@ -44,7 +44,7 @@ impl Readers {
 
     /// Waits until the group has committed everything, and stops all readers.
     pub async fn finish(mut self, client: &Client) {
-        let caught_up = timeout(DEADLINE, catch_up(client)).await;
+        let caught_up = timeout(DEADLINE, catch_up(client, GROUP, &TOPICS)).await;
         assert!(caught_up.is_ok(), "group {GROUP} has not read everything within {DEADLINE:?}");
         self.stop.send_replace(true);
         while let Some(ended) = timeout(DEADLINE, self.tasks.join_next()).await.unwrap() {
@@ -53,13 +53,14 @@ impl Readers {
     }
 }
 
-fn from_start(client: &Client) -> ConsumerBuilder {
-    TOPICS.iter().fold(client.consumer(), |it, topic| it.topic(topic, StartAt::Earliest))
+/// A consumer of committed records.
+pub fn from_start(client: &Client, topics: &[&str]) -> ConsumerBuilder {
+    topics.iter().fold(client.consumer(), |it, topic| it.topic(topic, StartAt::Earliest))
 }
 
-fn begin(journal: &Journal) -> Reader {
+fn begin(journal: &Journal, topics: &'static [&'static str]) -> Reader {
     let reader = journal.reader(None);
-    for partition in partitions() {
+    for partition in partitions_of(topics) {
         journal.add(partition, journal.now(), Action::Begin { reader, offset: 0 });
     }
     reader
@@ -80,8 +81,13 @@ fn add(journal: &Journal, reader: Reader, batch: Result<ConsumedBatch, ConsumeEr
     journal.add(partition, journal.now(), Action::Poll { reader, records });
 }
 
-async fn follow(mut consumer: Consumer, journal: Journal, mut stop: watch::Receiver<bool>) {
-    let reader = begin(&journal);
+pub async fn follow(
+    mut consumer: Consumer,
+    topics: &'static [&'static str],
+    journal: Journal,
+    mut stop: watch::Receiver<bool>,
+) {
+    let reader = begin(&journal, topics);
     loop {
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => return,
@@ -90,15 +96,15 @@ async fn follow(mut consumer: Consumer, journal: Journal, mut stop: watch::Recei
     }
 }
 
-/// Reads all partitions from the start to the end.
+/// Reads all partitions from the start to the end. No transaction may be open.
 pub async fn read_everything(client: &Client, journal: &Journal) {
     let start = journal.now();
-    let mut consumer = from_start(client).stop_at_end().build().await.unwrap();
-    let reader = begin(journal);
+    let mut consumer = from_start(client, &ALL_TOPICS).stop_at_end().build().await.unwrap();
+    let reader = begin(journal, &ALL_TOPICS);
     while let Some(batch) = timeout(DEADLINE, consumer.next_batch()).await.unwrap() {
         add(journal, reader, batch);
     }
-    for partition in partitions() {
+    for partition in partitions_of(&ALL_TOPICS) {
         journal.add(partition, start, Action::ReachEnd { reader });
     }
 }
@@ -154,14 +160,14 @@ async fn fetch_offsets(client: Client, journal: Journal, stop: watch::Receiver<b
     }
 }
 
-/// Waits until the group has committed the end of every partition.
-async fn catch_up(client: &Client) {
+/// Waits until a group has committed the end of every partition of these topics.
+pub async fn catch_up(client: &Client, group: &str, topics: &[&str]) {
     let (admin, mut ticks) = (client.admin(), interval(LOOK));
-    for topic in TOPICS {
+    for &topic in topics {
         let ends = admin.list_offsets(topic, OffsetQuery::Latest).await.unwrap();
         loop {
             ticks.tick().await;
-            let Ok(committed) = admin.group_offsets(GROUP).await else { continue };
+            let Ok(committed) = admin.group_offsets(group).await else { continue };
             let of_topic = committed.iter().filter(|it| it.topic.as_str() == topic);
             let done = of_topic.map(|it| it.offset.get()).sum::<i64>();
             if done == ends.iter().map(|it| it.offset.get()).sum::<i64>() {

@@ -6,7 +6,7 @@ use std::io::{BufWriter, Write};
 use std::path::PathBuf;
 
 use thalweg_harness::say;
-use thalweg_test::history::{Anomaly, Evidence, Journal, Operation, check};
+use thalweg_test::history::{Evidence, Journal, Operation, TransactionAnomaly, check_transactions};
 
 /// Maximum number of anomalies of each kind that are printed.
 const SHOWN_MAX: usize = 5;
@@ -27,25 +27,29 @@ impl Verdict {
     pub fn anomalies(&self) -> usize {
         let history = self.journal.finish();
         say(&format!("{} operations", history.len()));
-        let anomalies = check(&history);
+        let anomalies = check_transactions(&history, &self.journal.transactions());
         self.report(&anomalies, &history);
         anomalies.len()
     }
 
-    fn report(&self, anomalies: &[Anomaly], history: &[Operation]) {
+    fn report(&self, anomalies: &[TransactionAnomaly], history: &[Operation]) {
         if anomalies.is_empty() {
             return;
         }
-        let mut kinds: BTreeMap<&str, Vec<&Anomaly>> = BTreeMap::new();
+        let mut kinds: BTreeMap<&str, Vec<&TransactionAnomaly>> = BTreeMap::new();
         for anomaly in anomalies {
-            kinds.entry(anomaly.evidence.name()).or_default().push(anomaly);
+            kinds.entry(anomaly.name()).or_default().push(anomaly);
         }
         for (kind, anomalies) in kinds {
             say(&format!("{} {kind}:", anomalies.len()));
             anomalies.iter().take(SHOWN_MAX).for_each(|anomaly| say(&format!("  {anomaly}")));
         }
         let is_affected = |operation: &&Operation| {
-            anomalies.iter().any(|anomaly| anomaly.partition == operation.partition)
+            anomalies.iter().any(|anomaly| match anomaly {
+                TransactionAnomaly::Anomaly(anomaly) => anomaly.partition == operation.partition,
+                // A transaction spans partitions.
+                _ => true,
+            })
         };
         let mut lines = BufWriter::new(File::create(&self.file).unwrap());
         for operation in history.iter().filter(is_affected) {
@@ -61,13 +65,17 @@ impl Drop for Verdict {
             return;
         }
         let history = self.journal.finish();
-        let mut anomalies = check(&history);
+        let mut anomalies = check_transactions(&history, &self.journal.transactions());
         // Nobody has read the last records yet, and the results of others are not in the history.
-        anomalies.retain(|it| {
-            !matches!(
+        anomalies.retain(|anomaly| match anomaly {
+            TransactionAnomaly::Anomaly(it) => !matches!(
                 it.evidence,
                 Evidence::Lost { instead: None, .. } | Evidence::NeverWritten { failed: false, .. }
-            )
+            ),
+            TransactionAnomaly::AbortedRead { .. }
+            | TransactionAnomaly::EarlyRead { .. }
+            | TransactionAnomaly::ProcessedTwice { .. } => true,
+            _ => false,
         });
         self.report(&anomalies, &history);
     }

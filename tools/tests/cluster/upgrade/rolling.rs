@@ -1,21 +1,23 @@
 //! Three brokers are upgraded, downgraded and upgraded again, one at a time, while the producers, consumers and the group of
-//! `chaos` run. Its checker judges all that they have seen.
+//! `chaos` run. Its checker judges all that they have seen. Transactions are refused until the metadata version is raised, and
+//! then the copiers of `chaos` run, too.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::process::Command;
 
 use fastrand::Rng;
-use thalweg_client::Admin;
+use thalweg_client::{Admin, ErrorCode, TransactionError};
 use thalweg_harness::{number, program, run, say, thalweg, until};
 use thalweg_test::history::Journal;
 
 use super::{NEW_VERSION, OLD_VERSION, STATUS, TOO_OLD, UPGRADE, old_program, version};
 use crate::brokers::{BROKERS, Cluster, in_sync, lead, place, voters};
+use crate::chaos::copiers::Copiers;
 use crate::chaos::readers::{Readers, read_everything};
 use crate::chaos::verdict::Verdict;
 use crate::chaos::writers::Writers;
-use crate::chaos::{TOPICS, create_topics};
+use crate::chaos::{ALL_TOPICS, TOPICS, create_topics};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Release {
@@ -86,6 +88,7 @@ impl Rollout<'_> {
         }
         assert_eq!(self.cluster.run(UPGRADE).code, 1, "the version rose beside an old broker");
         self.refuses_operations();
+        self.refuses_transactions().await;
         let controller = place(self.admin.describe_cluster().await.unwrap().controller);
         self.controllers.insert(releases[controller]);
         say(&format!("brokers {releases:?}, controller {:?}", releases[controller]));
@@ -127,6 +130,19 @@ impl Rollout<'_> {
         }
     }
 
+    /// A broker of either release refuses a transactional id for good. This release also says what to do.
+    async fn refuses_transactions(&self) {
+        let started = self.cluster.client().producer().transactional("early").await;
+        let Err(error) = started else {
+            panic!("a transactional id was accepted before the upgrade")
+        };
+        assert!(matches!(error, TransactionError::Refused { .. }), "{error}");
+        if self.releases == [Release::New; BROKERS] {
+            assert_eq!(error.code(), Some(ErrorCode::UnsupportedVersion), "{error}");
+            assert!(error.to_string().contains("thalweg cluster upgrade"), "{error}");
+        }
+    }
+
     /// Moves the replicas of one broker away and back. An upgraded cluster only heals, so placements made by hand stay.
     async fn move_replicas(&self) {
         let settings = self.admin.cluster_settings().await.unwrap();
@@ -164,7 +180,7 @@ async fn upgrade_and_downgrade_under_load() {
     let client = cluster.client();
     voters(&client.admin()).await;
     create_topics(&client).await;
-    let journal = Journal::start(&TOPICS);
+    let journal = Journal::start(&ALL_TOPICS);
     let verdict = Verdict::new(&journal, cluster.folder().join("history.txt"));
     let writers = Writers::start(&client, &journal).await;
     let readers =
@@ -183,17 +199,20 @@ async fn upgrade_and_downgrade_under_load() {
         rollout.roll(release).await;
         if release == Release::New {
             rollout.refuses_operations();
+            rollout.refuses_transactions().await;
         }
         journal.check_troubles();
     }
     rollout.raise().await;
+    let copiers = Copiers::start(&client, &journal).await;
     rollout.move_replicas().await;
 
     say(&writers.finish().await.to_string());
     readers.finish(&client).await;
+    copiers.finish(&client).await;
     for place in 0..BROKERS {
         // Consumers read from leaders, so this compares the copies of all brokers.
-        lead(&client.admin(), &TOPICS, place).await;
+        lead(&client.admin(), &ALL_TOPICS, place).await;
         read_everything(&client, &journal).await;
     }
     journal.check_troubles();
