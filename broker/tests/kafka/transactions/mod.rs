@@ -3,6 +3,7 @@
 mod bad_input;
 mod brokers;
 mod offsets;
+mod permits;
 mod producer;
 mod reader;
 mod records;
