@@ -202,6 +202,8 @@ impl Log {
                 self.publish_transaction(header, change);
             }
             self.publish_discarded_producers();
+        } else if header.attributes.is_lost() {
+            self.publish_doubts(header.next_offset());
         }
         self.active.position = found.end();
         self.active.segment.publish(found.end());

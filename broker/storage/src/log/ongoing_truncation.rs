@@ -206,6 +206,7 @@ impl<'a> OngoingTruncation<'a> {
             && let Some(mut index) = sealed.segment.aborted().with(AbortedIndex::clone)
         {
             index.aborts.retain(|abort| abort.marker_offset < end);
+            index.doubts.retain(|doubt| doubt.end <= end);
             shortened.aborted().set(Some(index));
             log.close_aborts(shortened);
         }

@@ -89,9 +89,9 @@ impl Log {
     /// Publishes the effect of a batch in the active segment. Call this before the log end is published.
     pub(super) fn publish_transaction(&mut self, header: &BatchHeader, change: TransactionChange) {
         if let Some(abort) = change.abort(header.producer, header.base_offset) {
-            self.active.segment.aborted().push(abort);
+            self.active.segment.aborted().extend(Some(abort), Vec::new());
             self.active.aborts += 1;
-            self.shared.first_aborted.fetch_min(abort.first_offset.get(), Ordering::AcqRel);
+            self.publish_first_aborted();
         }
         match change {
             TransactionChange::Opened(transaction) => self.shared.unstable.open(transaction),
@@ -101,11 +101,22 @@ impl Log {
         }
     }
 
+    /// Publishes that the markers of the open transactions may lie in lost records that end at `end`.
+    pub(super) fn publish_doubts(&mut self, end: Offset) {
+        let doubts = self.producers.doubt_open_transactions(end);
+        self.active.segment.aborted().extend(None, doubts);
+        self.publish_first_aborted();
+    }
+
+    fn publish_first_aborted(&self) {
+        let first_aborted = self.producers.first_aborted().map_or(i64::MAX, Offset::get);
+        self.shared.first_aborted.store(first_aborted, Ordering::Release);
+    }
+
     /// Publishes a table of producers that was replaced as a whole.
     pub(crate) fn publish_producers(&self) {
         self.publish_discarded_producers();
-        let first_aborted = self.producers.first_aborted().map_or(i64::MAX, Offset::get);
-        self.shared.first_aborted.store(first_aborted, Ordering::Release);
+        self.publish_first_aborted();
         self.shared.unstable.reset(self.producers.open_transactions(), self.log_end());
     }
 

@@ -25,6 +25,7 @@ pub use check::{Duplicate, PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
 pub use resumed::ResumedSequences;
 pub use snapshot::SnapshotError;
 pub use table::{AfterTruncation, ProducerLimits, ProducerTable};
+pub(crate) use transaction::Doubt;
 pub use transaction::{Abort, LastMarker, OpenTransaction, TransactionChange};
 
 #[cfg(test)]

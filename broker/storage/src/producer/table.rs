@@ -13,7 +13,7 @@ use super::batch::{
 };
 use super::check::{PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
 use super::entry::Producer;
-use super::transaction::{LastMarker, OpenTransaction, TransactionChange};
+use super::transaction::{Doubt, LastMarker, OpenTransaction, TransactionChange};
 use crate::defects::{self, Defect};
 
 /// The limits of a partition's producer state.
@@ -105,8 +105,18 @@ impl ProducerTable {
         self.first_aborted
     }
 
-    pub(crate) fn lower_first_aborted(&mut self, to: Offset) {
+    pub(super) fn lower_first_aborted(&mut self, to: Offset) {
         self.first_aborted = Some(self.first_aborted.map_or(to, |first| first.min(to)));
+    }
+
+    /// Call this for damaged or lost records that end at `end`. Each open transaction may have been aborted in them.
+    pub(crate) fn doubt_open_transactions(&mut self, end: Offset) -> Vec<Doubt> {
+        if let Some(first_offset) = self.oldest_open() {
+            self.lower_first_aborted(first_offset);
+        }
+        let doubt =
+            |open: OpenTransaction| Doubt { producer: open.pair.id, from: open.first_offset, end };
+        self.open_transactions().map(doubt).collect()
     }
 
     /// The first offset of the oldest open transaction.

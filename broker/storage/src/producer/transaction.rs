@@ -6,6 +6,8 @@
 //!     none -> none: a marker; its number refuses the permit of a batch that the marker has overtaken
 //! ```
 
+use std::ops::Range;
+
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{Offset, ProducerId, ProducerPair, TimestampMs, TransactionNumber};
 
@@ -31,6 +33,23 @@ pub struct Abort {
     pub producer: ProducerId,
     pub first_offset: Offset,
     pub marker_offset: Offset,
+}
+
+/// Offsets at which the batches of a producer have an unknown outcome, because the marker may lie in damaged or lost
+/// records. Otherwise the producer's next marker would decide, which may belong to another transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Doubt {
+    /// [`ProducerId::NONE`] for damage itself, which may hide whole transactions until it is repaired.
+    pub(crate) producer: ProducerId,
+    pub(crate) from: Offset,
+    /// The end of the damaged or lost records.
+    pub(crate) end: Offset,
+}
+
+impl Doubt {
+    pub(crate) fn overlaps(&self, offsets: &Range<Offset>) -> bool {
+        self.from < offsets.end && offsets.start < self.end
+    }
 }
 
 /// The effect of a batch on the open transactions.

@@ -14,22 +14,23 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use bytes::Bytes;
 use thalweg_protocol::Offset;
+use thalweg_protocol::batch::{BatchHeader, BatchReader};
 
 use super::reader::LogReader;
 use crate::defects::{Defect, planted};
 use crate::error::ReadError;
 use crate::fs::would_block;
-use crate::producer::Abort;
-use crate::segment::{AbortedIndex, BadRange, Segment, Segments};
+use crate::producer::{Abort, Doubt};
+use crate::segment::{AbortedIndex, Segment, Segments};
 
 /// The result of a search.
 #[derive(Debug, Default)]
 pub(crate) struct FoundAborts {
     /// Ordered by the offsets of their markers.
     pub(crate) aborts: Vec<Abort>,
-    /// The lowest offsets in the range whose outcome is unknown.
-    pub(crate) doubt: Option<BadRange>,
+    doubts: Vec<Doubt>,
 }
 
 impl FoundAborts {
@@ -37,9 +38,20 @@ impl FoundAborts {
     fn add(&mut self, index: &AbortedIndex, range: &Range<Offset>) -> bool {
         self.aborts
             .extend(index.since(range.start).iter().filter(|it| it.first_offset < range.end));
-        let doubt = index.doubt.filter(|it| it.from < range.end && it.next_good > range.start);
-        self.doubt = self.doubt.into_iter().chain(doubt).min_by_key(|doubt| doubt.from);
+        self.doubts.extend(index.doubts.iter().filter(|doubt| doubt.overlaps(range)));
         index.open_from < range.end
+    }
+
+    /// The first of these batches whose outcome is unknown. The batches of other producers stay readable.
+    pub(super) fn first_doubted(&self, batches: &Bytes) -> Option<BatchHeader> {
+        if self.doubts.is_empty() {
+            return None;
+        }
+        let headers = BatchReader::new(batches.clone()).map_while(Result::ok).map(|it| it.header);
+        headers.filter(|header| header.attributes.is_transactional()).find(|header| {
+            let offsets = header.base_offset..header.next_offset();
+            self.doubts.iter().any(|it| it.producer == header.producer && it.overlaps(&offsets))
+        })
     }
 
     /// kafkajs and older versions of franz-go rely on this order.
@@ -60,8 +72,8 @@ impl LogReader {
     ) -> Result<Vec<Abort>, ReadError> {
         let found = self.find_aborts(segments, &(from..end), true);
         let found = found.map_err(|error| self.aborts_unreadable(error))?;
-        match found.doubt {
-            Some(doubt) => Err(self.doubted(from, doubt)),
+        match found.doubts.iter().min_by_key(|doubt| doubt.from) {
+            Some(doubt) => Err(self.doubted(from.max(doubt.from), doubt.end)),
             None => Ok(found.by_first_offset()),
         }
     }
@@ -108,7 +120,7 @@ impl LogReader {
             return Ok(index);
         }
         if planted(Defect::MissingAbortsAsEmpty) {
-            return Ok(AbortedIndex::new(Vec::new(), end, None));
+            return Ok(AbortedIndex::empty());
         }
         let index = self.rebuild_aborts(segments, segment.base_offset()..end)?;
         segment.aborted().set(Some(index.clone()));
@@ -130,14 +142,17 @@ impl LogReader {
         range: Range<Offset>,
     ) -> io::Result<AbortedIndex> {
         let (mut snapshots, end) = (self.shared.snapshot_offsets()?, range.end);
-        snapshots.retain(|offset| *offset <= range.start);
+        // A replica that has started over inside a batch has its first snapshot there.
+        let first = self.batch_at(range.start).ok().flatten();
+        let latest = first.map_or(range.start, |first| first.last_offset());
+        snapshots.retain(|offset| *offset <= latest);
         let replayed = self.shared.replay_from_snapshot(segments, &snapshots, range)?;
         let open_from = replayed.producers.oldest_open().unwrap_or(end);
-        Ok(AbortedIndex::new(replayed.aborts, open_from, replayed.doubt))
+        Ok(AbortedIndex::new(replayed.aborts, open_from, replayed.doubts))
     }
 
     /// Gives `new`, which is about to replace the closed segments of `group`, those of their aborts that `keeps` selects.
-    /// If one of the indexes has a doubt, the first read rebuilds the index of `new`.
+    /// If one of the indexes has doubts, the first read rebuilds the index of `new`.
     pub(crate) fn inherit_aborts(
         &self,
         group: &[&Arc<Segment>],
@@ -156,10 +171,10 @@ impl LogReader {
             let index = old.aborted().with(AbortedIndex::clone);
             let index = index.map_or_else(|| self.load_aborts(&segments, place), Ok);
             let index = index.map_err(|error| self.aborts_unreadable(error))?;
-            if index.doubt.is_some() {
+            if !index.doubts.is_empty() {
                 return Ok(());
             }
-            let all = inherited.get_or_insert(AbortedIndex::new(Vec::new(), Offset::ZERO, None));
+            let all = inherited.get_or_insert_with(AbortedIndex::empty);
             all.aborts.extend(index.aborts.into_iter().filter(&keeps));
             all.open_from = index.open_from;
         }
@@ -176,9 +191,8 @@ impl LogReader {
         ReadError::io("find the aborted transactions in", self.folder(), error)
     }
 
-    /// The error of a read at `from` that has met records of unknown outcome.
-    pub(super) fn doubted(&self, from: Offset, doubt: BadRange) -> ReadError {
-        let (path, from) = (self.folder().to_owned(), from.max(doubt.from));
-        ReadError::Corrupt { path, from, next_good: doubt.next_good, is_lost: false }
+    /// The error for records of unknown outcome.
+    pub(super) fn doubted(&self, from: Offset, next_good: Offset) -> ReadError {
+        ReadError::Corrupt { path: self.folder().to_owned(), from, next_good, is_lost: false }
     }
 }

@@ -314,13 +314,12 @@ impl LogReader {
             }
             Err(error) => return Err(self.aborts_unreadable(error)),
         };
-        match found.doubt {
-            Some(doubt) if doubt.from <= from => return Err(self.doubted(from, doubt)),
-            Some(doubt) => {
-                let bounds = Bounds { below: doubt.from, ..*bounds };
-                return self.read_within(from, &bounds, log_end, blocking);
+        if let Some(doubted) = found.first_doubted(&read.bytes) {
+            if doubted.base_offset <= from {
+                return Err(self.doubted(from, doubted.next_offset()));
             }
-            None => {}
+            let bounds = Bounds { below: doubted.base_offset, ..*bounds };
+            return self.read_within(from, &bounds, log_end, blocking);
         }
         let aborts = found.by_first_offset().into_iter();
         let aborted = aborts

@@ -1,6 +1,6 @@
 //! Replays batches onto a snapshot of the producers: at a start, after a truncation, and to rebuild an aborted index.
 //!
-//! Reads only headers, except for markers. Damage is skipped, and reported as a *doubt*: it may hide markers, and the
+//! Reads only headers, except for markers. Damage is skipped, and reported as [doubts](Doubt): it may hide markers, and the
 //! first batches of transactions.
 
 use std::io;
@@ -9,12 +9,12 @@ use std::sync::atomic::Ordering;
 
 use thalweg_protocol::batch::Batch;
 use thalweg_protocol::batch::control::ControlRecord;
-use thalweg_protocol::{Offset, TimestampMs};
+use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
 use super::reader::Shared;
 use super::visit::visit;
-use crate::producer::{Abort, ProducerTable};
-use crate::segment::{BadRange, LocatedBatch, Segment, Segments};
+use crate::producer::{Abort, Doubt, ProducerTable};
+use crate::segment::{LocatedBatch, Segment, Segments};
 use crate::state::{FileKind, FileName};
 
 /// The largest producer snapshot that is loaded.
@@ -41,22 +41,15 @@ pub(crate) struct Replayed {
     pub(crate) aborts: Vec<Abort>,
     /// The size of the batches.
     pub(crate) bytes: u64,
-    /// From the oldest transaction that was open at damage to the end of the last damage.
-    pub(crate) doubt: Option<BadRange>,
+    pub(crate) doubts: Vec<Doubt>,
 }
 
 impl Replayed {
-    fn skip(&mut self, from: Offset, next_good: Offset) {
-        if from >= next_good {
-            return;
+    fn skip_damage(&mut self, from: Offset, end: Offset) {
+        if from < end {
+            self.doubts.push(Doubt { producer: ProducerId::NONE, from, end });
+            self.doubts.extend(self.producers.doubt_open_transactions(end));
         }
-        let open = self.producers.oldest_open();
-        if let Some(first_offset) = open {
-            // Reads consult no index below this offset, and would not learn of the doubt.
-            self.producers.lower_first_aborted(first_offset);
-        }
-        let from = self.doubt.map(|earlier| earlier.from).or(open).unwrap_or(from);
-        self.doubt = Some(BadRange { from, next_good });
     }
 }
 
@@ -70,7 +63,7 @@ impl Shared {
         replay: Replay,
     ) -> io::Result<Replayed> {
         let Replay { producers, appended, producers_max, aborts_from } = replay;
-        let mut done = Replayed { producers, aborts: Vec::new(), bytes: 0, doubt: None };
+        let mut done = Replayed { producers, aborts: Vec::new(), bytes: 0, doubts: Vec::new() };
         let first_base = segments.get(0).map_or(range.start, |first| first.base_offset());
         let (mut expected, mut end) = (range.start.max(first_base), range.end.min(log_end));
         let mut failure = None;
@@ -89,8 +82,11 @@ impl Shared {
                     return ControlFlow::Break(());
                 }
             };
-            done.skip(expected, header.base_offset);
+            done.skip_damage(expected, header.base_offset);
             expected = header.next_offset();
+            if header.attributes.is_lost() {
+                done.doubts.extend(done.producers.doubt_open_transactions(expected));
+            }
             let change = done.producers.apply(header, marker, appended, producers_max);
             let abort = change.and_then(|it| it.abort(header.producer, header.base_offset));
             done.aborts.extend(abort.filter(|abort| abort.marker_offset >= aborts_from));
@@ -99,9 +95,10 @@ impl Shared {
         if let Some(error) = failure {
             return Err(error);
         }
-        done.skip(expected, end);
-        if let Some(doubt) = done.doubt.filter(|_| done.producers.has_transactions()) {
-            self.doubted_from.fetch_min(doubt.from.get(), Ordering::AcqRel);
+        done.skip_damage(expected, end);
+        let doubted_from = done.doubts.iter().map(|doubt| doubt.from).min();
+        if let Some(from) = doubted_from.filter(|_| done.producers.has_transactions()) {
+            self.doubted_from.fetch_min(from.get(), Ordering::AcqRel);
         }
         Ok(done)
     }

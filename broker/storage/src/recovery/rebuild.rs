@@ -15,7 +15,7 @@ use crate::error::LogError;
 use crate::log::Log;
 use crate::producer::ProducerTable;
 use crate::read::{Replay, visit};
-use crate::segment::{AbortedIndex, BadRange, Segments};
+use crate::segment::{AbortedIndex, Segments};
 use crate::state::{CompactionProgress, EpochTable, FileKind};
 
 /// A bound above all offsets.
@@ -47,9 +47,7 @@ impl Log {
         };
         let replayed = self.shared.replay(&segments, from..ANY, log_end, replay)?;
         index.aborts.extend(replayed.aborts);
-        let doubts = index.doubt.into_iter().chain(replayed.doubt);
-        index.doubt = doubts
-            .reduce(|earlier, later| BadRange { from: earlier.from.min(later.from), ..later });
+        index.doubts.extend(replayed.doubts);
         self.active.aborts = index.aborts.len();
         self.active.segment.aborted().set(Some(index));
         (self.producers, self.since_snapshot) = (replayed.producers, replayed.bytes);
@@ -102,8 +100,7 @@ impl Log {
         producers: &ProducerTable,
         segments: &Segments,
     ) -> io::Result<AbortedIndex> {
-        let (active, mut index) =
-            (&self.active.segment, AbortedIndex::new(Vec::new(), Offset::ZERO, None));
+        let (active, mut index) = (&self.active.segment, AbortedIndex::empty());
         if end <= active.base_offset() || producers.first_aborted().is_none() {
             return Ok(index);
         }
@@ -111,7 +108,7 @@ impl Log {
             index.aborts.extend(file.aborts.into_iter().filter(|it| it.marker_offset < end));
         } else {
             let rebuilt = self.reader().rebuild_aborts(segments, active.base_offset()..end)?;
-            (index.aborts, index.doubt) = (rebuilt.aborts, rebuilt.doubt);
+            (index.aborts, index.doubts) = (rebuilt.aborts, rebuilt.doubts);
         }
         Ok(index)
     }

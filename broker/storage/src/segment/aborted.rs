@@ -9,11 +9,10 @@ use std::sync::RwLock;
 
 use thalweg_protocol::Offset;
 
-use super::quarantine::BadRange;
 use crate::fs::FileSystem;
 use crate::index::AbortedFile;
 use crate::locks::RwLockExt;
-use crate::producer::Abort;
+use crate::producer::{Abort, Doubt};
 
 /// An index with up to this many entries stays in memory.
 const RESIDENT_MAX: usize = 128;
@@ -25,18 +24,19 @@ pub(crate) struct AbortedIndex {
     pub(crate) aborts: Vec<Abort>,
     /// No transaction that is open at the segment's end begins below this offset.
     pub(crate) open_from: Offset,
-    /// The offsets whose outcome is unknown, because the index was built around damage. Such an index is never saved.
-    pub(crate) doubt: Option<BadRange>,
+    /// An index with doubts is never saved.
+    pub(crate) doubts: Vec<Doubt>,
     is_saved: bool,
 }
 
 impl AbortedIndex {
-    pub(crate) const fn new(
-        aborts: Vec<Abort>,
-        open_from: Offset,
-        doubt: Option<BadRange>,
-    ) -> Self {
-        Self { aborts, open_from, doubt, is_saved: false }
+    pub(crate) const fn new(aborts: Vec<Abort>, open_from: Offset, doubts: Vec<Doubt>) -> Self {
+        Self { aborts, open_from, doubts, is_saved: false }
+    }
+
+    /// No aborts so far; any transaction may be open.
+    pub(crate) const fn empty() -> Self {
+        Self::new(Vec::new(), Offset::ZERO, Vec::new())
     }
 
     /// The aborts whose markers lie at or above `from`.
@@ -47,7 +47,7 @@ impl AbortedIndex {
 
 impl From<AbortedFile> for AbortedIndex {
     fn from(file: AbortedFile) -> Self {
-        Self { aborts: file.aborts, open_from: file.open_from, doubt: None, is_saved: true }
+        Self { aborts: file.aborts, open_from: file.open_from, doubts: Vec::new(), is_saved: true }
     }
 }
 
@@ -58,7 +58,7 @@ pub(crate) struct AbortedSlot(RwLock<Option<AbortedIndex>>);
 impl AbortedSlot {
     /// Only a segment without bytes is known to have no aborts.
     pub(super) fn new(bytes: u64) -> Self {
-        Self(RwLock::new((bytes == 0).then(|| AbortedIndex::new(Vec::new(), Offset::ZERO, None))))
+        Self(RwLock::new((bytes == 0).then(AbortedIndex::empty)))
     }
 
     /// Calls `look` with the index, if it is in memory.
@@ -70,10 +70,12 @@ impl AbortedSlot {
         *self.0.write_locked() = index;
     }
 
-    /// Adds an entry to the index of the active segment.
-    pub(crate) fn push(&self, abort: Abort) {
+    /// Adds to the index of the active segment.
+    pub(crate) fn extend(&self, abort: Option<Abort>, doubts: Vec<Doubt>) {
         let mut index = self.0.write_locked();
-        index.as_mut().expect("the active segment has its index").aborts.push(abort);
+        let index = index.as_mut().expect("the active segment has its index");
+        index.aborts.extend(abort);
+        index.doubts.extend(doubts);
     }
 
     /// Records the oldest transaction that is open at the end of a segment that is being closed.
@@ -83,11 +85,11 @@ impl AbortedSlot {
         }
     }
 
-    /// Frees the memory of a closed segment's index if that is large and saved. Drops an index with a doubt, too: the
+    /// Frees the memory of a closed segment's index if that is large and saved. Drops an index with doubts, too: the
     /// damage may be repaired by the next read.
     pub(crate) fn unload(&self) {
         let is_spare = |it: &AbortedIndex| {
-            it.doubt.is_some() || (it.is_saved && it.aborts.len() > RESIDENT_MAX)
+            !it.doubts.is_empty() || (it.is_saved && it.aborts.len() > RESIDENT_MAX)
         };
         if self.with(is_spare) == Some(true) {
             self.set(None);
@@ -97,9 +99,9 @@ impl AbortedSlot {
     /// Writes the index, which covers the segment up to the offset `end` and the length `bytes`. Does not sync, and
     /// ignores failures: a file that is missing or torn is rebuilt.
     pub(super) fn save(&self, fs: &dyn FileSystem, path: &Path, end: Offset, bytes: u64) {
-        let file = self.with(|AbortedIndex { aborts, open_from, doubt, .. }| {
+        let file = self.with(|AbortedIndex { aborts, open_from, doubts, .. }| {
             let file = || AbortedFile { end, bytes, open_from: *open_from, aborts: aborts.clone() };
-            doubt.is_none().then(file)
+            doubts.is_empty().then(file)
         });
         let Some(file) = file.flatten() else { return };
         let write = || -> io::Result<()> {

@@ -377,7 +377,8 @@ fn transaction_marker_has_no_sequence() {
             assert_eq!(epoch, batch.header.producer_epoch);
         }
     }
-    assert_eq!(log.producers().batches(producer).unwrap().0, ProducerEpoch::new(5));
+    let (epoch, _) = log.producers().batches(producer).unwrap();
+    assert_eq!(epoch, ProducerEpoch::new(6), "the last marker has raised the epoch");
     let live = log.producers().clone();
     drop(log);
     let (log, report) = Log::open(&dir, at, options(), now).unwrap();

@@ -2,13 +2,13 @@
 
 use std::cell::RefCell;
 
-use thalweg_protocol::Offset;
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
+use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{FileKind, Log, ReadError, repair};
 
-use super::bench::{Bench, pair, permitted, plain};
+use super::bench::{Bench, NOW, pair, permitted, plain};
 
 /// A plain batch, an aborted one at offset 1, and a committed one at 3. Also returns the byte that tells the abort marker
 /// from a commit marker.
@@ -30,7 +30,7 @@ fn assert_doubted(bench: &Bench) {
     assert_eq!(read.unwrap().next().get(), 1, "records before the transaction are readable");
     let error = bench.committed(1).unwrap_err();
     assert!(
-        matches!(error, ReadError::Corrupt { next_good, .. } if next_good.get() == 3),
+        matches!(error, ReadError::Corrupt { next_good, .. } if next_good.get() == 2),
         "{error}"
     );
     assert_eq!(bench.committed(3).unwrap(), [3]);
@@ -66,6 +66,31 @@ fn marker_that_a_start_has_skipped_counts_after_repair() {
         |_| Some(intact.reader().read_replica(Offset::new(2), 0, true).ok()?.into_bytes());
     assert_eq!(repair(&reader, &with_log, Offset::new(2), &mut find, &|| true).unwrap(), 1);
     assert_eq!(bench.committed(0).unwrap(), [0, 3]);
+}
+
+/// The lost records may have had the marker, so the next marker does not tell the outcome.
+#[test]
+fn lost_range_hides_only_the_open_transaction() {
+    let mut bench = Bench::new();
+    bench.store(&permitted(pair(1, 0), 0, 1));
+    bench.store(&plain(pair(2, 0), 0));
+    bench.store(&permitted(pair(3, 0), 0, 1));
+    bench.mark(pair(3, 0), 1, Commit);
+    bench.log().append_lost_range(LeaderEpoch::FIRST, Offset::new(6), NOW).unwrap();
+    bench.store(&permitted(pair(1, 0), 1, 2));
+    bench.mark(pair(1, 0), 2, Commit);
+    for _ in 0..2 {
+        let error = bench.committed(0).unwrap_err();
+        assert!(
+            matches!(error, ReadError::Corrupt { next_good, .. } if next_good.get() == 1),
+            "{error}"
+        );
+        let read = bench.reader().read_committed(Offset::new(1), usize::MAX, Offset::new(8), true);
+        assert_eq!(read.unwrap().next().get(), 4, "the batches of other producers are readable");
+        assert_eq!(bench.committed(6).unwrap(), [6]);
+        bench.close();
+        bench.restart(SimDisk::kill);
+    }
 }
 
 #[test]
