@@ -29,5 +29,6 @@ mod recovery;
 mod removal;
 mod slow;
 mod support;
+mod transactions;
 mod upgrade;
 mod voters;

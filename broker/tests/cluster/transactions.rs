@@ -1,0 +1,158 @@
+//! Transactions across brokers: through the loss of their coordinator and of a participant's leader, and as orphans.
+
+use thalweg_broker::base::Millis;
+use thalweg_broker::cluster::OFFSETS_TOPIC;
+use thalweg_broker::config::{Address, BrokerConfig};
+use thalweg_broker::coordinator::shard_of;
+use thalweg_client::{Client, NewTopic, Record, Transaction, TransactionalProducer};
+use thalweg_harness::until;
+use thalweg_protocol::ErrorCode;
+
+use crate::support::{Cluster, number, read_values, voters_until, within};
+
+const ID: &str = "billing";
+const PARTITIONS: i32 = 3;
+
+async fn create(client: &Client, topic: &str, replicas: i16) {
+    let topic = NewTopic::new(topic).partitions(PARTITIONS).replication_factor(replicas);
+    within(client.admin().create_topic(topic)).await.unwrap();
+}
+
+async fn producer(client: &Client, id: &str) -> TransactionalProducer {
+    within(client.producer().transactional(id)).await.unwrap()
+}
+
+/// Begins a transaction, and stores `value` in each partition of `topic`.
+async fn open<'a>(
+    producer: &'a mut TransactionalProducer,
+    topic: &str,
+    value: &str,
+) -> Transaction<'a> {
+    let mut transaction = within(producer.begin()).await.unwrap();
+    for partition in 0..PARTITIONS {
+        let record = Record::to(topic).partition(partition).value(value);
+        within(transaction.send(record)).await.unwrap();
+    }
+    within(transaction.flush()).await.unwrap();
+    transaction
+}
+
+/// Checks that the first committed records of "events" are these values, once in each partition.
+async fn assert_committed(client: &Client, sorted: &[&str]) {
+    let expected: Vec<_> = sorted.iter().flat_map(|it| (0..PARTITIONS).map(move |_| *it)).collect();
+    let mut values = read_values(client, "events", expected.len()).await;
+    values.sort();
+    assert_eq!(values, expected);
+}
+
+/// The broker that coordinates [`ID`], as far as broker `asked` knows.
+fn coordinator(cluster: &Cluster, asked: u16) -> u16 {
+    let image = cluster.image(asked);
+    let shards = image.topic_named(OFFSETS_TOPIC).unwrap();
+    number(shards.partition(shard_of(ID, shards.partitions.len())).unwrap().leader)
+}
+
+fn leaders(cluster: &Cluster, asked: u16) -> Vec<u16> {
+    let image = cluster.image(asked);
+    image.topic_named("events").unwrap().partitions.iter().map(|it| number(it.leader)).collect()
+}
+
+/// Waits until the cluster can lose any broker.
+async fn until_replicated(cluster: &Cluster, client: &Client) {
+    voters_until(client, 3).await;
+    let is_replicated = |asked| cluster.image(asked).partitions().all(|(_, it)| it.isr.len() == 3);
+    until("all replicas are in sync", || (1..=3).all(is_replicated)).await;
+}
+
+#[tokio::test]
+async fn transactions_reach_three_brokers() {
+    let cluster = Cluster::start(3);
+    let client = cluster.client();
+    create(&client, "events", 3).await;
+    let mut producer = producer(&client, ID).await;
+    within(open(&mut producer, "events", "aborted").await.abort()).await.unwrap();
+    within(open(&mut producer, "events", "a").await.commit()).await.unwrap();
+    within(open(&mut producer, "events", "b").await.commit()).await.unwrap();
+    assert_committed(&client, &["a", "b"]).await;
+    let coordinator = coordinator(&cluster, 1);
+    assert!(leaders(&cluster, 1).iter().any(|leader| *leader != coordinator), "vacuous");
+}
+
+#[tokio::test]
+#[ignore = "slow: waits for two failovers"]
+async fn transaction_survives_coordinator_and_leader() {
+    let mut cluster = Cluster::start(3);
+    let client = cluster.client();
+    create(&client, "events", 3).await;
+    let mut producer = producer(&client, ID).await;
+    until_replicated(&cluster, &client).await;
+
+    let transaction = open(&mut producer, "events", "a").await;
+    let lost = coordinator(&cluster, 1);
+    cluster.abandon_broker(lost);
+    within(transaction.commit()).await.unwrap();
+    within(open(&mut producer, "events", "aborted").await.abort()).await.unwrap();
+    cluster.start_broker(lost);
+    until_replicated(&cluster, &client).await;
+
+    let transaction = open(&mut producer, "events", "b").await;
+    let coordinator = coordinator(&cluster, 1);
+    assert_ne!(coordinator, lost, "vacuous");
+    let leader = leaders(&cluster, 1).into_iter().find(|leader| *leader != coordinator).unwrap();
+    cluster.abandon_broker(leader);
+    // The decision needs that broker only as a replica. Its marker has to find the next leader.
+    within(transaction.commit()).await.unwrap();
+    within(open(&mut producer, "events", "c").await.commit()).await.unwrap();
+    assert_committed(&client, &["a", "b", "c"]).await;
+}
+
+#[tokio::test]
+async fn deleted_topic_does_not_hold_a_transaction() {
+    let cluster = Cluster::start(1);
+    let client = cluster.client();
+    create(&client, "events", 1).await;
+    create(&client, "deleted", 1).await;
+    let mut producer = producer(&client, ID).await;
+    let transaction = open(&mut producer, "deleted", "a").await;
+    within(client.admin().delete_topic("deleted")).await.unwrap();
+    within(transaction.commit()).await.unwrap();
+    within(open(&mut producer, "events", "b").await.commit()).await.unwrap();
+    assert_committed(&client, &["b"]).await;
+}
+
+#[tokio::test]
+async fn transaction_of_a_lost_shard_is_aborted() {
+    let mut cluster = Cluster::start(1);
+    let client = cluster.client();
+    create(&client, "events", 1).await;
+    let mut lost = producer(&client, ID).await;
+    let _orphan = open(&mut lost, "events", "orphan").await;
+    assert!(cluster.stop_broker(1));
+    let mut config = cluster.config(1);
+    for folder in std::fs::read_dir(&config.data_dirs[0]).unwrap().map(|it| it.unwrap().path()) {
+        let metadata = std::fs::read_to_string(folder.join("partition.metadata"));
+        if metadata.is_ok_and(|text| text.contains(OFFSETS_TOPIC)) {
+            std::fs::remove_dir_all(folder).unwrap();
+        }
+    }
+    config.groups.skip_damage = true;
+    config.transactions.orphan_check_interval_ms = Millis::new(20);
+    config.http_address = Some(Address::new("127.0.0.1", 0));
+    cluster.start_with(1, config);
+
+    let mut live = producer(&client, "live").await;
+    within(open(&mut live, "events", "a").await.commit()).await.unwrap();
+    assert_committed(&client, &["a"]).await;
+    let metrics = cluster.get(1, "/metrics").await.1;
+    let counted = format!("thalweg_aborted_orphans_total{{topic=\"events\"}} {PARTITIONS}");
+    assert!(metrics.lines().any(|line| line == counted), "{metrics}");
+}
+
+#[tokio::test]
+async fn transactions_are_refused_before_the_upgrade() {
+    let mut cluster = Cluster::start(0);
+    cluster.start_with(1, BrokerConfig { initial_metadata_version: Some(3), ..cluster.config(1) });
+    let refused = within(cluster.client().producer().transactional(ID)).await.unwrap_err();
+    assert_eq!(refused.code(), Some(ErrorCode::UnsupportedVersion));
+    assert!(refused.to_string().contains("thalweg cluster upgrade"), "{refused}");
+}
