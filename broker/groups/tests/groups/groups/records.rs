@@ -5,18 +5,27 @@ use std::path::Path;
 
 use bytes::Bytes;
 use thalweg_groups::{
-    ClientInfo, CommittedOffset, Current, GroupKind, MemberProtocol, Record, RecordError,
-    StoredAssignment, StoredClassicMember, StoredGeneration, StoredGroup, StoredMember,
-    Subscription, shard_of,
+    ClientInfo, CommittedOffset, Current, Ending, GroupKind, LastMarker, MemberProtocol, Open,
+    Outcome, PendingOffset, Record, RecordError, StoredAssignment, StoredClassicMember,
+    StoredGeneration, StoredGroup, StoredMember, StoredTransaction, Subscription, shard_of,
 };
-use thalweg_protocol::{GroupEpoch, LeaderEpoch, MemberEpoch, Offset, TimestampMs, TopicId};
+use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::{
+    GroupEpoch, LeaderEpoch, MemberEpoch, Offset, ProducerEpoch, ProducerId, ProducerPair,
+    TimestampMs, TopicId, TransactionNumber,
+};
 
 use super::world::at;
+
+const PRODUCER: ProducerId = ProducerId::new(258);
+const TIME: TimestampMs = TimestampMs::new(1_700_000_000_000);
 
 fn every_kind() -> Vec<(&'static str, Record)> {
     let topic = TopicId::from_bytes([7; 16]);
     let (group, member) = (|| "orders".into(), || "m-1".into());
     let target = [at(topic, 0), at(topic, 1)].into_iter().collect();
+    let number = TransactionNumber::new(9);
+    let pending = PendingOffset { producer: PRODUCER, number, offset: an_offset() };
     vec![
         ("offset", Record::Offset(group(), at(topic, 3), Some(an_offset()))),
         ("offset_gone", Record::Offset(group(), at(topic, 3), None)),
@@ -34,7 +43,35 @@ fn every_kind() -> Vec<(&'static str, Record)> {
         ("assignment_gone", Record::Assignment(group(), member(), None)),
         ("generation", Record::Generation(group(), Some(a_generation()))),
         ("generation_gone", Record::Generation(group(), None)),
+        ("transaction", Record::Transaction("billing".into(), Some(a_transaction(topic)))),
+        ("transaction_new", Record::Transaction("billing".into(), Some(a_new_id()))),
+        ("transaction_gone", Record::Transaction("billing".into(), None)),
+        ("pending", Record::PendingOffsets(group(), at(topic, 3), Some(vec![pending]))),
+        ("pending_gone", Record::PendingOffsets(group(), at(topic, 3), None)),
+        ("last_marker", Record::LastMarker(PRODUCER, Some(LastMarker { number, time: TIME }))),
+        ("last_marker_gone", Record::LastMarker(PRODUCER, None)),
+        ("barrier", Record::Barrier),
     ]
+}
+
+fn a_new_id() -> StoredTransaction {
+    StoredTransaction::new(PRODUCER, 60_000, TIME)
+}
+
+fn a_transaction(topic: TopicId) -> StoredTransaction {
+    let pair = |epoch| ProducerPair { id: PRODUCER, epoch: ProducerEpoch::new(epoch) };
+    let outcome =
+        Outcome { pair: pair(4), number: TransactionNumber::new(8), marker: Marker::Commit };
+    let only = |number| [at(topic, number)].into_iter().collect();
+    StoredTransaction {
+        current: pair(4),
+        previous: Some(pair(3)),
+        number: TransactionNumber::new(9),
+        open: Some(Open { started: TIME.plus(-1), participants: only(1) }),
+        ending: Some(Ending { outcome, started: TIME.plus(-2), unconfirmed: only(2) }),
+        decided: Some((pair(3), Marker::Commit)),
+        ..a_new_id()
+    }
 }
 
 fn an_offset() -> CommittedOffset {
