@@ -72,10 +72,10 @@ impl Checker {
             }
             // Writing an offset twice does no harm.
             Entry::Record(Record::Offset(_, _, Some(it))) => {
-                _ = self.visible.insert(item_of(it.offset), 1)
+                _ = self.visible.insert(item_of(it.offset), 1);
             }
             Entry::Record(Record::Transaction(_, stored)) => {
-                self.coordinator_wrote(stored.as_ref())
+                self.coordinator_wrote(stored.as_ref());
             }
             Entry::Record(_) | Entry::Expiry(_) => {}
         }
@@ -118,7 +118,8 @@ impl Checker {
     /// A client is about to send a commit, which must fail if a newer instance has started.
     pub fn commits(&mut self, client: usize, transaction: usize) {
         let transaction = &mut self.transactions[transaction];
-        if self.holders.range(transaction.pair..).all(|(_, holder)| *holder == client) {
+        let is_newest = self.holders.range(transaction.pair..).all(|(_, holder)| *holder == client);
+        if is_newest && transaction.status == Status::Aborted {
             transaction.status = Status::Unknown;
         }
     }

@@ -14,14 +14,19 @@ use super::weather::Style;
 const NO_PAIR: ProducerPair = ProducerPair { id: ProducerId::NONE, epoch: ProducerEpoch::NONE };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+pub enum Step {
     Init,
+    /// Plans a random transaction.
+    Plan,
     Begin,
     Enlist(Place),
     /// The participant, and the index of the write.
     Write(Place, usize),
     Think,
+    /// Chooses how to end the transaction.
     Decide,
+    /// Commits, or aborts if a write has failed.
+    Commit,
     End(Marker),
     /// Flink has restarted, and commits its stored pair; with or without a new epoch.
     Recommit(bool),
@@ -49,7 +54,7 @@ impl Client {
             style,
             call: None,
             index,
-            plan: [Step::Init, Step::Begin, Step::Begin, Step::Begin].into(),
+            plan: VecDeque::new(),
             pair: NO_PAIR,
             sequences: BTreeMap::new(),
             connection: ConnectionNumber(0),
@@ -62,7 +67,7 @@ impl Client {
         matches!(self.style, Style::Implicit | Style::Flink)
     }
 
-    fn do_next(&mut self, steps: &[Step]) {
+    pub fn do_next(&mut self, steps: &[Step]) {
         for step in steps.iter().rev() {
             self.plan.push_front(*step);
         }
@@ -70,13 +75,19 @@ impl Client {
 
     /// Follows the plan up to the next request or pause, unless the client crashes.
     pub fn resume(&mut self, network: &mut Network, checker: &mut Checker) {
-        if network.now >= FAULTS_END || network.chance(0.004) {
+        if network.now >= FAULTS_END || network.chance(network.weather.crash) {
             self.plan.clear();
         }
         while let Some(&step) = self.plan.front() {
             if let Some((to, body)) = self.request(step, network) {
-                if let Step::Write(_, index) = step {
-                    checker.transactions[self.transaction].writes = index + 1;
+                match step {
+                    Step::Write(_, index) => {
+                        checker.transactions[self.transaction].writes = index + 1;
+                    }
+                    Step::End(Marker::Commit) | Step::Recommit(_) => {
+                        checker.commits(self.index, self.transaction);
+                    }
+                    _ => {}
                 }
                 let message = network.request(Node::Client(self.index), Some(self.index), to, body);
                 let number = message.call.number;
@@ -86,8 +97,11 @@ impl Client {
             }
             self.plan.pop_front();
             match step {
-                Step::Begin => self.begin(network, checker),
-                Step::Decide => self.decide(network, checker),
+                Step::Plan => self.plan_transaction(network),
+                Step::Begin => self.begin(checker),
+                Step::Decide => self.decide(network),
+                Step::Commit if self.has_failed_write => self.do_next(&[Step::End(Marker::Abort)]),
+                Step::Commit => self.do_next(&[Step::End(Marker::Commit)]),
                 _ => {
                     network.unpark();
                     if network.chance(0.3) {
@@ -98,7 +112,7 @@ impl Client {
         }
     }
 
-    fn begin(&mut self, network: &mut Network, checker: &mut Checker) {
+    fn begin(&mut self, checker: &mut Checker) {
         self.transaction = checker.transactions.len();
         self.has_failed_write = false;
         checker.transactions.push(Transaction {
@@ -106,11 +120,14 @@ impl Client {
             writes: 0,
             status: Status::Aborted,
         });
+    }
+
+    fn plan_transaction(&mut self, network: &mut Network) {
         let batches = 0..network.rng.usize(1..=3);
         let mut targets: Vec<Place> =
             batches.map(|_| Place::Partition(network.rng.usize(..2))).collect();
         targets.extend(network.chance(0.5).then_some(Place::Offsets));
-        let mut steps = Vec::new();
+        let mut steps = vec![Step::Begin];
         for (index, to) in targets.into_iter().enumerate() {
             if !self.is_implicit() && !steps.contains(&Step::Enlist(to)) {
                 steps.push(Step::Enlist(to));
@@ -121,11 +138,10 @@ impl Client {
         self.do_next(&steps);
     }
 
-    fn decide(&mut self, network: &mut Network, checker: &mut Checker) {
+    fn decide(&mut self, network: &mut Network) {
         if self.has_failed_write || network.chance(0.3) {
             return self.do_next(&[Step::End(Marker::Abort)]);
         }
-        checker.commits(self.index, self.transaction);
         if self.style != Style::Flink {
             return self.do_next(&[Step::End(Marker::Commit)]);
         }
@@ -149,7 +165,7 @@ impl Client {
             TransactionRequest::End { pair, marker, mode }
         };
         let request = match step {
-            Step::Begin | Step::Think | Step::Decide => return None,
+            Step::Plan | Step::Begin | Step::Think | Step::Decide | Step::Commit => return None,
             Step::Write(to, index) => {
                 let mode =
                     if self.is_implicit() { Enlistment::Implicit } else { Enlistment::Verify };

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use thalweg_groups::{
-    Answer, Cause, EndMode, GroupContext, GroupError, MARKER_REPEAT, PendingId, Request, Round,
-    ShardState, TransactionError, TransactionRequest,
+    Answer, Cause, EndMode, GroupContext, GroupError, MARKER_REPEAT, PendingId, Record, Request,
+    Round, ShardState, TransactionError, TransactionRequest,
 };
 use thalweg_protocol::{ErrorCode, ProducerId};
 
-use super::log::Log;
+use super::log::{Entry, Log};
 use super::message::{Body, Call, Message, Node, Place, Refusal};
 use super::network::{Event, FAULTS_END, Network};
 use super::weather::Omission;
@@ -63,13 +63,13 @@ impl Coordinator {
                 self.pending.insert(id, (call, body));
             }
             Ok(Answer::NeedsProducerId) => {
-                self.receive(call, with_fresh_id(body, network), network)
+                self.receive(call, with_fresh_id(body, network), network);
             }
             Err(GroupError::Transaction(TransactionError::OldConnection)) => {
                 network.totals.old_connections += 1;
             }
             answer => {
-                self.release(call.respond(answer.map_err(|error| refusal(error.code()))), network)
+                self.release(call.respond(answer.map_err(|error| refusal(error.code()))), network);
             }
         }
     }
@@ -95,12 +95,20 @@ impl Coordinator {
             let (call, body) = self.pending.remove(&id).expect("a request is completed once");
             self.respond(call, body, answer, network);
         }
-        let figures = self.state.transaction_figures(&context(network.now));
         let has_ended = self.log.is_deposed && network.now > FAULTS_END;
-        if figures.open + figures.ending > 0 && !self.is_ticking && !has_ended {
+        if self.has_transaction() && !self.is_ticking && !has_ended {
             self.is_ticking = true;
             network.later(network.weather.tick, Event::Tick(self.log.leader));
         }
+    }
+
+    /// Whether the newest record of the id has an open or ending transaction.
+    fn has_transaction(&self) -> bool {
+        let newest = self.log.entries.iter().rev().find_map(|entry| match entry {
+            Entry::Record(Record::Transaction(_, stored)) => Some(stored.as_ref()),
+            _ => None,
+        });
+        newest.flatten().is_some_and(|stored| stored.open.is_some() || stored.ending.is_some())
     }
 
     /// Sends a message once all records so far are committed.

@@ -10,47 +10,55 @@ use thalweg_storage::invariants::panic_on_this_thread;
 
 use super::Totals;
 use super::checker::{Checker, Status};
-use super::client::Client;
+use super::client::{Client, Step};
 use super::coordinator::Coordinator;
 use super::log::{Entry, Log};
 use super::message::{Body, Call, Leader, Message, Node, Place};
 use super::network::{Event, FAULTS_END, Network};
 use super::participant::Participant;
-use super::weather::{Style, Weather};
+use super::weather::{Omission, Style, Weather};
 use crate::histories::{Totals as _, Verdict};
 use crate::transactions::fixture::{ID, context};
 
 /// The time within which all faults of leaders begin.
 const FAULTS_BEGIN: u64 = 5_000;
 
-struct History {
-    network: Network,
-    checker: Checker,
+pub struct History {
+    pub network: Network,
+    pub checker: Checker,
     /// By leader epoch.
     coordinators: Vec<Coordinator>,
     participants: BTreeMap<Leader, Participant>,
-    clients: Vec<Client>,
+    pub clients: Vec<Client>,
 }
 
 /// Runs the history of a seed. Prints its events if `SEED` has chosen it.
 pub fn run(seed: u64, totals: &mut Totals) -> Verdict {
-    let mut history = History::new(seed, |_| {});
+    let mut history = History::random(seed, None);
     let verdict = history.run(number("SEED") == Some(seed));
     totals.add(&history.network.totals);
     verdict
 }
 
-/// Runs the history of a seed after `adjust` has changed its random choices.
-pub fn run_in(seed: u64, adjust: impl FnOnce(&mut Weather)) -> Verdict {
-    History::new(seed, adjust).run(false)
+/// Runs the history of a seed with drivers that may leave out a rule.
+pub fn run_without(seed: u64, omission: Option<Omission>) -> Verdict {
+    History::random(seed, omission).run(false)
 }
 
 impl History {
-    fn new(seed: u64, adjust: impl FnOnce(&mut Weather)) -> Self {
-        panic_on_this_thread();
+    fn random(seed: u64, omission: Option<Omission>) -> Self {
         let mut rng = Rng::with_seed(seed);
-        let mut weather = Weather::random(&mut rng);
-        adjust(&mut weather);
+        let weather = Weather { omission, ..Weather::random(&mut rng) };
+        let mut history = Self::new(rng, weather);
+        for (index, client) in history.clients.iter_mut().enumerate() {
+            client.do_next(&[Step::Init, Step::Plan, Step::Plan, Step::Plan]);
+            history.network.within(if index == 0 { 0 } else { 4_000 }, Event::Resume(index));
+        }
+        history
+    }
+
+    pub fn new(rng: Rng, weather: Weather) -> Self {
+        panic_on_this_thread();
         let mut network = Network::new(rng, weather.clone());
         let entries: Vec<Entry> = weather.first_epoch.map(used_id).into_iter().collect();
         let committed = entries.len();
@@ -60,11 +68,8 @@ impl History {
             let leader = Leader { place, epoch: 0 };
             (leader, Participant::load(Log::new(leader, Vec::new(), 0), &mut network))
         });
-        let mut clients = Vec::new();
-        for (index, style) in weather.clients.into_iter().enumerate() {
-            clients.push(Client::new(index, style));
-            network.within(if index == 0 { 0 } else { 4_000 }, Event::Resume(index));
-        }
+        let styles = weather.clients.into_iter().enumerate();
+        let clients = styles.map(|(index, style)| Client::new(index, style)).collect();
         let faults = (weather.failovers.into_iter().map(Event::Failover))
             .chain((0..weather.orphan_checks).map(|_| Event::CheckOrphans))
             .chain((0..weather.expiries).map(|_| Event::ExpireId))
@@ -74,7 +79,8 @@ impl History {
         Self { network, checker, coordinators, participants, clients }
     }
 
-    fn run(&mut self, is_shown: bool) -> Verdict {
+    /// Processes all events, and checks the guarantees.
+    pub fn run(&mut self, is_shown: bool) -> Verdict {
         if is_shown {
             eprintln!("{:?}", self.network.weather);
         }
@@ -120,7 +126,7 @@ impl History {
         Leader { place, epoch: self.network.epochs[&place] }
     }
 
-    fn step(&mut self, event: Event) {
+    pub fn step(&mut self, event: Event) {
         let network = &mut self.network;
         match event {
             Event::Deliver(message) => self.deliver(message),
@@ -128,7 +134,13 @@ impl History {
             Event::Tick(leader) => self.coordinators[leader.epoch].tick(network),
             Event::Resume(client) => self.clients[client].resume(network, &mut self.checker),
             Event::TimeOut(client, call) => self.time_out(client, call),
-            Event::Failover(place) => self.fail_over(place),
+            Event::Failover(place) => {
+                if place == Place::Coordinator && network.chance(0.2) {
+                    network.within(100, Event::Failover(place));
+                }
+                let tail = network.rng.usize(..4);
+                self.fail_over(place, tail);
+            }
             Event::CheckOrphans => {
                 for place in Place::PARTICIPANTS {
                     let leader = network.leader(place);
@@ -137,6 +149,7 @@ impl History {
             }
             Event::ExpireId => self.coordinators.last_mut().unwrap().expire(network),
             Event::Pause => self.pause(),
+            Event::Yield => {}
         }
     }
 
@@ -189,20 +202,18 @@ impl History {
         self.network.cancel(is_lost);
     }
 
-    fn fail_over(&mut self, place: Place) {
+    /// Replaces the leader of a log. The new leader has at most `tail` uncommitted entries.
+    pub fn fail_over(&mut self, place: Place, tail: usize) {
         let (newest, network) = (self.newest(place), &mut self.network);
         if let Some(deposed) = self.participants.get_mut(&newest) {
-            let log = deposed.log.fail_over(network);
+            let log = deposed.log.fail_over(tail, network);
             self.participants.insert(log.leader, Participant::load(log, network));
             return;
         }
         let deposed = &mut self.coordinators[newest.epoch];
         deposed.is_deaf = network.chance(0.5);
-        let log = deposed.log.fail_over(network);
+        let log = deposed.log.fail_over(tail, network);
         self.coordinators.push(Coordinator::load(log, network));
-        if network.chance(0.2) {
-            network.within(100, Event::Failover(place));
-        }
     }
 
     /// Five minutes pass. Deposed leaders may have been suspended meanwhile, and continue afterwards.

@@ -34,12 +34,12 @@ impl Log {
         Self { leader, entries, is_deposed: false, committed, is_replicating: false, outbox }
     }
 
-    /// Deposes this leader. Its successor has all committed entries, and any number of the others.
-    pub fn fail_over(&mut self, network: &mut Network) -> Self {
+    /// Deposes this leader. Its successor has all committed entries, and at most `tail` of the others.
+    pub fn fail_over(&mut self, tail: usize, network: &mut Network) -> Self {
         self.is_deposed = true;
         let leader = Leader { epoch: self.leader.epoch + 1, ..self.leader };
         network.epochs.insert(leader.place, leader.epoch);
-        let end = network.rng.usize(self.committed..=self.entries.len());
+        let end = self.entries.len().min(self.committed + tail);
         network.totals.lost_entries += (self.entries.len() - end) as u64;
         let mut log = Self::new(leader, self.entries[..end].to_vec(), self.committed);
         log.start_replication(network);

@@ -20,11 +20,15 @@ mod log;
 mod message;
 mod network;
 mod participant;
+mod script;
 mod weather;
 
-pub use history::{run, run_in};
-pub use message::{Kind, Place};
-pub use weather::{Omission, Style, Weather};
+pub use client::Step;
+pub use history::{run, run_without};
+pub use message::{Body, Kind, Node, Place};
+pub use network::Event;
+pub use script::{Script, is_kind};
+pub use weather::{Omission, Style};
 
 thalweg_harness::totals!(
     commits,

@@ -24,6 +24,8 @@ pub enum Event {
     ExpireId,
     /// Five minutes pass.
     Pause,
+    /// A script takes its next step.
+    Yield,
 }
 
 pub struct Network {
@@ -87,7 +89,7 @@ impl Network {
 
     /// Schedules an event after the delay of a message.
     pub fn soon(&mut self, event: Event) {
-        let delay_max = if self.fault(self.weather.late) { 2_500 } else { 75 };
+        let delay_max = if self.fault(self.weather.late) { 2_500 } else { self.weather.delay };
         self.within(delay_max, event);
     }
 

@@ -78,7 +78,7 @@ impl Participant {
     pub fn receive(&mut self, call: Call, body: Body, network: &mut Network) {
         match body {
             Body::Write(write) if self.place() == Place::Offsets => {
-                self.ask_permit(call, write, network)
+                self.ask_permit(call, write, network);
             }
             Body::Write(write) => self.write_batch(call, write, Membership::Unpermitted, network),
             Body::Marker(outcome) => self.write_marker(call, outcome, network),
@@ -91,10 +91,10 @@ impl Participant {
                     }
                 }
                 (Some(Purpose::Permit(call, _)), Err(error)) => {
-                    network.send(call.respond(Err(error)))
+                    network.send(call.respond(Err(error)));
                 }
                 (Some(suspect), Ok(Answer::Known(known))) if !known[0] => {
-                    self.abort_orphan(&suspect, network)
+                    self.abort_orphan(&suspect, network);
                 }
                 _ => {}
             },
@@ -182,6 +182,11 @@ impl Participant {
                 network.totals.old_connections += 1;
             }
             answer => {
+                let is_outdated = matches!(
+                    answer,
+                    Err(GroupError::Transaction(TransactionError::OutdatedPermit { .. }))
+                );
+                network.totals.outdated_permits += u64::from(is_outdated);
                 let response = call.respond(answer.map_err(|error| refusal(error.code())));
                 self.log.send_after(self.log.entries.len(), response, network);
             }
@@ -194,6 +199,7 @@ impl Participant {
         if is_deposed && !network.omits(Omission::ShardEpoch) {
             return;
         }
+        let before = self.log.entries.len();
         let (end, last_number, last_epoch) = if self.place() == Place::Offsets {
             let answer = self.ask_shard(Request::WriteMarker(outcome), network);
             let Ok(Answer::Marked(number)) = answer else { panic!("a marker got {answer:?}") };
@@ -201,6 +207,9 @@ impl Participant {
         } else {
             self.append_marker(outcome, network)
         };
+        if self.log.entries.len() == before && network.omits(Omission::ConfirmRepeated) {
+            return;
+        }
         let (id, participant) = (ID.into(), self.place().participant());
         let body =
             Body::Confirm(Confirmation { id, outcome, participant, last_number, last_epoch });

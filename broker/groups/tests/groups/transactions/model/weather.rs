@@ -30,6 +30,8 @@ pub enum Omission {
     EmptyMarker,
     /// A marker is confirmed only when it is committed.
     ConfirmCommitted,
+    /// A participant confirms a marker that it has already.
+    ConfirmRepeated,
     /// A transactional batch is acknowledged only when it is committed.
     AcksAll,
     /// The markers of a coordinator that is known to be deposed are refused.
@@ -41,6 +43,10 @@ pub enum Omission {
 #[derive(Clone, Debug)]
 pub struct Weather {
     pub clients: Vec<Style>,
+    /// The longest delay of a message that is not late.
+    pub delay: u64,
+    /// The probability that a client crashes before its next step.
+    pub crash: f64,
     /// The probabilities that a message is lost, late or duplicated.
     pub loss: f64,
     pub late: f64,
@@ -66,6 +72,30 @@ pub struct Weather {
 }
 
 impl Weather {
+    /// No faults, and timeouts that pass only after a script has ended.
+    pub fn calm(clients: &[Style], omission: Option<Omission>) -> Self {
+        Self {
+            clients: clients.to_vec(),
+            delay: 5,
+            crash: 0.0,
+            loss: 0.0,
+            late: 0.0,
+            copies: 0.0,
+            parked: &[],
+            stale: 0.0,
+            give_up: 0.0,
+            request_timeout: 30_000,
+            transaction_timeout: 30_000,
+            tick: 100,
+            first_epoch: None,
+            failovers: Vec::new(),
+            orphan_checks: 0,
+            expiries: 0,
+            pauses: 0,
+            omission,
+        }
+    }
+
     pub fn random(rng: &mut Rng) -> Self {
         use Kind::{Confirm, End, Enlist, Marker, Permit, Write};
         use Style::{Explicit, Flink, Implicit, Kafkajs};
@@ -79,6 +109,8 @@ impl Weather {
         }
         Self {
             clients: (0..rng.usize(1..=2)).map(|_| pick(rng, styles)).collect(),
+            delay: 75,
+            crash: 0.004,
             loss: pick(rng, [0.0, 0.03]),
             late: pick(rng, [0.0, 0.04, 0.15]),
             copies: pick(rng, [0.0, 0.1]),
