@@ -11,7 +11,7 @@ use crate::clock::now;
 use crate::error::{AdminError, CallError};
 use crate::metadata::address;
 
-/// What a caller keeps between its operations at one coordinator.
+/// The state that a caller keeps between its operations at one coordinator.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CoordinatorLink {
     /// The address that responded last, which saves a lookup.

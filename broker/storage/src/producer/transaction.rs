@@ -1,4 +1,4 @@
-//! What a partition knows about the transactions of its producers.
+//! The state of a partition's producers in transactions.
 //!
 //! ```text
 //!     none -> open: a transactional batch; the leader appends it only with a permit

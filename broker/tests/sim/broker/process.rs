@@ -255,7 +255,7 @@ impl Process {
         (known.incarnation == self.incarnation).then_some(known.epoch)
     }
 
-    /// What the coordinator needs to know; `None` while there are no shards or no replicas.
+    /// The facts that the coordinator needs; `None` while there are no shards or no replicas.
     fn surroundings(&self) -> Option<Surroundings> {
         let (image, now) = (self.core.image(), self.clock.now());
         image.topic_named(OFFSETS_TOPIC)?;

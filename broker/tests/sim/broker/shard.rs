@@ -25,7 +25,7 @@ pub type Requester = (Address, u64);
 
 pub type Answered = (Requester, Result<Answer, ErrorCode>);
 
-/// What a shard may send.
+/// The messages that a shard may send.
 #[derive(Debug, Default)]
 pub struct Released {
     pub answers: Vec<Answered>,

@@ -1,4 +1,4 @@
-//! What a history with transactions adds to the course of other histories: its topics, its clients and its checks.
+//! The topics, clients and checks that a history with transactions adds to the course of other histories.
 
 use std::fmt::Write;
 use std::time::Duration;

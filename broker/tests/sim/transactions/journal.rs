@@ -1,4 +1,4 @@
-//! What a client has done and seen, in the terms of the history checker.
+//! The record of all that a client has done and seen, in the terms of the history checker.
 
 use std::fmt;
 use std::time::Duration;
