@@ -14,6 +14,8 @@ use crate::partition::{Found, OffsetQuery, ReadFrom, Table};
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) items: Vec<Item>,
+    /// Whether the latest offset is the end of the records that a consumer can get.
+    pub(crate) for_lag: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +63,8 @@ impl Call for Request {
             };
             // Partitions without a high watermark are refused below, one by one.
             drop(tokio::time::timeout(context.timeout, known).await);
-            let items = answer_in_turns(services, self.items, |services, items: &[Item]| {
+            let find = if self.for_lag { find_for_lag } else { find };
+            let items = answer_in_turns(services, self.items, move |services, items: &[Item]| {
                 items.iter().map(|item| (item.partition, find(&services.table, item))).collect()
             });
             Ok(Response { items: items.await })

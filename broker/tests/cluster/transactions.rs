@@ -106,6 +106,33 @@ async fn transaction_survives_coordinator_and_leader() {
     assert_committed(&client, &["a", "b", "c"]).await;
 }
 
+/// The client computes the lag of the partitions that the group's coordinator does not lead.
+#[tokio::test]
+async fn ended_transactions_are_no_lag_on_any_broker() {
+    let cluster = Cluster::start(3);
+    let client = cluster.client();
+    create(&client, "events", 3).await;
+    let mut producer = producer(&client, ID).await;
+    within(open(&mut producer, "events", "a").await.commit()).await.unwrap();
+    within(open(&mut producer, "events", "aborted").await.abort()).await.unwrap();
+    let builder = client.consumer().group("readers").subscribe(["events"]).manual_commit();
+    let mut consumer = within(builder.build()).await.unwrap();
+    for _ in 0..PARTITIONS {
+        let record = within(consumer.next()).await.unwrap().unwrap();
+        within(consumer.commit_records([&record])).await.unwrap();
+    }
+    let described = async || {
+        let mut groups = within(client.admin().describe_groups(&["readers"])).await.unwrap();
+        groups.remove(0).offsets.remove(0).partitions
+    };
+    thalweg_harness::until_async("both markers, and no lag", async || {
+        described().await.iter().all(|it| (it.high_watermark.get(), it.lag_records) == (4, 0))
+    })
+    .await;
+    let leaders = leaders(&cluster, 1);
+    assert!(leaders.iter().any(|leader| *leader != leaders[0]), "vacuous");
+}
+
 #[tokio::test]
 async fn deleted_topic_does_not_hold_a_transaction() {
     let cluster = Cluster::start(1);

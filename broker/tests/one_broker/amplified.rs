@@ -30,6 +30,7 @@ fn list_offsets(topic: TopicId, items: usize) -> ListOffsetsRequest {
     let partitions = (0..items).map(partition).collect();
     ListOffsetsRequest {
         topics: vec![ListOffsetsTopic { topic, partitions }],
+        for_lag: false,
         isolation: Isolation::ReadCommitted,
     }
 }

@@ -39,15 +39,18 @@ impl Admin {
         }
         // If the refresh fails, ask the leaders known so far.
         let _ = self.router.refresh(self.router.image().version).await;
-        let (starts, ends) = tokio::join!(
-            self.ends(&unknown, OffsetQuery::Earliest),
-            self.ends(&unknown, OffsetQuery::Latest)
+        let (starts, records_ends, high_watermarks) = tokio::join!(
+            self.ends(&unknown, OffsetQuery::Earliest, false),
+            self.ends(&unknown, OffsetQuery::Latest, true),
+            self.ends(&unknown, OffsetQuery::Latest, false)
         );
         for topic in groups.iter_mut().flat_map(|group| &mut group.offsets) {
             for it in topic.partitions.iter_mut().filter(|it| is_unknown(it)) {
                 let at = (topic.topic, it.partition);
-                if let (Some(start), Some(end)) = (starts.get(&at), ends.get(&at)) {
-                    complete(it, *start, *end);
+                if let [Some(start), Some(records_end), Some(high_watermark)] =
+                    [&starts, &records_ends, &high_watermarks].map(|ends| ends.get(&at))
+                {
+                    complete(it, *start, *records_end, *high_watermark);
                 }
             }
         }
@@ -58,6 +61,7 @@ impl Admin {
         &self,
         partitions: &[(TopicName, TopicId, PartitionIndex)],
         query: OffsetQuery,
+        for_lag: bool,
     ) -> Ends {
         let mut by_leader: BTreeMap<Arc<str>, EndQueries> = BTreeMap::new();
         for (name, topic, partition) in partitions {
@@ -75,6 +79,7 @@ impl Admin {
             let request = ListOffsetsRequest {
                 topics: asked.into_iter().map(topic).collect(),
                 isolation: Isolation::ReadUncommitted,
+                for_lag,
             };
             self.router.pool().call_within(&address, &request, timeout).await
         };
@@ -94,10 +99,17 @@ fn is_unknown(offset: &DescribedOffset) -> bool {
 }
 
 /// Computes the lag in records. The age of the next record stays unknown, unless there is none.
-fn complete(offset: &mut DescribedOffset, log_start: Offset, high_watermark: Offset) {
+/// Only markers and aborted records lie between `records_end` and the high watermark.
+fn complete(
+    offset: &mut DescribedOffset,
+    log_start: Offset,
+    records_end: Offset,
+    high_watermark: Offset,
+) {
     (offset.log_start, offset.high_watermark) = (log_start, high_watermark);
     // Deleted records do not count. Without a committed offset, all others do.
-    offset.lag_records = high_watermark.since(offset.committed.max(log_start)).max(0);
+    offset.lag_records =
+        records_end.min(high_watermark).since(offset.committed.max(log_start)).max(0);
     if offset.lag_records == 0 {
         offset.lag_ms = 0;
     }
@@ -109,7 +121,7 @@ mod tests {
 
     use super::*;
 
-    /// The lag in records and milliseconds for a log from 100 to 1,000.
+    /// The lag in records and milliseconds for records from 100 to 1,000, which a marker follows.
     fn lag(committed: i64) -> (i64, i64) {
         let mut offset = DescribedOffset {
             partition: PartitionIndex::new(0),
@@ -123,8 +135,8 @@ mod tests {
             metadata: String::new(),
             commit_time: TimestampMs::NONE,
         };
-        complete(&mut offset, Offset::new(100), Offset::new(1000));
-        assert_eq!(offset.high_watermark, Offset::new(1000));
+        complete(&mut offset, Offset::new(100), Offset::new(1000), Offset::new(1001));
+        assert_eq!(offset.high_watermark, Offset::new(1001));
         (offset.lag_records, offset.lag_ms)
     }
 

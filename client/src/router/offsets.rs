@@ -26,6 +26,7 @@ impl Router {
                 partitions: vec![ListOffsetsPartition { partition, leader_epoch, query }],
             }],
             isolation,
+            for_lag: false,
         };
         self.ask_leader(&operation, topic, partition, make, |answer| {
             let listed = only(only(answer.topics)?.partitions)?;

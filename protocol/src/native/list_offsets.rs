@@ -51,6 +51,8 @@ message! {
         pub topics: Vec<ListOffsetsTopic>,
         /// With `ReadCommitted`, the logs end at their last stable offsets.
         pub isolation: Isolation where version >= 1,
+        /// Whether the latest offset leaves out trailing markers and aborted records, as lag does.
+        pub for_lag: bool where version >= 1,
     }
 
     /// The lookups in one topic.

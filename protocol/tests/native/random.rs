@@ -339,7 +339,7 @@ messages! {
     }
     AbortedTransaction { producer, first_offset }
     EpochEnd { epoch, end }
-    ListOffsetsRequest { topics, isolation }
+    ListOffsetsRequest { topics, isolation, for_lag }
     ListOffsetsTopic { topic, partitions }
     ListOffsetsPartition { partition, leader_epoch, query }
     ListOffsetsResponse { topics }

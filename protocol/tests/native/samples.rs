@@ -455,6 +455,7 @@ pub(crate) fn list_offsets() -> (ListOffsetsRequest, ListOffsetsResponse) {
                 ],
             }],
             isolation: Isolation::ReadCommitted,
+            for_lag: false,
         },
         ListOffsetsResponse {
             topics: vec![ListedTopic {

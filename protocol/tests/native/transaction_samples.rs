@@ -47,7 +47,11 @@ pub(crate) fn fetch_2() -> (FetchRequest, FetchResponse) {
 }
 
 pub(crate) fn list_offsets_1() -> (ListOffsetsRequest, ListOffsetsResponse) {
-    let request = ListOffsetsRequest { topics: Vec::new(), isolation: Isolation::ReadCommitted };
+    let request = ListOffsetsRequest {
+        topics: Vec::new(),
+        isolation: Isolation::ReadCommitted,
+        for_lag: false,
+    };
     (request, ListOffsetsResponse { topics: Vec::new() })
 }
 

@@ -20,7 +20,7 @@ pub(crate) fn from_log_ends(partitions: Vec<TopicPartition>) -> ListOffsetsReque
     let asked = partitions.into_iter().flat_map(both).collect();
     let topics =
         by_topic(asked, partition, |topic, partitions| ListOffsetsTopic { topic, partitions });
-    ListOffsetsRequest { topics, isolation: Isolation::ReadUncommitted }
+    ListOffsetsRequest { topics, isolation: Isolation::ReadUncommitted, for_lag: true }
 }
 
 /// The ends of those logs that the broker leads.

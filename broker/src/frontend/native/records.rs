@@ -207,7 +207,7 @@ impl Translate for native::ListOffsetsRequest {
                 isolation: self.isolation,
             }));
         }
-        context.read(list_offsets::Request { items }, listed)
+        context.read(list_offsets::Request { items, for_lag: self.for_lag }, listed)
     }
 }
 

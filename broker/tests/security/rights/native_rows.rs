@@ -40,6 +40,7 @@ fn records() -> Vec<Row> {
             };
             n::ListOffsetsRequest {
                 topics: vec![n::ListOffsetsTopic { topic: it.id, partitions: vec![partition] }],
+                for_lag: false,
                 isolation: Isolation::ReadCommitted,
             }
         })
