@@ -100,9 +100,9 @@ pub use thalweg_protocol::native::{
     VotersResponse as Voters,
 };
 pub use thalweg_protocol::{
-    AbortedTransaction, BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch,
-    Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Retry,
-    TimestampMs, TopicId, TopicName, TopicNameError,
+    BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch, Isolation, LeaderEpoch,
+    MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Retry, TimestampMs, TopicId,
+    TopicName, TopicNameError,
 };
 
 pub use admin::{

@@ -7,8 +7,7 @@ use thalweg_protocol::native::{
     MetadataRequest,
 };
 use thalweg_protocol::{
-    AbortedTransaction, ClusterId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex,
-    TopicId,
+    ClusterId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, TopicId,
 };
 
 use super::{Admin, name};
@@ -52,49 +51,26 @@ impl Admin {
         self.router.ask_cluster(operation, self.any(), &request, |it, _| Ok(it.cluster)).await
     }
 
-    /// Reads committed batches from a partition's leader, unchanged and including those that
-    /// compaction has emptied, markers, and those of open and aborted transactions. Only the first
-    /// batch may exceed `bytes_max`.
+    /// Reads all batches below the high watermark from a partition's leader, unchanged. They include
+    /// markers, batches of open and aborted transactions, and batches that compaction has emptied.
+    /// Only the first batch may exceed `bytes_max`.
     pub async fn read_batches(
         &self,
         topic: &str,
         from: BatchPosition,
         bytes_max: u32,
     ) -> Result<StoredBatches, AdminError> {
-        Ok(self.read_isolated(topic, from, bytes_max, Isolation::ReadUncommitted).await?.0)
-    }
-
-    /// Like [`Self::read_batches`], but from a position below the
-    /// [last stable offset](Self::last_stable_offset) and not beyond that offset. Also returns the
-    /// aborted transactions among the batches.
-    pub async fn read_stable_batches(
-        &self,
-        topic: &str,
-        from: BatchPosition,
-        bytes_max: u32,
-    ) -> Result<(StoredBatches, Vec<AbortedTransaction>), AdminError> {
-        self.read_isolated(topic, from, bytes_max, Isolation::ReadCommitted).await
-    }
-
-    async fn read_isolated(
-        &self,
-        topic: &str,
-        from: BatchPosition,
-        bytes_max: u32,
-        isolation: Isolation,
-    ) -> Result<(StoredBatches, Vec<AbortedTransaction>), AdminError> {
         let (topic, BatchPosition { partition, offset, last_epoch, .. }) = (name(topic)?, from);
         let operation = format!("read offset {offset} in partition {partition} of topic {topic}");
         let make = |_: &Topic, leader_epoch| {
             let wanted = FetchPartition { partition, leader_epoch, last_epoch, offset, bytes_max };
             let topics = vec![FetchTopic { topic: from.topic, partitions: vec![wanted] }];
+            let isolation = Isolation::ReadUncommitted;
             FetchRequest { wait_ms_max: 0, bytes_min: 0, bytes_max, topics, rack: None, isolation }
         };
         self.router
             .ask_leader(&operation, &topic, partition, make, |answer| {
-                let mut fetched = only(only(answer.topics)?.partitions)?;
-                let aborted = std::mem::take(&mut fetched.aborted);
-                Ok((stored_batches(fetched, offset)?, aborted))
+                stored_batches(only(only(answer.topics)?.partitions)?, offset)
             })
             .await
     }
