@@ -9,7 +9,8 @@ use super::ConfigError;
 #[non_exhaustive]
 pub enum TransactionError {
     /// The transaction has no effect, for a reason that may pass, such as a timeout or a rebalance.
-    /// Do its work again in a new transaction.
+    /// Do its work again in a new transaction. Its consumer returns the input again, so discard the
+    /// records that you still hold.
     #[error("transactional id {id}: nothing was committed, try again: {reason}")]
     Aborted {
         /// The transactional id.

@@ -174,11 +174,13 @@ impl Producer {
 impl Shared {
     async fn flush(&self) -> Result<(), FlushError> {
         let (reply, outcomes) = oneshot::channel();
-        // The sender's task ends only after this handle.
         if self.commands.send(Command::Flush(reply)).await.is_ok()
             && let Ok(outcomes) = outcomes.await
         {
             all_done(outcomes).await;
+        } else {
+            // The sender's task has ended with its runtime. A transaction must not commit then.
+            self.failures.add(0, &SendError::Closed);
         }
         self.failures.take().map_or(Ok(()), Err)
     }

@@ -85,7 +85,7 @@ struct PartitionQueue {
 pub(super) struct Failures(Mutex<Option<FlushError>>);
 
 impl Failures {
-    fn add(&self, records: u32, error: &SendError) {
+    pub(super) fn add(&self, records: u32, error: &SendError) {
         let mut failures = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let failures = failures.get_or_insert_with(|| FlushError {
             records_failed: 0,

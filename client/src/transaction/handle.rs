@@ -20,6 +20,8 @@ pub struct Transaction<'a, C = ()> {
     producer: Producer,
     input: Input<'a>,
     failure: Option<TransactionError>,
+    /// Set during a `send`, so it stays set if that call is cancelled.
+    is_sending: bool,
     input_type: PhantomData<fn() -> C>,
 }
 
@@ -42,7 +44,14 @@ impl<'a, C> Transaction<'a, C> {
     ) -> Result<Self, TransactionError> {
         let input = Input(consumer);
         let producer = session.begin().await?;
-        Ok(Self { session, producer, input, failure: None, input_type: PhantomData })
+        Ok(Self {
+            session,
+            producer,
+            input,
+            failure: None,
+            is_sending: false,
+            input_type: PhantomData,
+        })
     }
 
     pub(super) fn id(&self) -> &str {
@@ -51,6 +60,9 @@ impl<'a, C> Transaction<'a, C> {
 
     /// Adds a record. Waits only for memory, and for the topic's metadata the first time; a failure
     /// to deliver the record makes [`Self::commit`] fail.
+    ///
+    /// If the future is cancelled while it waits, the transaction lacks the record. All later calls
+    /// then fail with [`TransactionError::Aborted`].
     pub async fn send(&mut self, record: Record<'_>) -> Result<(), TransactionError> {
         self.send_with_receipt(record).await.map(drop)
     }
@@ -63,7 +75,10 @@ impl<'a, C> Transaction<'a, C> {
     ) -> Result<Receipt, TransactionError> {
         self.check()?;
         self.session.open();
-        match self.producer.send(record).await {
+        self.is_sending = true;
+        let sent = self.producer.send(record).await;
+        self.is_sending = false;
+        match sent {
             Ok(receipt) => Ok(receipt),
             // Boxed, to keep the future of the common case small.
             Err(error) => {
@@ -134,6 +149,10 @@ impl<'a, C> Transaction<'a, C> {
     }
 
     fn check(&self) -> Result<(), TransactionError> {
+        if self.is_sending {
+            let reason = "a call of `send` was cancelled, so its record is missing".to_owned();
+            return Err(TransactionError::Aborted { id: self.id().to_owned(), reason });
+        }
         self.failure.clone().map_or(Ok(()), Err)
     }
 

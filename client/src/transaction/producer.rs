@@ -66,14 +66,16 @@ impl TransactionalProducer {
     }
 
     /// Begins a transaction. Sends a request only if the previous transaction has yet to be
-    /// aborted. Fails with [`TransactionError::Unknown`] while the outcome of a commit is unknown.
+    /// aborted. Fails with [`TransactionError::Unknown`] while the outcome of the previous commit is
+    /// unknown.
     pub async fn begin(&mut self) -> Result<Transaction<'_>, TransactionError> {
         Transaction::begin(&mut self.session, None).await
     }
 
     /// Begins a transaction that also commits the consumer's positions: every record that the
     /// consumer has returned, before or after this call, then counts as processed. If the
-    /// transaction is aborted, the consumer returns those records again.
+    /// transaction is aborted, the consumer goes back to its committed offsets and returns those
+    /// records again. That also undoes a [`seek`](Consumer::seek) since the last commit.
     ///
     /// The consumer needs a group and [`manual_commit`](crate::ConsumerBuilder::manual_commit).
     ///
@@ -120,7 +122,8 @@ impl TransactionalProducer {
 
     /// Asks again for a commit whose outcome is [unknown](TransactionError::Unknown), and returns
     /// what [`Transaction::commit`] would have returned. If no commit is in doubt, it sends
-    /// nothing and returns the outcome of the latest transaction.
+    /// nothing and returns the outcome of this producer's latest transaction. A new producer cannot
+    /// learn the outcome of its predecessor's commit.
     pub async fn retry_commit(&mut self) -> Result<(), TransactionError> {
         self.session.commit().await
     }

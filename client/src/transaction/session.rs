@@ -43,8 +43,8 @@ pub(super) struct Session {
     options: ProducerOptions,
     coordinator: Coordinator,
     state: State,
-    /// Whether the latest transaction was begun and is not known to be committed.
-    is_uncommitted: bool,
+    /// The outcome of the latest transaction, which counts as aborted until its commit is confirmed.
+    latest: Option<Marker>,
     /// Sends the records. An abort drops it with its batches, and the next transaction starts another.
     producer: Option<Producer>,
     /// Runs the abort of a dropped transaction.
@@ -71,7 +71,7 @@ impl Session {
             options,
             coordinator,
             state: State::Ready,
-            is_uncommitted: false,
+            latest: None,
             producer: None,
             runtime,
         })
@@ -88,7 +88,7 @@ impl Session {
     /// Finishes an abort, and returns the producer for the records of the next transaction.
     pub(super) async fn begin(&mut self) -> Result<Producer, TransactionError> {
         self.abort().await?;
-        self.is_uncommitted = true;
+        self.latest = Some(Marker::Abort);
         let start = || Producer::start(&self.client, self.options.clone());
         let producer = self.producer.get_or_insert_with(start);
         producer.begin_transaction(self.coordinator.pair()).await;
@@ -150,7 +150,9 @@ impl Session {
 
     /// Rules out an abort by this producer. Returns `None` if the transaction has sent nothing.
     pub(super) fn prepare_commit(&mut self) -> Option<CommitOutcome> {
-        self.is_uncommitted = !matches!(self.state, State::Ready);
+        if matches!(self.state, State::Ready) {
+            self.latest = Some(Marker::Commit);
+        }
         matches!(self.state, State::Open).then(|| {
             let (requests_before, outcome) =
                 (self.coordinator.requests(), CommitOutcome::default());
@@ -162,18 +164,14 @@ impl Session {
     /// Requests the prepared commit. Without one, reports the outcome of the latest transaction.
     pub(super) async fn commit(&mut self) -> Result<(), TransactionError> {
         let (requests_before, outcome) = match &self.state {
-            State::Ready | State::Open if self.is_uncommitted => {
-                let (id, reason) = (self.id().to_owned(), "the transaction was aborted".to_owned());
-                return Err(TransactionError::Aborted { id, reason });
-            }
-            State::Ready | State::Open => return Ok(()),
+            State::Ready | State::Open => return self.latest_outcome(),
             State::Committing { requests_before, outcome } => (*requests_before, outcome.clone()),
             State::Over(error) => return Err(error.clone()),
         };
         let refusal = match self.coordinator.end(Marker::Commit).await {
             Ok(()) => {
                 let _ = outcome.set(Marker::Commit);
-                (self.state, self.is_uncommitted) = (State::Ready, false);
+                (self.state, self.latest) = (State::Ready, Some(Marker::Commit));
                 return Ok(());
             }
             Err(refusal @ AdminError::Refused { .. }) => refusal,
@@ -201,6 +199,20 @@ impl Session {
             },
             _ => failure::of_coordinator(self.id(), &refusal),
         })
+    }
+
+    fn latest_outcome(&self) -> Result<(), TransactionError> {
+        match self.latest {
+            Some(Marker::Commit) => Ok(()),
+            Some(Marker::Abort) => {
+                let (id, reason) = (self.id().to_owned(), "the transaction was aborted".to_owned());
+                Err(TransactionError::Aborted { id, reason })
+            }
+            None => {
+                let reason = "only the producer that has requested a commit can repeat it";
+                Err(self.unknown(reason.to_owned(), false))
+            }
+        }
     }
 
     /// Shows that no earlier copy of a refused commit has succeeded. The coordinator confirms a

@@ -167,6 +167,51 @@ async fn commit_can_be_cancelled_at_every_step() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cancelled_send_aborts_everything() {
+    let (_broker, client) = start().await;
+    let mut producer = producer(&client).await;
+    let mut transaction = open(&mut producer, &["a"]).await;
+    // The first record of a topic waits for the topic's settings.
+    assert!(cancel_after(0, transaction.send(Record::to("input").value("b"))).await.is_none());
+    assert_aborted(within(transaction.commit()).await);
+    commit(&mut producer, &["c"]).await;
+    assert_eq!(settled(&client).await, ["c"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn new_producer_confirms_no_earlier_commit() {
+    let (_broker, client) = start().await;
+    let mut old = producer(&client).await;
+    let _uncommitted = open(&mut old, &["a"]).await;
+    let mut new = producer(&client).await;
+    let error = new.retry_commit().await.unwrap_err();
+    assert!(matches!(error, TransactionError::Unknown { can_retry: false, .. }), "{error:?}");
+    for values in [&[][..], &["b"]] {
+        commit(&mut new, values).await;
+        new.retry_commit().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_of_an_ended_runtime_abort_everything() {
+    let (broker, client) = start().await;
+    let mut producer = producer(&client).await;
+    let runtime =
+        tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    let runtime = runtime.unwrap();
+    // The task that sends the batches starts with the first transaction.
+    let begin = producer.begin();
+    let mut transaction = tokio::task::block_in_place(|| runtime.block_on(begin)).unwrap();
+    send(&mut transaction, &["a"]).await;
+    within(transaction.flush()).await.unwrap();
+    tokio::task::block_in_place(|| drop(runtime));
+    send(&mut transaction, &["b"]).await;
+    assert_aborted(within(transaction.commit()).await);
+    // Some connections of the first client have ended with the runtime.
+    assert_eq!(settled(&broker.client()).await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn admin_lists_describes_and_aborts() {
     let (_broker, client) = start().await;
     let admin = client.admin();
