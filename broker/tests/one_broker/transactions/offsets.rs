@@ -4,10 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use thalweg_client::{Client, Consumer, GroupEvent, StartAt, TransactionalProducer};
+use thalweg_client::{
+    Client, Consumer, GroupEvent, Offset, OnOutOfRange, StartAt, TransactionalProducer,
+};
 use thalweg_harness::until;
 
-use super::setup::{assert_aborted, member, next, producer, send, settled, start};
+use super::setup::{assert_aborted, member, next, open, producer, send, settled, start};
 use crate::support::{numbered, publish, within};
 
 pub async fn fill_input(client: &Client) {
@@ -51,6 +53,36 @@ async fn abort_rewinds_and_commit_advances() {
         assert_eq!(committed(&consumer).await, Some(3));
     }
     assert_eq!(settled(&client).await, ["v0", "v0", "v1", "v1"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn seek_lasts_only_with_a_commit() {
+    let (_broker, client) = start().await;
+    fill_input(&client).await;
+    let (mut producer, mut consumer) = (producer(&client).await, member(&client).await);
+    copy_one(&mut producer, &mut consumer).await;
+    for (commits, expected) in [(false, "v1"), (true, "v3")] {
+        consumer.seek("input", 0, StartAt::Offset(Offset::new(3))).await.unwrap();
+        if commits {
+            within(producer.begin_with(&mut consumer).await.unwrap().commit()).await.unwrap();
+        }
+        drop(producer.begin_with(&mut consumer).await.unwrap());
+        assert_eq!(next(&mut consumer).await, expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn open_transaction_does_not_lower_a_start_offset() {
+    let (_broker, client) = start().await;
+    let mut producer = producer(&client).await;
+    let transaction = open(&mut producer, &["a"]).await;
+    publish(&client.producer().build().await.unwrap(), "output", 0, &numbered("v", 2)).await;
+    let builder = client.consumer().group("g").subscribe(["output"]);
+    let builder = builder.start_at(StartAt::Offset(Offset::new(2)));
+    let mut consumer = builder.on_out_of_range(OnOutOfRange::Nearest).build().await.unwrap();
+    until("the assignment", || consumer.position("output", 0).is_some()).await;
+    within(transaction.commit()).await.unwrap();
+    assert_eq!(next(&mut consumer).await, "v1");
 }
 
 /// The member leaves because its application is slow, another member copies its record, and the

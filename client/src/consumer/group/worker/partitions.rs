@@ -205,7 +205,8 @@ impl Worker {
                 if is_nearest && matches!(begin.origin, Some(StartAt::Offset(_))) {
                     // Partitions may be shorter than the offset to start at. With `stop_at_end`
                     // no fetch would correct it, and brokers refuse to commit beyond the log end.
-                    let latest = StartAt::Latest;
+                    // An open transaction does not shorten a partition.
+                    let (latest, isolation) = (StartAt::Latest, Isolation::ReadUncommitted);
                     let log_end =
                         resolve(&router, &begin.topic, begin.partition, latest, isolation).await?;
                     begin.at = begin.at.min(log_end);
