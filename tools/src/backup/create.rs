@@ -63,6 +63,9 @@ impl CreateArgs {
         let started_at = wall_clock().get();
         let access =
             if self.without_users { None } else { runtime.block_on(export_access(&admin))? };
+        // Until its marker is written, a commit is missing from the offsets of its group.
+        let mut unfinished_commits =
+            runtime.block_on(await_markers(&admin, self.connect.timeout))?;
         let inventory = runtime.block_on(Inventory::take(&admin, &self.topics))?;
         if let Some(former) = former.filter(|_| !self.prune) {
             let hidden_groups =
@@ -71,10 +74,12 @@ impl CreateArgs {
         }
 
         // After the groups were read: a transaction whose offsets are in the backup is decided by now.
-        let unfinished_commits = runtime.block_on(await_markers(&admin, self.connect.timeout))?;
+        unfinished_commits.extend(runtime.block_on(await_markers(&admin, self.connect.timeout))?);
+        unfinished_commits.sort();
+        unfinished_commits.dedup();
         if !unfinished_commits.is_empty() {
             console.note(&format!(
-                "warning: the backup may have only a part of the last commit of {}, whose markers are not written yet",
+                "warning: the backup may have only a part of the last commit of {}, whose markers were not written in time",
                 first_names(&unfinished_commits)
             ));
         }

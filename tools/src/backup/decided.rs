@@ -1,20 +1,20 @@
 //! Waits for the markers of commits that are decided.
 //!
 //! A commit is acknowledged before its markers are written, and a restore aborts every transaction without a marker. Without
-//! this wait a backup could lack an acknowledged commit, or have a transaction's offsets and lack its records.
+//! this wait a backup could lack an acknowledged commit, or have only its offsets or only its records.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use thalweg_client::{Admin, ErrorCode, ProducerEpoch, TimestampMs, TransactionState};
+use thalweg_client::{Admin, ErrorCode, TimestampMs, TransactionState};
 
 use crate::clock::Started;
 use crate::failure::Failure;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Identifies a transaction: its transactional id, epoch and start.
-type Commit = (String, ProducerEpoch, Option<TimestampMs>);
+/// Identifies a transaction: its transactional id and its start. The epoch changes if the producer restarts meanwhile.
+type Commit = (String, Option<TimestampMs>);
 
 /// Waits until the commits that are decided now have their markers. Returns the transactional ids of those that still lack
 /// some after `timeout`.
@@ -29,7 +29,7 @@ pub(super) async fn await_markers(
         let still = committing(admin).await?;
         awaited.retain(|commit| still.contains(commit));
     }
-    Ok(awaited.into_iter().map(|(id, ..)| id).collect())
+    Ok(awaited.into_iter().map(|(id, _)| id).collect())
 }
 
 async fn committing(admin: &Admin) -> Result<BTreeSet<Commit>, Failure> {
@@ -46,5 +46,5 @@ async fn committing(admin: &Admin) -> Result<BTreeSet<Commit>, Failure> {
     }
     let decided = listing.transactions.into_iter();
     let decided = decided.filter(|it| it.state == TransactionState::Committing);
-    Ok(decided.map(|it| (it.transactional_id, it.epoch, it.start_time)).collect())
+    Ok(decided.map(|it| (it.transactional_id, it.start_time)).collect())
 }

@@ -2,10 +2,12 @@
 
 use std::os::unix::fs::FileExt;
 use std::path::Path;
+use std::time::Duration;
 
+use futures_util::FutureExt;
 use serde_json::json;
-use thalweg_client::{Client, Record, StartAt};
-use thalweg_harness::{Broker, run, runtime, thalweg};
+use thalweg_client::{Client, ErrorCode, Record, StartAt};
+use thalweg_harness::{Broker, run, runtime, thalweg, until_async};
 
 use super::{OpenProduce, abort, commit, consumed, consumed_uncommitted, json, line, started};
 
@@ -62,7 +64,20 @@ fn restored_group_has_only_committed_offsets() {
         transaction.consumer().next().await.unwrap().unwrap();
         transaction.send(Record::to("events").value("two")).await.unwrap();
         transaction.flush().await.unwrap();
-        restored(&broker, folder.path(), "copy", &[])
+        // The first poll sends the offsets, and only a later poll would request the commit.
+        let mut commit = Box::pin(transaction.commit());
+        assert!(commit.as_mut().now_or_never().is_none());
+        let impatient = Client::builder().bootstrap(&broker.address);
+        let impatient = impatient.api_timeout(Duration::from_millis(300)).build().unwrap();
+        until_async("a pending offset", async || {
+            let reader = impatient.consumer().group("copier").topic("input", StartAt::Earliest);
+            let started = reader.manual_commit().build().await;
+            started.is_err_and(|error| error.code() == Some(ErrorCode::UnstableOffsets))
+        })
+        .await;
+        let copy = restored(&broker, folder.path(), "copy", &[]);
+        commit.await.unwrap();
+        copy
     });
     assert_eq!(consumed(&copy), "one\n");
     assert_eq!(line(&copy, "consume input --group copier").good().stdout, "two\n");
