@@ -7,7 +7,9 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Acks, Client, Compression, Producer, ProducerBuilder};
+use thalweg_client::{
+    Acks, Admin, Client, Compression, Producer, ProducerBuilder, TransactionState,
+};
 
 use super::fields::FieldPath;
 use super::lines::{Input, total_bytes};
@@ -199,6 +201,8 @@ impl ProduceArgs {
             return result;
         }
         transaction.commit().await?;
+        // The commit is final even if its markers take longer.
+        drop(tokio::time::timeout(self.connect.timeout, until_readable(&client.admin(), id)).await);
         Summary { topic, counts, stats: producer.stats(), time: started.elapsed() }.print(console)
     }
 
@@ -258,5 +262,17 @@ impl ProduceArgs {
             headers: self.headers.clone(),
             partition: self.partition,
         })
+    }
+}
+
+/// Waits for the markers of a commit, so that the next command of a script finds the records.
+async fn until_readable(admin: &Admin, id: &str) {
+    const POLL_INTERVAL: Duration = Duration::from_millis(5);
+    while admin
+        .describe_transaction(id)
+        .await
+        .is_ok_and(|it| it.state == TransactionState::Committing)
+    {
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

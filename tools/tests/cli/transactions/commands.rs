@@ -19,7 +19,7 @@ fn records_appear_with_the_commit() {
     }
     assert_eq!(consumed_uncommitted(&broker), "one\ntwo\n");
     assert!(open.finish().good().stderr.contains("published 1 record"));
-    until_blocking("the marker is written", || consumed(&broker) == "one\ntwo\n");
+    assert_eq!(consumed(&broker), "one\ntwo\n");
 }
 
 #[test]
