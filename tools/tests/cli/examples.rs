@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 
+use rustix::process::Signal;
 use tempfile::TempDir;
 use thalweg_harness::ask::{describe, owners};
 use thalweg_harness::member::Member;
@@ -128,6 +129,60 @@ fn table_has_each_record_once_after_a_kill() {
     let table: BTreeSet<String> = rows.iter().cloned().collect();
     assert_eq!((rows.len(), table), (400, all(&broker)));
     assert_eq!(to_its_end(start(&file)).stdout, "", "nothing is left");
+}
+
+/// Publishes records until it has stopped the copier within a transaction.
+fn stop_in_transaction(broker: &Broker, copier: &Member, published: &mut u32) {
+    until_blocking("an open transaction", || {
+        publish(broker, *published..*published + 50);
+        *published += 50;
+        copier.signal(Signal::STOP);
+        let listed = broker.run(&["transaction", "list", "--output", "json"]).good().json();
+        let is_open = listed[0]["state"] == "open";
+        if !is_open {
+            copier.signal(Signal::CONT);
+        }
+        is_open
+    });
+}
+
+#[test]
+#[ignore = "slow: waits for the session of a killed process"]
+fn transactions_copy_each_record_once_despite_kills() {
+    let (_folder, mut broker) = broker("3");
+    broker.run(&["topic", "create", "output", "--partitions", "2"]).good();
+    let start = |broker: &Broker| {
+        Member::spawn(&mut example("copy-exactly-once", broker, &["events", "output", "copier"]))
+    };
+    let sorted = |broker: &Broker, topic: &str| {
+        let read = broker.run(&["consume", topic]).good().stdout;
+        let mut values: Vec<String> = read.lines().map(str::to_owned).collect();
+        values.sort();
+        values
+    };
+    let assert_copied = |broker: &Broker| {
+        let input = sorted(broker, "events");
+        until_blocking("all output", || sorted(broker, "output").len() >= input.len());
+        until_blocking("all offsets", || describe(broker, "copier")["lag_records"] == 0);
+        let expected: Vec<String> = input.iter().map(|it| it.to_ascii_uppercase()).collect();
+        assert_eq!(sorted(broker, "output"), expected);
+    };
+    let mut published = 100;
+    publish(&broker, 0..published);
+    let mut copier = start(&broker);
+    assert_copied(&broker);
+
+    stop_in_transaction(&broker, &copier, &mut published);
+    copier.kill();
+    let copier = start(&broker);
+    assert_copied(&broker);
+
+    stop_in_transaction(&broker, &copier, &mut published);
+    broker.kill();
+    copier.signal(Signal::CONT);
+    let broker = broker.restart();
+    publish(&broker, published..published + 100);
+    assert_copied(&broker);
 }
 
 #[test]
