@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_groups::{check_transactional_id, shard_of};
 use thalweg_protocol::{BrokerId, ErrorCode, ProducerPair, TopicPartition, TransactionNumber};
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::calls::Calls;
 use super::messages::{ShardCall, ShardReply};
@@ -22,6 +22,9 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 const AWAITED_MAX: usize = 2_048;
 
 const PAUSES: Pauses = Pauses::from_millis(10, 200);
+
+/// The reason for a missing permit if no attempt has failed otherwise than by its deadline.
+const SLOW: &str = "its coordinator is slow, or waits for the markers of the last transaction";
 
 /// Cheap to clone; clones share their limit.
 #[derive(Clone, Debug)]
@@ -48,35 +51,26 @@ impl Permits {
         let timeout = timeout.min(WAIT_MAX);
         let deadline = Instant::now() + timeout;
         let call = ShardCall::Permit { id: id.to_owned(), pair, enlists, participants };
-        let mut last_error = None;
-        let attempts = async {
-            let _slot = self.awaited.acquire().await;
-            let mut failures = 0;
-            loop {
-                match self.attempt(id, call.clone(), deadline).await {
-                    Some(Ok(number)) => return Ok(number),
-                    Some(Err(error)) if is_final(&error) => return Err(error),
-                    Some(Err(error)) => {
+        let (mut last_error, mut failures) = (None, 0);
+        let _slot = timeout_at(deadline, self.awaited.acquire()).await;
+        // Each attempt ends by its own deadline. Only a call that times out replaces a connection that has gone silent.
+        while Instant::now() < deadline {
+            match self.attempt(id, call.clone(), deadline).await {
+                Some(Ok(number)) => return Ok(number),
+                Some(Err(error)) if is_final(&error) => return Err(error),
+                Some(Err(error)) => {
+                    if error.code() != ErrorCode::TimedOut {
                         last_error = Some(error);
-                        sleep(PAUSES.after(failures)).await;
-                        failures += 1;
                     }
-                    None => {}
+                    sleep_until(deadline.min(Instant::now() + PAUSES.after(failures))).await;
+                    failures += 1;
                 }
+                None => {}
             }
-        };
-        let permit = timeout_at(deadline, attempts).await;
-        permit.unwrap_or_else(|_elapsed| {
-            let reason = last_error.map_or_else(
-                || {
-                    "its coordinator is slow, or waits for the markers of the last transaction"
-                        .into()
-                },
-                |error| error.to_string(),
-            );
-            let timeout_ms = timeout.as_millis();
-            Err(CoordinatorError::NoPermit { id: id.to_owned(), timeout_ms, reason })
-        })
+        }
+        let reason = last_error.map_or_else(|| SLOW.to_owned(), |error| error.to_string());
+        let timeout_ms = timeout.as_millis();
+        Err(CoordinatorError::NoPermit { id: id.to_owned(), timeout_ms, reason })
     }
 
     /// One call to the coordinator. Ends with `None` when the metadata names another, because a dead broker never answers.

@@ -9,9 +9,9 @@ use thalweg_broker::base::{Clock, Millis, Readiness, SystemClock, Tasks};
 use thalweg_broker::cluster::{MetadataHandle, NewTopic};
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::coordinator::{
-    Answer, ClientInfo, Commit, CommitItem, Coordinator, CoordinatorError, CoordinatorOptions,
-    DescribedGroup, FetchOffsets, GroupOptions, Groups, Heartbeat, HeartbeatAnswer, Listing,
-    Record, Request, Viewer, shard_of,
+    Answer, CallShards, ClientInfo, Commit, CommitItem, Coordinator, CoordinatorError,
+    CoordinatorOptions, DescribedGroup, FetchOffsets, GroupOptions, Groups, Heartbeat,
+    HeartbeatAnswer, Listing, Record, Request, Viewer, shard_of,
 };
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{
@@ -48,6 +48,7 @@ pub struct OneShard {
     pub output: Arc<Partition>,
     pub output_syncs: Gate,
     pub leadership: Leadership,
+    metadata: MetadataHandle,
     gate: Gate,
     workers: Vec<(FlusherWorker, PreparerWorker)>,
     runtimes: Vec<Runtime>,
@@ -153,7 +154,7 @@ impl OneShard {
         let coordinator = Coordinator::start(CoordinatorOptions {
             config,
             table,
-            metadata,
+            metadata: metadata.clone(),
             lease: None,
             leaders: Arc::new(NoPeers),
             peers: Arc::new(NoPeers),
@@ -174,6 +175,7 @@ impl OneShard {
             readiness,
             events,
             leadership,
+            metadata,
             gate: opened.gate,
             output: output.partition,
             output_syncs: output.gate,
@@ -183,6 +185,27 @@ impl OneShard {
         };
         until_blocking("the shard is served", || shard.committed().is_ok());
         shard
+    }
+
+    /// Starts the coordinator of another broker, which leads nothing and calls this broker through `peers`.
+    pub fn other_broker(&self, peers: Arc<dyn CallShards>) -> Coordinator {
+        let config = BrokerConfig { node_id: Some(BrokerId::new(2)), ..BrokerConfig::default() };
+        let metrics = Metrics::new(&config);
+        Coordinator::start(CoordinatorOptions {
+            table: Arc::new(Table::new(config.broker_id(), Vec::new())),
+            config: Arc::new(config),
+            metadata: self.metadata.clone(),
+            lease: None,
+            leaders: Arc::new(NoPeers),
+            peers,
+            clock: self.clock.clone(),
+            control: self.own.handle().clone(),
+            data: self.own.handle().clone(),
+            tasks: Tasks::new(|_| {}),
+            readiness: Readiness::new(),
+            metrics: Arc::clone(&metrics.coordinator),
+            series: Arc::clone(&metrics.groups),
+        })
     }
 
     /// Queues a request for the shard, and returns the task that waits for the response.

@@ -1,16 +1,21 @@
 //! The driver of transactions: when markers leave, when they count as confirmed, and which offsets are orphans.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use thalweg_broker::PeerError;
 use thalweg_broker::base::Clock;
 use thalweg_broker::coordinator::{
-    Answer, ConnectionNumber, CoordinatorError, EndMode, MARKER_REPEAT, Outcome, Request,
-    ShardCall, ShardReply, TransactionRequest, TransactionState, TransactionalCommit,
+    Answer, CallShards, ConnectionNumber, Coordinator, CoordinatorError, EndMode, MARKER_REPEAT,
+    Outcome, Request, ShardCall, ShardReply, TransactionRequest, TransactionState,
+    TransactionalCommit,
 };
 use thalweg_harness::until_blocking;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{
-    ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId, ProducerPair, TopicPartition,
+    BrokerId, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId, ProducerPair, TopicPartition,
     TransactionNumber,
 };
 
@@ -126,6 +131,46 @@ fn uncommitted_marker_holds_only_its_own_id() {
     shard.output_syncs.open();
     assert_eq!(held.enlist(shard.output.at()).get(), first.get() + 1);
     assert_eq!(markers(&shard), 1);
+}
+
+/// A connection on which nothing arrives. Like a real connection, it is replaced once a call has timed out.
+#[derive(Debug)]
+struct SilentConnection {
+    called: Coordinator,
+    is_replaced: AtomicBool,
+}
+
+impl CallShards for SilentConnection {
+    fn call_shard(
+        &self,
+        broker: BrokerId,
+        call: ShardCall,
+        timeout: Duration,
+    ) -> BoxFuture<'_, Result<ShardReply, PeerError>> {
+        Box::pin(async move {
+            if self.is_replaced.load(Ordering::Relaxed) {
+                return Ok(self.called.answer_peer(call, timeout).await.unwrap());
+            }
+            tokio::time::sleep(timeout).await;
+            self.is_replaced.store(true, Ordering::Relaxed);
+            let peer = format!("broker {broker}");
+            Err(PeerError::TimedOut { peer, api: "shard_call", within: timeout })
+        })
+    }
+}
+
+/// The coordinator's machine may vanish without closing its connections, and return with another address.
+#[test]
+fn permit_replaces_a_silent_connection() {
+    let shard = OneShard::start();
+    let Producer { id, pair, .. } = Producer::start(&shard, 1);
+    let (called, is_replaced) = (shard.coordinator.clone(), AtomicBool::new(false));
+    let other = shard.other_broker(Arc::new(SilentConnection { called, is_replaced }));
+    let permit =
+        |timeout| shard.block_on(other.permit(&id, pair, true, vec![shard.output.at()], timeout));
+    let refused = permit(Duration::from_millis(500)).unwrap_err();
+    assert!(refused.to_string().contains("did not answer"), "{refused}");
+    assert_eq!(permit(PATIENCE).unwrap(), TransactionNumber::new(1));
 }
 
 #[test]
