@@ -18,7 +18,7 @@ use super::lag::Lag;
 use super::log_ends::AskLogEnds;
 use super::router::Router;
 use super::shard::QUEUE_MAX;
-use super::shard_options::{ShardOptions, transaction_options};
+use super::shard_options::ShardOptions;
 use super::transactions::{
     CallShards, Calls, Orphans, Permits, ShardCall, ShardReply, send_markers,
 };
@@ -30,8 +30,8 @@ use crate::metrics::{CoordinatorMetrics, GroupSeries, TransactionMetrics};
 use crate::partition::Table;
 use thalweg_groups::{
     Answer, DescribedGroup, DescribedTransaction, GroupError, GroupOptions, GroupState,
-    ListedGroup, Request, TransactionError, TransactionFigures, TransactionFilter, check_group,
-    check_transactional_id,
+    ListedGroup, Request, TransactionError, TransactionFigures, TransactionFilter,
+    TransactionOptions, check_group, check_transactional_id,
 };
 
 /// The maximum number of shards that are loaded concurrently.
@@ -95,7 +95,7 @@ impl Coordinator {
         let (markers, released) = mpsc::channel(RELEASED_MAX);
         let shard_options = ShardOptions {
             groups: Arc::new(GroupOptions::of(&config.groups)),
-            transactions: transaction_options(&config.transactions),
+            transactions: TransactionOptions::of(&config.transactions),
             cleanup_interval: config.groups.cleanup_interval_ms.duration(),
             skip_damage: config.groups.skip_damage,
             table: options.table,

@@ -11,7 +11,6 @@ use super::topics::ImageTopics;
 use super::writer::Released;
 use crate::base::{Clock, Readiness, Tasks};
 use crate::cluster::{Heartbeats, MetadataHandle, OPERATIONS_SINCE};
-use crate::config::TransactionsConfig;
 use crate::metrics::CoordinatorMetrics;
 use crate::partition::Table;
 use thalweg_groups::{GroupContext, GroupOptions, ShardState, TransactionOptions};
@@ -65,15 +64,5 @@ impl ShardOptions {
             is_upgraded: topics.image.metadata_version() >= OPERATIONS_SINCE,
             has_current_lease: self.lease.as_ref().is_none_or(|lease| lease.is_current()),
         }
-    }
-}
-
-pub(super) fn transaction_options(config: &TransactionsConfig) -> TransactionOptions {
-    let count = |count: u32| usize::try_from(count).unwrap_or(usize::MAX);
-    TransactionOptions {
-        timeout_ms_max: u32::try_from(config.timeout_ms_max.ms()).unwrap_or(u32::MAX),
-        id_expiration: config.id_expiration_ms.duration(),
-        ids_max: count(config.ids_max),
-        participants_max: count(config.participants_max),
     }
 }
