@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use thalweg_broker::base::Monotonic;
 use thalweg_broker::coordinator::{
-    Answer, ClientInfo, CommittedOffset, GroupContext, GroupOptions, GroupState, Groups, Heartbeat,
-    Name, Record, Request, TopicFacts, Topics, Viewer,
+    Answer, ClientInfo, CommittedOffset, GroupContext, GroupOptions, GroupState, Heartbeat, Name,
+    Record, Request, ShardState, TopicFacts, Topics, TransactionOptions, Viewer,
 };
 use thalweg_protocol::{
     LeaderEpoch, MemberEpoch, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
@@ -80,15 +80,18 @@ fn beat(group: usize, member: usize, epoch: i32, owned: Option<Vec<TopicPartitio
     }
 }
 
+fn empty_shard() -> ShardState {
+    ShardState::new(Arc::new(GroupOptions::default()), TransactionOptions::default())
+}
+
 struct Bench {
-    groups: Groups,
+    state: ShardState,
     topics: OneTopic,
 }
 
 impl Bench {
     fn new(partitions: usize) -> Self {
-        let groups = Groups::new(Arc::new(GroupOptions::default()));
-        Self { groups, topics: OneTopic(partitions) }
+        Self { state: empty_shard(), topics: OneTopic(partitions) }
     }
 
     fn round(&mut self, requests: Vec<Request>) -> Vec<Answer> {
@@ -103,7 +106,7 @@ impl Bench {
             has_current_lease: true,
             is_upgraded: true,
         };
-        let round = self.groups.round(requests, &context);
+        let round = self.state.round(requests, &context);
         round.answers.into_iter().map(|answer| answer.expect("a good question")).collect()
     }
 
@@ -191,14 +194,14 @@ fn load() {
         })
         .collect();
     let began = Instant::now();
-    let mut groups = Groups::new(Arc::new(GroupOptions::default()));
+    let mut state = empty_shard();
     for (key, value) in records {
         let record = Record::decode(key, value).expect("it was just made").expect("a known kind");
-        groups.load(record);
+        state.load(record);
     }
     println!(
         "load of {OFFSETS} committed offsets in {} groups: {:?}",
-        groups.count(),
+        state.groups().count(),
         began.elapsed()
     );
 }

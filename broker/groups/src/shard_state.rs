@@ -7,6 +7,7 @@ use thalweg_storage::invariants::Violation;
 
 use crate::describe::GroupFigures;
 use crate::error::GroupError;
+use crate::membership::Entered;
 use crate::options::{GroupContext, GroupOptions};
 use crate::record::Record;
 use crate::request::{Answer, PendingId, Request};
@@ -54,22 +55,51 @@ impl ShardState {
         if !context.is_upgraded && request.needs_transactions() {
             return Step::Answered(Err(TransactionError::NeedsUpgrade.into()));
         }
+        let Self { groups, transactions } = self;
         Step::Answered(match request {
-            Request::Transaction(id, request) => self.transactions.request(&id, request, context),
+            Request::Heartbeat(beat) => match groups.enter(&beat, context) {
+                Ok(Entered::Member(claim)) => return Step::Advance(Box::new(beat), claim),
+                Ok(Entered::Left(answer)) => Ok(Answer::Heartbeat(answer)),
+                Err(error) => Err(error),
+            },
+            Request::Describe(name) => return Step::Describe(name),
+            Request::List(states) => return Step::List(states),
+            Request::Join(join) => groups.join_group(&join, context),
+            Request::Sync(sync) => groups.sync_group(&sync, context),
+            Request::ClassicHeartbeat(beat) => {
+                groups.classic_heartbeat(&beat, context).map(|()| Answer::Renewed)
+            }
+            Request::Leave(leave) => groups.leave_group(&leave, context).map(Answer::Left),
+            Request::Commit(commit) => groups.commit(&commit, context).map(Answer::Done),
+            Request::FetchOffsets(fetch) => groups.fetch_offsets(&fetch).map(Answer::Offsets),
+            Request::Delete(name) => groups.delete(&name, context.now).map(|()| Answer::Deleted),
+            Request::DeleteOffsets(delete) => {
+                groups.delete_offsets(&delete, context).map(Answer::Done)
+            }
+            Request::CommitInTransaction(commit) => {
+                groups.commit_in_transaction(&commit, context).map(Answer::Done)
+            }
+            Request::WriteMarker(outcome) => {
+                Ok(Answer::Marked(groups.write_marker(outcome, context)))
+            }
+            Request::SuspectOrphans(time) => {
+                Ok(Answer::Suspects(groups.suspect_orphans(time, context.wall)))
+            }
+            Request::AbortOrphan(producer, number) => {
+                Ok(Answer::OrphanAborted(groups.abort_orphan(producer, number)))
+            }
+            Request::Transaction(id, request) => transactions.request(&id, request, context),
             Request::ListTransactions(filter) => {
-                let listed = self.transactions.list(&filter, context.wall);
+                let listed = transactions.list(&filter, context.wall);
                 listed.map(Answer::Transactions).map_err(GroupError::from)
             }
-            Request::CheckOrphans(suspects) => {
-                Ok(Answer::Known(self.transactions.lists(&suspects)))
-            }
+            Request::CheckOrphans(suspects) => Ok(Answer::Known(transactions.lists(&suspects))),
             Request::Confirm(confirmations) => {
                 for confirmation in &confirmations {
-                    self.transactions.confirm(confirmation, context);
+                    transactions.confirm(confirmation, context);
                 }
                 Ok(Answer::Noted)
             }
-            request => return self.groups.begin(request, context),
         })
     }
 

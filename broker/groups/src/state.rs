@@ -183,7 +183,7 @@ impl Groups {
     }
 
     /// Whether time changes anything here: otherwise no ticks are needed.
-    pub fn has_deadlines(&self) -> bool {
+    pub(crate) fn has_deadlines(&self) -> bool {
         !self.groups.is_empty() || self.reserved.len() > 0 || !self.pending_offsets.is_empty()
     }
 
@@ -216,7 +216,7 @@ impl Groups {
 
     /// Completes the load: starts a new session for every member, and recomputes unfinished targets. Returns the
     /// records to write.
-    pub fn loaded(&mut self, context: &GroupContext<'_>) -> Vec<Record> {
+    pub(crate) fn loaded(&mut self, context: &GroupContext<'_>) -> Vec<Record> {
         self.remember_names(context.topics);
         let names: Vec<Name> = self.groups.keys().cloned().collect();
         let mut matched = Matched::new();

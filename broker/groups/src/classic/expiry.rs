@@ -49,7 +49,7 @@ impl Groups {
     }
 
     /// Withdraws pending requests whose clients are gone. Their sessions begin now.
-    pub fn abandon(&mut self, requests: &[PendingId], context: &GroupContext<'_>) -> Round {
+    pub(crate) fn abandon(&mut self, requests: &[PendingId], context: &GroupContext<'_>) -> Round {
         for id in requests {
             let Some(waiter) = self.pending.abandon(*id) else { continue };
             let Some(group) = self.groups.get_mut(&waiter.group) else { continue };

@@ -7,8 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use thalweg_groups::{
     Answer, ClassicHeartbeat, ClientInfo, Commit, CommitItem, DeleteOffsets, DescribedGroup,
-    GroupContext, GroupError, GroupKind, GroupOptions, GroupState, Groups, JoinGroup, Joined,
-    LeaveGroup, Leaver, MemberProtocol, PendingId, Request, Round, SyncGroup, Synced,
+    GroupContext, GroupError, GroupKind, GroupOptions, GroupState, JoinGroup, Joined, LeaveGroup,
+    Leaver, MemberProtocol, PendingId, Request, Round, ShardState, SyncGroup, Synced,
+    TransactionOptions,
 };
 use thalweg_protocol::{ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch, Offset, TopicId};
 
@@ -22,7 +23,7 @@ type Outcome = Result<Answer, GroupError>;
 
 /// A coordinator that gets single requests.
 struct Tester {
-    groups: Groups,
+    state: ShardState,
     world: World,
     topic: TopicId,
     now: u64,
@@ -40,8 +41,9 @@ impl Tester {
         let options = Arc::new(options);
         let mut world = World::default();
         let topic = world.create("t", 4);
-        let (groups, log) = (Groups::new(Arc::clone(&options)), Log::default());
-        Self { groups, world, topic, now: 1_000, log, options, completed: BTreeMap::new() }
+        let (state, log) =
+            (ShardState::new(Arc::clone(&options), TransactionOptions::default()), Log::default());
+        Self { state, world, topic, now: 1_000, log, options, completed: BTreeMap::new() }
     }
 
     fn keep(&mut self, round: Round) -> Vec<Outcome> {
@@ -53,7 +55,7 @@ impl Tester {
     }
 
     fn ask(&mut self, request: Request) -> Outcome {
-        let round = with_context(&self.world, self.now, |c| self.groups.round(vec![request], c));
+        let round = with_context(&self.world, self.now, |c| self.state.round(vec![request], c));
         self.keep(round).remove(0)
     }
 
@@ -111,18 +113,18 @@ impl Tester {
 
     fn wait(&mut self, ms: u64) {
         self.now += ms;
-        let round = with_context(&self.world, self.now, |c| self.groups.tick(c, c.now));
+        let round = with_context(&self.world, self.now, |c| self.state.tick(c, c.now));
         self.keep(round);
     }
 
     fn abandon(&mut self, id: PendingId) {
-        let round = with_context(&self.world, self.now, |c| self.groups.abandon(&[id], c));
+        let round = with_context(&self.world, self.now, |c| self.state.abandon(&[id], c));
         self.keep(round);
     }
 
     fn reload(&mut self) {
-        self.groups = self.log.load(&self.options, true);
-        let records = with_context(&self.world, self.now, |c| self.groups.loaded(c));
+        self.state = self.log.load(&self.options, true);
+        let records = with_context(&self.world, self.now, |c| self.state.loaded(c).records);
         self.log.append(&records);
     }
 
@@ -561,7 +563,7 @@ fn static_member_leaves_by_its_instance_id() {
     assert_eq!(tester.leave("", Some("one")), Ok(()));
     assert!(tester.beat(&leader).is_err());
     assert_eq!(tester.leave("a", None), Ok(()));
-    assert_eq!(tester.groups.count(), 0, "a group without members and offsets is removed");
+    assert_eq!(tester.state.groups().count(), 0, "a group without members and offsets is removed");
 }
 
 #[test]
@@ -739,7 +741,7 @@ fn memory_of_all_groups_is_limited() {
     let mut tester = Tester::new();
     let round = with_context(&tester.world, tester.now, |context| {
         let context = GroupContext { classic_bytes_elsewhere: 256 * 1024 * 1024, ..*context };
-        tester.groups.round(vec![Request::Join(Box::new(join("a")))], &context)
+        tester.state.round(vec![Request::Join(Box::new(join("a")))], &context)
     });
     assert_eq!(tester.keep(round).remove(0).unwrap_err().code(), ErrorCode::Overloaded);
     tester.join(join("a"));

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_groups::{
-    Answer, GroupError, GroupOptions, GroupState, Groups, PendingId, Record, Request, Round,
+    Answer, GroupError, GroupOptions, GroupState, PendingId, Record, Request, Round, ShardState,
+    TransactionOptions,
 };
 use thalweg_harness::histories::Verdict;
 
@@ -55,9 +56,9 @@ struct Sim<'a> {
     world: World,
     partitions: i32,
     options: Arc<GroupOptions>,
-    groups: Groups,
+    state: ShardState,
     /// Gets the same records one by one, like when loading.
-    shadow: Groups,
+    shadow: ShardState,
     log: Log,
     written: Written,
     told: Told,
@@ -111,8 +112,8 @@ impl<'a> Sim<'a> {
             now: 0,
             world,
             partitions: i32::try_from(partitions).unwrap(),
-            groups: Groups::new(Arc::clone(&options)),
-            shadow: Groups::new(Arc::clone(&options)),
+            state: ShardState::new(Arc::clone(&options), TransactionOptions::default()),
+            shadow: ShardState::new(Arc::clone(&options), TransactionOptions::default()),
             options,
             log: Log::default(),
             written: Written::default(),
@@ -132,8 +133,7 @@ impl<'a> Sim<'a> {
     /// Commits an offset, so that the group stays when it has no members. Otherwise its generations would begin again.
     fn commit_from_outside(&mut self) -> Verdict {
         let commit = self.clients[0].commit_from_outside();
-        let round =
-            with_context(&self.world, 0, |context| self.groups.round(vec![commit], context));
+        let round = with_context(&self.world, 0, |context| self.state.round(vec![commit], context));
         self.write(round, &[])?;
         self.commit_all();
         Ok(())
@@ -147,7 +147,7 @@ impl<'a> Sim<'a> {
         self.process_requests()?;
         self.notice_closed()?;
         let round =
-            with_context(&self.world, self.now, |context| self.groups.tick(context, context.now));
+            with_context(&self.world, self.now, |context| self.state.tick(context, context.now));
         self.totals.expired += round.fenced.len() as u64;
         self.write(round, &[])?;
         self.commit_rounds();
@@ -178,7 +178,7 @@ impl<'a> Sim<'a> {
         for chunk in asks.chunks(size) {
             let requests = chunk.iter().map(|ask| ask.request.clone()).collect();
             let round =
-                with_context(&self.world, self.now, |context| self.groups.round(requests, context));
+                with_context(&self.world, self.now, |context| self.state.round(requests, context));
             self.write(round, chunk)?;
         }
         Ok(())
@@ -201,7 +201,7 @@ impl<'a> Sim<'a> {
         }
         self.totals.abandoned += gone.len() as u64;
         let round =
-            with_context(&self.world, self.now, |context| self.groups.abandon(&gone, context));
+            with_context(&self.world, self.now, |context| self.state.abandon(&gone, context));
         self.write(round, &[])
     }
 
@@ -228,7 +228,7 @@ impl<'a> Sim<'a> {
             replies.push(Reply { ask, answer: answer.map_err(Some) });
         }
         if !round.records.is_empty() {
-            let same = self.groups.stored() == self.shadow.stored();
+            let same = self.state.stored() == self.shadow.stored();
             demand(same, || "the groups differ from their records".to_owned())?;
         }
         self.under_way.push_back(UnderWay { records: round.records, replies });
@@ -315,16 +315,16 @@ impl<'a> Sim<'a> {
         let unanswered = unanswered.chain(std::mem::take(&mut self.pending).into_values());
         self.replies.extend(unanswered.map(|ask| (self.now, Reply { ask, answer: Err(None) })));
         let mut groups = self.log.load(&self.options, true);
-        demand(!is_whole || groups.stored() == self.groups.stored(), || {
-            format!("the loaded groups differ:\n{:?}\n{:?}", groups.stored(), self.groups.stored())
+        demand(!is_whole || groups.stored() == self.state.stored(), || {
+            format!("the loaded groups differ:\n{:?}\n{:?}", groups.stored(), self.state.stored())
         })?;
         // Compact the log, so that later reloads are quick.
         self.log = Log::default();
         self.log.append(&groups.stored());
         self.shadow = self.log.load(&self.options, false);
         self.written = Written::of(&groups.stored());
-        let records = with_context(&self.world, self.now, |context| groups.loaded(context));
-        self.groups = groups;
+        let records = with_context(&self.world, self.now, |context| groups.loaded(context).records);
+        self.state = groups;
         self.write(Round { records, ..Round::default() }, &[])
     }
 
@@ -392,7 +392,7 @@ impl<'a> Sim<'a> {
     /// Checks that the group is stable, that every partition has one reader, and that no request is pending.
     fn check_settled(&mut self) -> Verdict {
         let round = with_context(&self.world, self.now, |context| {
-            self.groups.round(vec![Request::Describe(GROUP.to_owned())], context)
+            self.state.round(vec![Request::Describe(GROUP.to_owned())], context)
         });
         let described = match round.answers.into_iter().next() {
             Some(Ok(Answer::Described(group))) => group,

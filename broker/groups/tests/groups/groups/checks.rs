@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
-use thalweg_groups::{GroupOptions, Groups, Partitions, Record};
+use thalweg_groups::{GroupOptions, Groups, Partitions, Record, ShardState, TransactionOptions};
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::client::{Client, GROUP};
@@ -25,8 +25,9 @@ impl Log {
     }
 
     /// Loads the log, complete or compacted: then with only the last record of each key, and without tombstones.
-    pub fn load(&self, options: &std::sync::Arc<GroupOptions>, compacted: bool) -> Groups {
-        let mut groups = Groups::new(std::sync::Arc::clone(options));
+    pub fn load(&self, options: &std::sync::Arc<GroupOptions>, compacted: bool) -> ShardState {
+        let mut state =
+            ShardState::new(std::sync::Arc::clone(options), TransactionOptions::default());
         let last: HashMap<&Bytes, usize> =
             self.records.iter().enumerate().map(|(place, (key, _))| (key, place)).collect();
         for (place, (key, value)) in self.records.iter().enumerate() {
@@ -34,9 +35,9 @@ impl Log {
             if compacted && !stays {
                 continue;
             }
-            groups.load(Record::decode(key.clone(), value.clone()).unwrap().unwrap());
+            state.load(Record::decode(key.clone(), value.clone()).unwrap().unwrap());
         }
-        groups
+        state
     }
 }
 

@@ -58,18 +58,18 @@ fn members_of_all_groups_are_limited() {
         assert!(matches!(full, GroupError::TooManyMembers { members: 3, .. }), "{full:?}");
         assert_eq!(full.code(), ErrorCode::GroupFull);
     }
-    assert_eq!(tester.groups.count(), 2, "a refused member leaves no group behind");
+    assert_eq!(tester.state.groups().count(), 2, "a refused member leaves no group behind");
     // Replacing a member or joining again does not add one.
     tester.beat(heartbeat("a", -2)).unwrap();
     tester.beat(static_join("e", "one")).unwrap();
     tester.beat(join("b", &["t"])).unwrap();
     tester.reload();
-    assert_eq!(tester.groups.members(), 3);
+    assert_eq!(tester.state.groups().members(), 3);
     assert!(tester.beat(join("d", &["t"])).is_err());
     tester.beat(of_group("h", heartbeat("c", -1))).unwrap();
     tester.beat(join("d", &["t"])).unwrap();
     tester.wait(20_000);
-    assert_eq!((tester.groups.members(), tester.groups.count()), (0, 0));
+    assert_eq!((tester.state.groups().members(), tester.state.groups().count()), (0, 0));
 }
 
 #[test]
@@ -121,17 +121,17 @@ fn pattern_is_compiled_only_once() {
         tester.beat(of_group(&group, with_pattern(&pattern, join("a", &[])))).unwrap();
         tester.beat(of_group(&group, with_pattern(&pattern, join("b", &[])))).unwrap();
     }
-    assert_eq!(tester.groups.compilations(), 300);
+    assert_eq!(tester.state.groups().compilations(), 300);
     for number in 1..5 {
         tester.topic(&format!("t-{number}"), 1);
         tester.look();
     }
     tester.beat(of_group("g-7", heartbeat("b", -1))).unwrap();
-    assert_eq!(tester.groups.compilations(), 300);
+    assert_eq!(tester.state.groups().compilations(), 300);
     // The pattern in a request that is refused for another reason is not compiled.
     let stranger = with_pattern("another-.*", heartbeat("nobody", 3));
     assert!(tester.beat(of_group("g-7", stranger)).is_err());
-    assert_eq!(tester.groups.compilations(), 300);
+    assert_eq!(tester.state.groups().compilations(), 300);
 }
 
 #[test]
@@ -171,9 +171,7 @@ fn records_that_earlier_releases_misread_need_an_upgrade() {
     ] {
         for is_upgraded in [false, true] {
             let mut round = with_context(&tester.world, tester.now, |context| {
-                tester
-                    .groups
-                    .round(vec![request.clone()], &GroupContext { is_upgraded, ..*context })
+                tester.state.round(vec![request.clone()], &GroupContext { is_upgraded, ..*context })
             });
             let error = match round.answers.remove(0) {
                 Ok(Answer::Done(mut each)) => each.remove(0).1.err(),
@@ -194,7 +192,7 @@ fn long_name_lowers_the_limits_on_partitions() {
     let mut commit = |numbers: std::ops::Range<usize>| {
         let offsets: Vec<_> = numbers.map(|number| (at(topic, number), 0)).collect();
         let request = lenient_commit(&name, &offsets);
-        let mut round = with_context(&tester.world, 0, |it| tester.groups.round(vec![request], it));
+        let mut round = with_context(&tester.world, 0, |it| tester.state.round(vec![request], it));
         round.answers.remove(0).map(drop).map_err(|error| error.to_string().replace(&name, ""))
     };
     assert!(commit(0..1_025).unwrap_err().contains("the maximum is 1024"));

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use thalweg_groups::{
     Answer, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,
-    FetchOffsets, GroupError, GroupOptions, GroupState, Groups, Heartbeat, HeartbeatAnswer, Record,
-    Request, Round, Viewer,
+    FetchOffsets, GroupError, GroupOptions, GroupState, Heartbeat, HeartbeatAnswer, Record,
+    Request, Round, ShardState, TransactionOptions, Viewer,
 };
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset, TopicId, TopicPartition};
 
@@ -16,7 +16,7 @@ use super::world::{World, at};
 
 /// A coordinator that gets single requests.
 pub struct Tester {
-    pub groups: Groups,
+    pub state: ShardState,
     pub world: World,
     pub now: u64,
     pub log: Log,
@@ -30,8 +30,8 @@ impl Tester {
 
     pub fn with(options: GroupOptions) -> Self {
         let options = Arc::new(options);
-        let groups = Groups::new(Arc::clone(&options));
-        Self { groups, world: World::default(), now: 1_000, log: Log::default(), options }
+        let state = ShardState::new(Arc::clone(&options), TransactionOptions::default());
+        Self { state, world: World::default(), now: 1_000, log: Log::default(), options }
     }
 
     pub fn topic(&mut self, name: &str, partitions: usize) -> TopicId {
@@ -46,7 +46,7 @@ impl Tester {
     }
 
     pub fn ask(&mut self, request: Request) -> Result<Answer, GroupError> {
-        let round = with_context(&self.world, self.now, |m| self.groups.round(vec![request], m));
+        let round = with_context(&self.world, self.now, |m| self.state.round(vec![request], m));
         self.keep(round).remove(0)
     }
 
@@ -59,23 +59,23 @@ impl Tester {
 
     pub fn wait(&mut self, ms: u64) {
         self.now += ms;
-        let round = with_context(&self.world, self.now, |m| self.groups.tick(m, m.now));
+        let round = with_context(&self.world, self.now, |m| self.state.tick(m, m.now));
         self.keep(round);
     }
 
     pub fn look(&mut self) {
-        let round = with_context(&self.world, self.now, |m| self.groups.topics_changed(m));
+        let round = with_context(&self.world, self.now, |m| self.state.topics_changed(m));
         self.keep(round);
     }
 
     pub fn clean(&mut self) {
-        let round = with_context(&self.world, self.now, |m| self.groups.clean(m));
+        let round = with_context(&self.world, self.now, |m| self.state.clean(m));
         self.keep(round);
     }
 
     pub fn reload(&mut self) {
-        self.groups = self.log.load(&self.options, false);
-        let records = with_context(&self.world, self.now, |m| self.groups.loaded(m));
+        self.state = self.log.load(&self.options, false);
+        let records = with_context(&self.world, self.now, |m| self.state.loaded(m).records);
         self.log.append(&records);
     }
 
@@ -343,7 +343,7 @@ fn invalid_commits_are_refused() {
     assert_eq!(unknown.to_string(), "t:1: the topic has no such partition");
     let nothing = at(TopicId::NONE, 0);
     assert!(matches!(refused(&mut tester, nothing, 0), GroupError::UnknownTopic { .. }));
-    assert_eq!(tester.groups.count(), 0, "a refused commit leaves no group behind");
+    assert_eq!(tester.state.groups().count(), 0, "a refused commit leaves no group behind");
     let item = CommitItem {
         partition: at(t, 0),
         offset: Offset::new(1),
@@ -481,7 +481,7 @@ pub fn offsets_expire_after_the_group_is_empty() {
     tester.wait(2_000);
     tester.clean();
     assert_eq!(tester.committed(at(t, 0)), CommittedOffset::NONE);
-    assert_eq!(tester.groups.count(), 0, "nothing is left of the group");
+    assert_eq!(tester.state.groups().count(), 0, "nothing is left of the group");
 }
 
 #[test]
@@ -494,7 +494,7 @@ fn offsets_are_deleted_with_their_topic() {
     assert_eq!(tester.committed(at(t, 0)).offset, Offset::new(5), "the metadata may lag behind");
     tester.now += 60_000;
     tester.clean();
-    assert_eq!(tester.groups.count(), 0);
+    assert_eq!(tester.state.groups().count(), 0);
 }
 
 #[test]
@@ -507,8 +507,8 @@ fn empty_groups_are_removed() {
         tester.beat(Heartbeat { group: group.clone(), ..join(&member, &["t"]) }).unwrap();
         tester.beat(Heartbeat { group, ..heartbeat(&member, -1) }).unwrap();
     }
-    assert_eq!(tester.groups.count(), 0);
-    assert_eq!(tester.log.load(&tester.options, true).count(), 0);
+    assert_eq!(tester.state.groups().count(), 0);
+    assert_eq!(tester.log.load(&tester.options, true).groups().count(), 0);
 }
 
 #[test]
@@ -546,7 +546,7 @@ fn invalid_heartbeats_are_explained() {
     let pattern = Some("(".to_owned());
     assert_eq!(code(Heartbeat { pattern, ..join("a", &[]) }), "InvalidPattern");
     assert_eq!(code(heartbeat("a", 3)), "UnknownMember");
-    assert_eq!(tester.groups.count(), 0);
+    assert_eq!(tester.state.groups().count(), 0);
 }
 
 #[test]
@@ -570,7 +570,7 @@ fn active_groups_cannot_be_deleted() {
     assert_eq!(tester.ask(Request::Delete("g".to_owned())), Ok(Answer::Deleted));
     let unknown = tester.ask(Request::Delete("g".to_owned()));
     assert!(matches!(unknown, Err(GroupError::UnknownGroup { .. })));
-    assert_eq!(tester.log.load(&tester.options, true).count(), 0);
+    assert_eq!(tester.log.load(&tester.options, true).groups().count(), 0);
 }
 
 #[test]
@@ -581,9 +581,9 @@ fn load_restarts_sessions_without_a_rebalance() {
     let all = [at(t, 0), at(t, 1), at(t, 2), at(t, 3)];
     tester.beat(owns("a", a, &all)).unwrap();
     tester.wait(9_000);
-    let before = tester.groups.stored();
+    let before = tester.state.stored();
     tester.reload();
-    assert_eq!(tester.groups.stored(), before);
+    assert_eq!(tester.state.stored(), before);
     tester.wait(9_000);
     tester.beat(owns("a", a, &all)).unwrap();
     assert!(!before.iter().any(|record| matches!(record, Record::Offset(..))));
@@ -599,7 +599,7 @@ fn incomplete_member_is_removed_by_the_load() {
     let member = "a".into();
     tester.log.append(&[Record::Current("g".into(), member, None)]);
     tester.reload();
-    assert_eq!(tester.groups.count(), 0);
+    assert_eq!(tester.state.groups().count(), 0);
 }
 
 #[test]

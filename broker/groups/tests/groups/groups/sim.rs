@@ -7,7 +7,8 @@ use std::time::Duration;
 use fastrand::Rng;
 use thalweg_base::Monotonic;
 use thalweg_groups::{
-    Answer, GroupContext, GroupOptions, GroupState, Groups, Record, Request, Subscription,
+    Answer, GroupContext, GroupOptions, GroupState, Record, Request, ShardState, Subscription,
+    TransactionOptions,
 };
 use thalweg_harness::histories::Verdict;
 use thalweg_protocol::{MemberEpoch, TimestampMs};
@@ -61,9 +62,9 @@ struct Sim<'a> {
     now: u64,
     world: World,
     options: Arc<GroupOptions>,
-    groups: Groups,
+    state: ShardState,
     /// Gets the same records one by one, like when loading.
-    shadow: Groups,
+    shadow: ShardState,
     log: Log,
     written: Written,
     under_way: VecDeque<UnderWay>,
@@ -110,8 +111,8 @@ impl<'a> Sim<'a> {
         Self {
             now: 0,
             world,
-            groups: Groups::new(Arc::clone(&options)),
-            shadow: Groups::new(Arc::clone(&options)),
+            state: ShardState::new(Arc::clone(&options), TransactionOptions::default()),
+            shadow: ShardState::new(Arc::clone(&options), TransactionOptions::default()),
             options,
             log: Log::default(),
             written: Written::default(),
@@ -145,10 +146,10 @@ impl<'a> Sim<'a> {
                 self.send(ask);
             }
         }
-        one_reader(&self.groups, &self.clients)?;
+        one_reader(self.state.groups(), &self.clients)?;
         // Without new records, neither side has changed.
         let same =
-            !std::mem::take(&mut self.has_written) || self.groups.stored() == self.shadow.stored();
+            !std::mem::take(&mut self.has_written) || self.state.stored() == self.shadow.stored();
         demand(same, || "the groups differ from their records".to_owned())
     }
 
@@ -180,7 +181,7 @@ impl<'a> Sim<'a> {
         for chunk in asks.chunks(pieces) {
             let requests = chunk.iter().map(|ask| ask.request.clone()).collect();
             let round =
-                with_context(&self.world, self.now, |context| self.groups.round(requests, context));
+                with_context(&self.world, self.now, |context| self.state.round(requests, context));
             let replies = chunk
                 .iter()
                 .zip(round.answers)
@@ -190,7 +191,7 @@ impl<'a> Sim<'a> {
             self.write(round.records, replies)?;
         }
         let round =
-            with_context(&self.world, self.now, |context| self.groups.tick(context, context.now));
+            with_context(&self.world, self.now, |context| self.state.tick(context, context.now));
         self.totals.fenced += round.fenced.len() as u64;
         demand(self.now <= WILD_MS + FENCED_MS || round.fenced.is_empty(), || {
             format!("fenced without a fault: {:?}", round.fenced)
@@ -199,11 +200,11 @@ impl<'a> Sim<'a> {
         if self.topics_stale && self.rng.u32(..3) == 0 {
             self.topics_stale = false;
             let round =
-                with_context(&self.world, self.now, |context| self.groups.topics_changed(context));
+                with_context(&self.world, self.now, |context| self.state.topics_changed(context));
             self.write(round.records, Vec::new())?;
         }
         if self.now.is_multiple_of(5_000) {
-            let round = with_context(&self.world, self.now, |context| self.groups.clean(context));
+            let round = with_context(&self.world, self.now, |context| self.state.clean(context));
             self.write(round.records, Vec::new())?;
         }
         Ok(())
@@ -275,16 +276,16 @@ impl<'a> Sim<'a> {
         let mut groups = self.log.load(&self.options, true);
         let same = as_written.stored() == groups.stored();
         demand(same, || "the compacted log gives other groups than the whole one".to_owned())?;
-        demand(!is_whole || groups.stored() == self.groups.stored(), || {
-            format!("the loaded groups differ:\n{:?}\n{:?}", groups.stored(), self.groups.stored())
+        demand(!is_whole || groups.stored() == self.state.stored(), || {
+            format!("the loaded groups differ:\n{:?}\n{:?}", groups.stored(), self.state.stored())
         })?;
         self.written = Written::of(&as_written.stored());
-        let records = with_context(&self.world, self.now, |context| groups.loaded(context));
+        let records = with_context(&self.world, self.now, |context| groups.loaded(context).records);
         demand(!is_whole || self.topics_stale || records.is_empty(), || {
             format!("a load alone has changed assignments: {records:?}")
         })?;
         self.topics_stale = false;
-        self.groups = groups;
+        self.state = groups;
         self.shadow = self.log.load(&self.options, false);
         self.write(records, Vec::new())
     }
@@ -384,7 +385,7 @@ impl<'a> Sim<'a> {
     /// more.
     fn check_settled(&mut self) -> Verdict {
         let round = with_context(&self.world, self.now, |context| {
-            self.groups.round(vec![Request::Describe(GROUP.to_owned())], context)
+            self.state.round(vec![Request::Describe(GROUP.to_owned())], context)
         });
         let described = match round.answers.into_iter().next() {
             Some(Ok(Answer::Described(group))) => group,

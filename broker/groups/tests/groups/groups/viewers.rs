@@ -40,12 +40,12 @@ fn pattern_follows_granted_and_revoked_rights() {
 #[test]
 fn load_changes_no_target_of_a_pattern() {
     let (mut tester, answer, _) = joined();
-    let before = tester.groups.stored();
+    let before = tester.state.stored();
     tester.reload();
     tester.look();
-    assert_eq!(tester.groups.stored(), before);
+    assert_eq!(tester.state.stored(), before);
     tester.beat(of_billing(heartbeat("a", answer.epoch.get()))).unwrap();
-    assert_eq!(tester.groups.stored(), before);
+    assert_eq!(tester.state.stored(), before);
 }
 
 #[test]
