@@ -6,12 +6,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use thalweg_groups::{
-    Answer, ClassicHeartbeat, ClientInfo, Commit, CommitItem, DeleteOffsets, DescribedGroup,
-    GroupContext, GroupError, GroupKind, GroupOptions, GroupState, JoinGroup, Joined, LeaveGroup,
-    Leaver, MemberProtocol, PendingId, Request, Round, ShardState, SyncGroup, Synced,
-    TransactionOptions,
+    Answer, ClassicHeartbeat, ClientInfo, Commit, CommitItem, ConnectionNumber, DeleteOffsets,
+    DescribedGroup, GroupContext, GroupError, GroupKind, GroupOptions, GroupState, JoinGroup,
+    Joined, LeaveGroup, Leaver, MemberProtocol, PendingId, Request, Round, ShardState, SyncGroup,
+    Synced, TransactionOptions, TransactionalCommit,
 };
-use thalweg_protocol::{ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch, Offset, TopicId};
+use thalweg_protocol::{
+    ErrorCode, GroupEpoch, LeaderEpoch, MemberEpoch, Offset, ProducerEpoch, ProducerId,
+    ProducerPair, TopicId, TransactionNumber,
+};
 
 use super::client::{decode, encode};
 use crate::groups::checks::Log;
@@ -135,22 +138,37 @@ impl Tester {
         }
     }
 
-    fn commit(&mut self, member: &str, generation: i32, offset: i64) -> Result<(), GroupError> {
+    fn commit_of(&self, member: &str, generation: i32, offset: i64) -> Commit {
         let item = CommitItem {
             partition: at(self.topic, 0),
             offset: Offset::new(offset),
             leader_epoch: LeaderEpoch::new(3),
             metadata: "note".to_owned(),
         };
-        let commit = Commit {
+        Commit {
             group: "g".to_owned(),
             member: member.to_owned(),
             instance: None,
             epoch: MemberEpoch::new(generation),
             is_strict: false,
             items: vec![item],
-        };
-        match self.ask(Request::Commit(commit))? {
+        }
+    }
+
+    fn commit(&mut self, member: &str, generation: i32, offset: i64) -> Result<(), GroupError> {
+        self.done(Request::Commit(self.commit_of(member, generation, offset)))
+    }
+
+    fn commit_in_transaction(&mut self, commit: Commit) -> Result<(), GroupError> {
+        let pair = ProducerPair { id: ProducerId::new(1), epoch: ProducerEpoch::new(0) };
+        let (permit, connection) = (TransactionNumber::new(1), ConnectionNumber(1));
+        let commit = TransactionalCommit { commit, pair, permit, connection };
+        self.done(Request::CommitInTransaction(Box::new(commit)))
+    }
+
+    /// The result for the first partition of a request.
+    fn done(&mut self, request: Request) -> Result<(), GroupError> {
+        match self.ask(request)? {
             Answer::Done(mut items) => items.remove(0).1,
             other => panic!("{other:?}"),
         }
@@ -772,4 +790,45 @@ fn description_reads_the_bytes_of_consumers() {
     let worker = tester.join(worker);
     tester.sync(&worker, vec![("a".to_owned(), Bytes::from_static(b"??"))]);
     assert_eq!(tester.describe().offsets.len(), 0);
+}
+
+#[test]
+fn transaction_commits_offsets_during_a_rebalance() {
+    let mut tester = Tester::new();
+    tester.join(join("a"));
+    let plain = tester.commit("a", 1, 5);
+    assert!(matches!(plain, Err(GroupError::Rebalancing { .. })), "{plain:?}");
+    assert_eq!(tester.commit_in_transaction(tester.commit_of("a", 1, 5)), Ok(()));
+    tester.begin_join(join("b"));
+    assert_eq!(tester.commit_in_transaction(tester.commit_of("a", 1, 6)), Ok(()));
+}
+
+#[test]
+fn transaction_of_an_earlier_generation_commits_no_offset() {
+    let mut tester = Tester::new();
+    tester.two(join("a"), join("b"));
+    let written = tester.state.stored();
+    let earlier = tester.commit_in_transaction(tester.commit_of("a", 1, 5));
+    assert!(matches!(earlier, Err(GroupError::WrongGeneration { .. })), "{earlier:?}");
+    let unknown = tester.commit_in_transaction(tester.commit_of("c", 2, 5));
+    assert!(matches!(unknown, Err(GroupError::UnknownMember { .. })), "{unknown:?}");
+    assert_eq!(tester.state.stored(), written);
+    assert_eq!(tester.commit_in_transaction(tester.commit_of("a", 2, 5)), Ok(()));
+    // Older clients name no member.
+    assert_eq!(tester.commit_in_transaction(tester.commit_of("", -1, 6)), Ok(()));
+}
+
+#[test]
+fn transaction_of_a_replaced_instance_commits_no_offset() {
+    let mut tester = Tester::new();
+    let first = tester.join(static_join("a", "i"));
+    tester.sync(&first, vec![(first.member.clone(), encode(1, &[0]))]);
+    let second = tester.join(static_join("b", "i"));
+    let [replaced, current] = [first, second].map(|it| Commit {
+        instance: Some("i".to_owned()),
+        ..tester.commit_of(&it.member, it.generation.get(), 5)
+    });
+    let refused = tester.commit_in_transaction(replaced);
+    assert!(matches!(refused, Err(GroupError::FencedInstance { .. })), "{refused:?}");
+    assert_eq!(tester.commit_in_transaction(current), Ok(()));
 }

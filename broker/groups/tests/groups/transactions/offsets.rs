@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use thalweg_groups::{
-    Answer, Commit, ConnectionNumber, DeleteOffsets, FetchOffsets, Outcome, Record, Request,
-    TransactionOptions, TransactionalCommit,
+    Answer, Commit, ConnectionNumber, DeleteOffsets, FetchOffsets, Heartbeat, HeartbeatAnswer,
+    Outcome, Record, Request, TransactionOptions, TransactionalCommit,
 };
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ErrorCode, MemberEpoch, ProducerId, TransactionNumber};
 
 use super::fixture::{DAY, GROUP, commit, partition};
 use super::tester::{Tester, pair};
-use crate::groups::rules::heartbeat;
+use crate::groups::rules::{heartbeat, join, owns, target};
 
 const UNSTABLE: Result<i64, ErrorCode> = Err(ErrorCode::UnstableOffsets);
 
@@ -36,6 +36,13 @@ impl Tester {
             Outcome { pair: pair(producer, 0), number: TransactionNumber::new(number), marker };
         match self.ask(Request::WriteMarker(outcome)) {
             Ok(Answer::Marked(last)) => last.get(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn beat(&mut self, beat: Heartbeat) -> HeartbeatAnswer {
+        match self.ask(Request::Heartbeat(beat)) {
+            Ok(Answer::Heartbeat(answer)) => answer,
             other => panic!("{other:?}"),
         }
     }
@@ -125,9 +132,7 @@ fn plain_commit_and_deletion_clear_pending_offsets() {
 #[test]
 fn member_is_checked_only_if_the_commit_names_it() {
     let mut tester = shard();
-    let mut join = heartbeat("m", 0);
-    join.names = Some(vec!["t".to_owned()]);
-    let Ok(Answer::Heartbeat(joined)) = tester.ask(Request::Heartbeat(join)) else { panic!() };
+    let joined = tester.beat(join("m", &["t"]));
     let of = |member: &str, epoch| Commit { member: member.to_owned(), epoch, ..commit(10) };
     assert_eq!(tester.commit_in(1, 1, of("other", joined.epoch)), Err(ErrorCode::UnknownMember));
     let future = MemberEpoch::new(joined.epoch.get() + 1);
@@ -136,6 +141,32 @@ fn member_is_checked_only_if_the_commit_names_it() {
     assert_eq!(tester.commit_in(1, 1, of("m", joined.epoch)), Ok(()));
     assert_eq!(tester.commit_in(1, 1, commit(10)), Ok(()));
     assert_eq!(tester.ask(Request::Commit(commit(10))), Err(ErrorCode::GroupNotEmpty));
+}
+
+#[test]
+fn stale_member_commits_only_partitions_that_it_has_kept() {
+    let mut tester = shard();
+    let all = [0, 1, 2, 3].map(partition);
+    let stale = tester.beat(join("a", &["t"])).epoch;
+    tester.beat(owns("a", stale.get(), &all));
+    tester.beat(join("b", &["t"]));
+    let shrunk = tester.beat(heartbeat("a", stale.get()));
+    let kept = target(&shrunk).unwrap();
+    assert!(shrunk.epoch > stale && kept.len() == 2, "{shrunk:?}");
+    tester.beat(owns("a", shrunk.epoch.get(), &kept));
+    let of_stale = |at, is_strict| {
+        let mut commit = Commit { member: "a".to_owned(), epoch: stale, is_strict, ..commit(10) };
+        commit.items[0].partition = at;
+        commit
+    };
+    for is_strict in [false, true] {
+        for at in all {
+            let expected = kept.contains(&at).then_some(()).ok_or(ErrorCode::StaleMemberEpoch);
+            assert_eq!(tester.commit_in(1, 1, of_stale(at, is_strict)), expected, "{at}");
+        }
+    }
+    tester.beat(heartbeat("a", MemberEpoch::LEAVE.get()));
+    assert_eq!(tester.commit_in(1, 1, of_stale(kept[0], true)), Err(ErrorCode::UnknownMember));
 }
 
 /// Also runs with a planted defect.
