@@ -1,4 +1,7 @@
-//! Transactions across brokers: through the loss of their coordinator and of a participant's leader, and as orphans.
+//! Transactions across brokers: through the loss of their coordinator and of a participant's leader, and after the loss of a shard's records.
+
+use std::fs;
+use std::path::PathBuf;
 
 use thalweg_broker::base::Millis;
 use thalweg_broker::cluster::OFFSETS_TOPIC;
@@ -55,6 +58,34 @@ fn coordinator(cluster: &Cluster, asked: u16) -> u16 {
 fn leaders(cluster: &Cluster, asked: u16) -> Vec<u16> {
     let image = cluster.image(asked);
     image.topic_named("events").unwrap().partitions.iter().map(|it| number(it.leader)).collect()
+}
+
+fn shard_folders(config: &BrokerConfig) -> Vec<PathBuf> {
+    let is_shard = |folder: &PathBuf| {
+        let metadata = fs::read_to_string(folder.join("partition.metadata"));
+        metadata.is_ok_and(|text| text.contains(OFFSETS_TOPIC))
+    };
+    let folders = fs::read_dir(&config.data_dirs[0]).unwrap();
+    folders.map(|it| it.unwrap().path()).filter(is_shard).collect()
+}
+
+/// The paths and contents of the files of all shards.
+fn shard_files(config: &BrokerConfig) -> Vec<(PathBuf, Vec<u8>)> {
+    let files = shard_folders(config).into_iter().flat_map(|it| fs::read_dir(it).unwrap());
+    files.map(|it| it.unwrap()).map(|it| (it.path(), fs::read(it.path()).unwrap())).collect()
+}
+
+/// Starts an instance of [`ID`], and returns whether it has committed `value` in each partition of "events".
+async fn new_instance_commits(client: &Client, value: &str) -> bool {
+    let mut producer = producer(client, ID).await;
+    let mut transaction = within(producer.begin()).await.unwrap();
+    for partition in 0..PARTITIONS {
+        let record = Record::to("events").partition(partition).value(value);
+        if within(transaction.send(record)).await.is_err() {
+            return false;
+        }
+    }
+    within(transaction.commit()).await.is_ok()
 }
 
 /// Waits until the cluster can lose any broker.
@@ -158,11 +189,8 @@ async fn transaction_of_a_lost_shard_is_aborted() {
     let _orphan = open(&mut lost, "events", "orphan").await;
     assert!(cluster.stop_broker(1));
     let mut config = cluster.config(1);
-    for folder in std::fs::read_dir(&config.data_dirs[0]).unwrap().map(|it| it.unwrap().path()) {
-        let metadata = std::fs::read_to_string(folder.join("partition.metadata"));
-        if metadata.is_ok_and(|text| text.contains(OFFSETS_TOPIC)) {
-            std::fs::remove_dir_all(folder).unwrap();
-        }
+    for folder in shard_folders(&config) {
+        fs::remove_dir_all(folder).unwrap();
     }
     config.groups.skip_damage = true;
     config.transactions.orphan_check_interval_ms = Millis::new(20);
@@ -175,6 +203,39 @@ async fn transaction_of_a_lost_shard_is_aborted() {
     let metrics = cluster.get(1, "/metrics").await.1;
     let counted = format!("thalweg_aborted_orphans_total{{topic=\"events\"}} {PARTITIONS}");
     assert!(metrics.lines().any(|line| line == counted), "{metrics}");
+}
+
+/// The partitions know higher epochs and numbers than the coordinator, so they refuse its producers until it has caught up.
+#[tokio::test]
+async fn transactional_id_recovers_from_lost_records() {
+    const BEFORE: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
+    let mut cluster = Cluster::start(1);
+    let client = cluster.client();
+    create(&client, "events", 1).await;
+    assert!(new_instance_commits(&client, BEFORE[0]).await);
+    // An init waits for the markers of the last transaction.
+    producer(&client, ID).await;
+    assert!(cluster.stop_broker(1));
+    let mut config = cluster.config(1);
+    let older = shard_files(&config);
+    cluster.start_broker(1);
+    for value in &BEFORE[1..] {
+        assert!(new_instance_commits(&client, value).await);
+    }
+    assert_committed(&client, &BEFORE).await;
+    assert!(cluster.stop_broker(1));
+    for (path, _) in shard_files(&config) {
+        fs::remove_file(path).unwrap();
+    }
+    for (path, bytes) in older {
+        fs::write(path, bytes).unwrap();
+    }
+    config.groups.skip_damage = true;
+    cluster.start_with(1, config);
+
+    assert!(!new_instance_commits(&client, "refused").await, "the shard has lost nothing");
+    assert!(new_instance_commits(&client, "k").await || new_instance_commits(&client, "k").await);
+    assert_committed(&client, &[BEFORE.as_slice(), &["k"]].concat()).await;
 }
 
 #[tokio::test]
