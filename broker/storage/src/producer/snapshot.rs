@@ -12,9 +12,9 @@
 //! Before them comes a row with sequence -1 for its last marker. Producers are sorted by id, so that equal tables have
 //! equal files. Values that do not exist are -1.
 //!
-//! The first row describes the log. Its producer id is the *discarded end*, its sequence and timestamp are -1, its last
-//! offset is that of the newest marker, and its last field is the lowest offset that was ever aborted. Kafka also writes
-//! rows without a batch, but with a timestamp.
+//! The first row describes the log. Its producer id is the *discarded end*, or -1 if that is unknown. Its sequence and
+//! timestamp are -1, its last offset is that of the newest marker, and its last field is the lowest offset that was ever
+//! aborted. Kafka also writes rows without a batch, but with a timestamp.
 
 use thalweg_protocol::{
     Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
@@ -118,8 +118,15 @@ impl ProducerTable {
             return Err(length(rows.saturating_mul(ROW_BYTES).saturating_add(HEAD_BYTES + 4)));
         }
         let mut table = Self::new();
+        let mut has_log_row = false;
         for index in 0..rows {
-            table.add_row(cursor.row(index)?);
+            let row = cursor.row(index)?;
+            has_log_row |= row.describes_log();
+            if !has_log_row && row.number != NO_NUMBER {
+                // Kafka has seen a marker of this producer, and does not tell whether the log has aborted transactions.
+                table.lower_first_aborted(Offset::ZERO);
+            }
+            table.add_row(row);
         }
         if defects::planted(Defect::ForgetProducerState) {
             table.clear();
@@ -129,9 +136,12 @@ impl ProducerTable {
 
     fn rows(&self) -> Vec<Row> {
         let mut rows = Vec::new();
-        if self.discarded_end.is_some() || self.has_transactions() {
+        if self.discarded_end.is_some()
+            || self.has_transactions()
+            || self.producers.values().any(Producer::is_transactional)
+        {
             rows.push(Row {
-                id: self.discarded_end.unwrap_or(ProducerId::new(0)),
+                id: self.discarded_end.unwrap_or(ProducerId::NONE),
                 epoch: ProducerEpoch::new(0),
                 last: Sequence::NONE,
                 last_offset: self.newest_marker.filter(|offset| *offset >= Offset::ZERO),
@@ -171,14 +181,10 @@ impl ProducerTable {
 
     fn add_row(&mut self, row: Row) {
         let Row { id, epoch, last, offset_delta, appended, number, .. } = row;
-        if last == Sequence::NONE && appended == TimestampMs::NONE {
-            self.raise_discarded_end(Some(id));
+        if row.describes_log() {
+            self.raise_discarded_end((id != ProducerId::NONE).then_some(id));
             (self.newest_marker, self.first_aborted) = (row.last_offset, row.first_offset);
             return;
-        }
-        if self.discarded_end.is_none() && number != NO_NUMBER {
-            // Kafka has seen a marker of this producer, and does not tell whether the log has aborted transactions.
-            self.lower_first_aborted(Offset::ZERO);
         }
         if row.last_offset.or(row.first_offset).is_none() {
             // Kafka writes such a row for a producer whose last transaction has ended.
@@ -210,6 +216,10 @@ fn checksum(bytes: &[u8]) -> u32 {
 }
 
 impl Row {
+    fn describes_log(&self) -> bool {
+        self.last == Sequence::NONE && self.appended == TimestampMs::NONE
+    }
+
     fn encode(&self, bytes: &mut Vec<u8>) {
         bytes.extend(self.id.get().to_be_bytes());
         bytes.extend(self.epoch.get().to_be_bytes());
@@ -272,7 +282,7 @@ impl Cursor<'_> {
         let (last, delta) = (i64::from(row.last.get()), i64::from(row.offset_delta));
         let has_batch = (last, delta) != (-1, 0);
         let minimums = [
-            ("producer id", row.id.get(), 0),
+            ("producer id", row.id.get(), if row.describes_log() { -1 } else { 0 }),
             ("epoch", row.epoch.get().into(), 0),
             ("last sequence", last, if has_batch { 0 } else { -1 }),
             ("offset delta", delta, 0),
@@ -281,6 +291,7 @@ impl Cursor<'_> {
                 row.last_offset.map_or(-1, Offset::get),
                 if has_batch { delta } else { -1 },
             ),
+            ("timestamp", row.appended.get(), if has_batch { i64::MIN } else { -1 }),
             ("first offset", row.first_offset.map_or(-1, Offset::get), -1),
         ];
         match minimums.into_iter().find(|(_, found, minimum)| found < minimum) {

@@ -34,6 +34,15 @@ fn index_and_snapshot_match_the_golden_files() {
     assert_eq!(&ProducerTable::decode_snapshot(&snapshot).unwrap(), bench.log().producers());
 }
 
+/// Kafka's snapshots do not tell which producers were discarded.
+#[test]
+fn unknown_discarded_end_survives_a_snapshot() {
+    let file = include_bytes!("../../golden/kafka/transactions-0/00000000000000000066.snapshot");
+    let table = ProducerTable::decode_snapshot(file).unwrap();
+    assert!(table.discarded_end().is_none() && table.first_aborted().is_some());
+    assert_eq!(ProducerTable::decode_snapshot(&table.encode_snapshot()), Ok(table));
+}
+
 #[test]
 fn damaged_index_is_rejected() {
     let good = golden("00000000000000000000.aborted");
