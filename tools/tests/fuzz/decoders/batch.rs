@@ -6,7 +6,8 @@ use bytes::Bytes;
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{
-    Batch, BatchLimits, BatchReader, Compression, HEADER_BYTES, Scratch, check_produced, checksum,
+    Batch, BatchLimits, BatchReader, Compression, HEADER_BYTES, Scratch, check_transactional,
+    checksum,
 };
 
 use super::{Decoder, golden};
@@ -79,7 +80,7 @@ fn produced(bytes: &[u8]) -> bool {
         keys_required: false,
     };
     SCRATCH.with_borrow_mut(|scratch| {
-        let Ok(header) = check_produced(bytes, &limits, scratch) else { return false };
+        let Ok(header) = check_transactional(bytes, &limits, scratch) else { return false };
         // A consumer must be able to decode every batch that the leader accepts.
         let batch = Batch::decode(&Bytes::copy_from_slice(bytes)).unwrap();
         let records = batch.records_within(UNCOMPRESSED_BYTES_MAX, scratch).unwrap();

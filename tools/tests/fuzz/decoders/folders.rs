@@ -17,6 +17,7 @@ use thalweg_storage::{
     CheckpointedState, Log, LogDir, LogDirOptions, LogOptions, OpenFiles, Owner, ReadError,
 };
 
+use super::storage::mend_checkpoint;
 use super::{Decoder, golden};
 
 const STORAGE: &str = "broker/storage/tests/golden/v1";
@@ -106,15 +107,8 @@ thread_local! {
 /// Corrects the checksums of checkpoint files and segments, which it recognises by their content.
 #[expect(clippy::ptr_arg, reason = "others mend by making inputs shorter")]
 fn mend_directory(input: &mut Vec<u8>) {
-    const CHECKPOINT_HEAD_BYTES: usize = 20;
     let Some((_, bytes)) = input.split_first_mut() else { return };
-    if bytes.starts_with(b"THLW") && bytes.len() >= CHECKPOINT_HEAD_BYTES {
-        let content = u32::try_from(bytes.len() - CHECKPOINT_HEAD_BYTES).unwrap();
-        bytes[12..16].copy_from_slice(&content.to_be_bytes());
-        let mut crc = crc32fast::Hasher::new();
-        crc.update(&bytes[..16]);
-        crc.update(&bytes[CHECKPOINT_HEAD_BYTES..]);
-        bytes[16..20].copy_from_slice(&crc.finalize().to_be_bytes());
+    if mend_checkpoint(bytes) {
         return;
     }
     // Batches follow each other. Each complete one gets a correct checksum.

@@ -6,6 +6,7 @@ mod folders;
 mod kafka;
 mod metadata;
 mod sasl;
+mod shard;
 mod storage;
 mod wire;
 
@@ -21,6 +22,7 @@ pub fn all() -> Vec<Decoder> {
         batch::all(),
         storage::all(),
         metadata::all(),
+        shard::all(),
         folders::all(),
     ];
     groups.into_iter().flatten().collect()

@@ -1,7 +1,7 @@
-//! The small files of a log: producer snapshots, epochs, the owners of partitions and directories, and file names.
+//! The small files of a log: producer snapshots, aborted indexes, epochs, the owners of partitions and directories, and file names.
 
 use thalweg_storage::{
-    EpochTable, FileName, FolderName, Identity, PartitionMetadata, ProducerTable,
+    AbortedFile, EpochTable, FileName, FolderName, Identity, PartitionMetadata, ProducerTable,
 };
 
 use super::{Decoder, golden};
@@ -17,6 +17,14 @@ pub(super) fn all() -> Vec<Decoder> {
     let names = names.iter().chain(&folders).map(|name| name.as_bytes().to_vec()).collect();
     vec![
         Decoder::quick("producer snapshot", golden::files(STORAGE, ".snapshot"), mend, snapshot),
+        Decoder::quick(
+            "aborted index",
+            golden::files(STORAGE, ".aborted"),
+            |bytes| {
+                mend_checkpoint(bytes);
+            },
+            |bytes| AbortedFile::decode(bytes).is_ok(),
+        ),
         Decoder::quick(
             "leader epochs",
             golden::files(STORAGE, "leader-epoch-checkpoint"),
@@ -60,9 +68,22 @@ fn mend(bytes: &mut Vec<u8>) {
     bytes[2..6].copy_from_slice(&crc.to_be_bytes());
 }
 
+/// Sets the correct length and checksum, if the bytes look like a checkpoint file. Returns whether they do.
+pub(super) fn mend_checkpoint(bytes: &mut [u8]) -> bool {
+    const HEAD_BYTES: usize = 20;
+    if !bytes.starts_with(b"THLW") || bytes.len() < HEAD_BYTES {
+        return false;
+    }
+    let content = u32::try_from(bytes.len() - HEAD_BYTES).unwrap();
+    bytes[12..16].copy_from_slice(&content.to_be_bytes());
+    let crc = crc32fast::hash(&[&bytes[..16], &bytes[HEAD_BYTES..]].concat());
+    bytes[16..20].copy_from_slice(&crc.to_be_bytes());
+    true
+}
+
 fn snapshot(bytes: &[u8]) -> bool {
     let Ok(table) = ProducerTable::decode_snapshot(bytes) else { return false };
-    // Encoding the result must produce the same bytes.
+    // Encoding the result must lose nothing.
     let again = ProducerTable::decode_snapshot(&table.encode_snapshot());
     assert_eq!(again.as_ref(), Ok(&table));
     true
