@@ -61,8 +61,12 @@ impl Groups {
         let known = self.groups.get(commit.group.as_str());
         let mut stale = None;
         match known {
-            // Before KIP-447, a transactional producer does not know the member for which it commits.
-            Some(_) if is_transactional && commit.member.is_empty() => {}
+            // Before KIP-447, a transactional producer knows neither the member for which it commits, nor its epoch. With only an
+            // epoch, the commit is from a consumer that has lost its membership.
+            Some(_)
+                if is_transactional
+                    && commit.member.is_empty()
+                    && commit.epoch < MemberEpoch::JOIN => {}
             Some(group) => match check_writer(group, &commit.group, &commit.member, commit.epoch) {
                 // Kafka's clients repeat only automatic commits, and a transaction would be aborted. So check each partition.
                 Err(error @ GroupError::StaleMemberEpoch { .. })

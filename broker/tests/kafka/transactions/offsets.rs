@@ -79,6 +79,9 @@ async fn only_a_current_member_sends_offsets() {
             (id.as_str(), member.generation, version.into(), OK),
             (id.as_str(), member.generation + 1, 8, ErrorCode::ILLEGAL_GENERATION),
             ("stranger", member.generation, 9, ErrorCode::UNKNOWN_MEMBER_ID),
+            // librdkafka forgets either its generation or its id when it loses its membership.
+            ("former", -1, 10, ErrorCode::UNKNOWN_MEMBER_ID),
+            ("", member.generation, 11, ErrorCode::UNKNOWN_MEMBER_ID),
         ] {
             let (member_id, request) = (member_id.to_owned(), producer.offset("g", offset));
             let request = TxnOffsetCommitRequest { generation_id, member_id, ..request };
@@ -86,6 +89,20 @@ async fn only_a_current_member_sends_offsets() {
         }
         assert_eq!(producer.commit().await, OK);
         assert_eq!(stable_offset(&mut producer.client, "g").await, i64::from(version));
+    }
+}
+
+/// Consumers of the newer group protocol have a member id even if they assign partitions to themselves.
+#[tokio::test]
+async fn group_without_members_takes_any_member_id() {
+    let fixture = start().await;
+    let mut producer = Producer::start(&fixture, "p", TV2).await;
+    // The first commit creates the group.
+    for offset in [1, 2] {
+        let member_id = "unsubscribed".to_owned();
+        let request = TxnOffsetCommitRequest { member_id, ..producer.offset("g", offset) };
+        assert_eq!([producer.commit_offset(&request).await, producer.commit().await], [OK; 2]);
+        assert_eq!(stable_offset(&mut producer.client, "g").await, offset);
     }
 }
 

@@ -30,11 +30,19 @@ impl Translate for TxnOffsetCommitRequest {
             }));
         }
         let epoch = MemberEpoch::new(self.generation_id);
+        let names_member = !self.member_id.is_empty() || self.group_instance_id.is_some();
+        let mut commit =
+            commit_of(self.group_id, self.member_id, self.group_instance_id, epoch, items);
+        if names_member {
+            // librdkafka sends its member id with generation -1 after the group has gone on without it. The request must not
+            // pass for that of a producer that knows no member.
+            commit.epoch = epoch.max(MemberEpoch::JOIN);
+        }
         let request = CommitOffsets {
             transactional_id: self.transactional_id,
             pair: ProducerPair { id: self.producer_id, epoch: self.producer_epoch },
             enlists: context.version >= FIRST_THAT_ENLISTS,
-            commit: commit_of(self.group_id, self.member_id, self.group_instance_id, epoch, items),
+            commit,
         };
         context.begin(request, move |results| {
             let entries = asked.respond(
