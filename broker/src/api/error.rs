@@ -8,6 +8,9 @@ use crate::auth::Denied;
 use crate::cluster::{MetadataError, Refusal};
 use crate::partition::PartitionError;
 
+/// The length of a message that each partition repeats. The message may quote names of 32 KiB.
+const REPEATED_MESSAGE_BYTES_MAX: usize = 1_024;
+
 /// An error, with the facts that a client needs to proceed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
@@ -47,6 +50,14 @@ impl Failure {
     #[must_use]
     pub(crate) fn with(mut self, hint: Hint) -> Self {
         self.hint = hint;
+        self
+    }
+
+    /// The same failure, with a message that each partition of a request can repeat.
+    #[must_use]
+    pub(crate) fn shortened(mut self) -> Self {
+        let end = self.message.floor_char_boundary(REPEATED_MESSAGE_BYTES_MAX);
+        self.message.truncate(end);
         self
     }
 }

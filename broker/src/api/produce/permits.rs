@@ -39,7 +39,8 @@ pub(super) async fn append_permitted(
     let partitions = own.map(|batch| batch.partition.at()).collect();
     let Transaction { id, enlists } = transaction;
     let permit = services.groups.permit(id, pair, *enlists, partitions, timeout).await;
-    let (permit, now) = (permit.map_err(Failure::from), services.clock.wall());
+    let permit = permit.map_err(|error| Failure::from(error).shortened());
+    let now = services.clock.wall();
     let append = |unpermitted: Unpermitted| {
         let number = number_for(&unpermitted, pair, &permit);
         let Unpermitted { place, partition, leader_epoch, batch } = unpermitted;

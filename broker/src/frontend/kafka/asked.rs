@@ -7,9 +7,6 @@ use super::error::{kafka_error, known_in, report_internal};
 use super::request::RequestContext;
 use crate::api::{Failure, Hint, Operation, View};
 
-/// The length of a message that each partition repeats. The message may quote names of 32 KiB.
-const REPEATED_MESSAGE_BYTES_MAX: usize = 1_024;
-
 /// The topics and partitions of a request.
 #[derive(Debug)]
 pub(super) struct RequestedPartitions {
@@ -85,7 +82,7 @@ impl RequestedPartitions {
                 Some(Failure::new(ErrorCode::NotAuthorized, "the topic is internal")),
             ),
             Ok(topic) => (topic.map_or(id, |topic| topic.id), None),
-            Err(denied) => (TopicId::NONE, Some(shortened(denied))),
+            Err(denied) => (TopicId::NONE, Some(denied.shortened())),
         };
         // Some clients repeat the topic for each partition. As in Kafka, the response has it once.
         if self.topics.last().is_none_or(|last| (&last.name, last.id) != (&name, id)) {
@@ -114,7 +111,7 @@ impl RequestedPartitions {
     ) -> Entries<E> {
         let (api, version) = (self.api, self.version);
         let all_failed = |failure: Failure| {
-            let failure = shortened(failure);
+            let failure = failure.shortened();
             self.partitions.iter().map(|at| (*at, Err(failure.clone()))).collect()
         };
         let has_failed = results.is_err();
@@ -154,11 +151,4 @@ impl AskedTopic {
 /// The code of an entry.
 pub(super) fn code_of<T>(result: &Result<T, Refused>) -> kafka::ErrorCode {
     result.as_ref().err().map_or(kafka::ErrorCode::NONE, |refused| refused.code)
-}
-
-/// The same failure, with a message that each partition can repeat.
-fn shortened(mut failure: Failure) -> Failure {
-    let end = failure.message.floor_char_boundary(REPEATED_MESSAGE_BYTES_MAX);
-    failure.message.truncate(end);
-    failure
 }

@@ -43,6 +43,19 @@ async fn batch_that_waits_keeps_its_place_in_the_response() {
     assert_eq!(results(&producer.client.call(12, &request).await), [(1, OK, 0), (0, OK, 1)]);
 }
 
+/// Each batch repeats the message, in which a byte of the id may take six.
+#[tokio::test]
+async fn refusal_of_a_permit_has_a_short_message() {
+    let fixture = start().await;
+    let mut producer = Producer::start(&fixture, "p", TV2).await;
+    producer.id = "\x1f".repeat(1_024);
+    let request = producer.batch(0, "v");
+    let response = producer.client.call(12, &request).await;
+    let refused = &response.responses[0].partition_responses[0];
+    assert_eq!(refused.error_code, ErrorCode::INVALID_PRODUCER_ID_MAPPING);
+    assert!(refused.error_message.as_ref().unwrap().len() < 2_048);
+}
+
 #[tokio::test]
 async fn permit_does_not_cover_another_producer() {
     let fixture = start().await;
