@@ -143,7 +143,7 @@ expect 1 'TransactionalIdNotFoundException|Failed to describe' transactions desc
 expect 0 '^Topic\s+Partition\s+ProducerId' last_line transactions find-hanging --broker-id 1 --max-transaction-timeout 0
 expect 1 'Failed to abort transaction' transactions abort "${of_ledger[@]}" --start-offset 4
 expect 0 '' transactions forceTerminateTransaction --transactionalId running
-await '^[0-9]+\s+1\s+1\s+-?[0-9]+\s+[0-9]+\s+None\s*$' transactions describe-producers "${of_ledger[@]}"
+await '^running\s+1\s+[0-9]+\s+Empty' transactions list
 expect 0 '' produce ledger 'after the abort'
 expect 0 '^after the abort' consume ledger 4 --partition 0 --offset earliest --isolation-level read_committed
 

@@ -83,6 +83,28 @@ async fn waiting_fetch_learns_of_the_abort() {
     assert_eq!(committed_values(&response.responses[0].partitions[0]), ["plain"]);
 }
 
+/// The second request names no partition: the session has the position.
+#[tokio::test]
+async fn session_returns_what_an_abort_has_released() {
+    let fixture = start().await;
+    let mut client = KafkaClient::connect(&fixture).await;
+    let mut producer = Producer::start(&fixture, "p", TV2).await;
+    producer.send(0, "aborted").await;
+    client.produce(7, "t", batch(&["plain"])).await;
+    let first = FetchRequest { session_epoch: 0, ..fetch_committed(0, 0, 0) };
+    let response = client.call(12, &first).await;
+    assert!(fetched_values(&response.responses[0].partitions[0]).is_empty());
+
+    let (session_id, waiting) = (response.session_id, fetch_committed(0, 0, 600_000));
+    let next = FetchRequest { session_id, session_epoch: 1, topics: Vec::new(), ..waiting };
+    client.send(12, &next).await;
+    assert_eq!(producer.abort().await, OK);
+    let (_, response) = client.receive::<FetchRequest>(12).await;
+    let fetched = &response.responses[0].partitions[0];
+    assert_eq!(committed_values(fetched), ["plain"]);
+    assert_eq!(fetched.last_stable_offset.get(), 3);
+}
+
 #[tokio::test]
 async fn aborts_are_listed_by_their_first_offset() {
     let fixture = start().await;

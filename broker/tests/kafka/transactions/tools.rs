@@ -1,5 +1,6 @@
 //! Finding the coordinator, the feature of KIP-890, and the requests of `kafka-transactions`.
 
+use thalweg_broker::base::Millis;
 use thalweg_harness::until_async;
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::api_versions::ApiVersionsRequest;
@@ -12,10 +13,11 @@ use thalweg_protocol::kafka::list_transactions::ListTransactionsRequest;
 use thalweg_protocol::kafka::write_txn_markers::{
     TxnMarker, TxnMarkerTopic, WriteTxnMarkersRequest,
 };
-use thalweg_protocol::{PartitionIndex, TimestampMs};
+use thalweg_protocol::{PartitionIndex, ProducerPair, TimestampMs};
 
 use super::producer::{OK, Producer, TV1, TV2};
 use crate::client::{KafkaClient, start_connected};
+use crate::data::batch;
 use crate::groups::{start, start_with};
 
 const FIRST: PartitionIndex = PartitionIndex::new(0);
@@ -142,27 +144,65 @@ async fn tool_describes_an_open_transaction() {
     assert_eq!((state.coordinator_epoch, state.current_txn_start_offset.get()), (1, 2));
 }
 
+/// The marker that aborts the transaction of `pair` in these partitions.
+fn abort_marker(pair: ProducerPair, partitions: &[i32]) -> TxnMarker {
+    let partition_indexes = partitions.iter().copied().map(PartitionIndex::new).collect();
+    TxnMarker {
+        producer_id: pair.id,
+        producer_epoch: pair.epoch,
+        topics: vec![TxnMarkerTopic { name: "t".to_owned(), partition_indexes }],
+        ..Default::default()
+    }
+}
+
+/// The code of each partition of each marker.
+async fn write_markers(client: &mut KafkaClient, markers: Vec<TxnMarker>) -> Vec<i16> {
+    let markers = client.call(1, &WriteTxnMarkersRequest { markers }).await.markers;
+    let results = markers.iter().flat_map(|marker| &marker.topics[0].partitions);
+    results.map(|partition| partition.error_code.get()).collect()
+}
+
 /// A marker in one partition would tear the transaction.
 #[tokio::test]
 async fn tool_cannot_end_a_known_transaction() {
     let fixture = start().await;
     let mut producer = Producer::start(&fixture, "p", TV2).await;
     producer.send(0, "v").await;
-    let partition_indexes = vec![FIRST, PartitionIndex::new(2)];
-    let abort = TxnMarker {
-        producer_id: producer.pair.id,
-        producer_epoch: producer.pair.epoch,
-        topics: vec![TxnMarkerTopic { name: "t".to_owned(), partition_indexes }],
-        ..Default::default()
-    };
+    let abort = abort_marker(producer.pair, &[0, 2]);
     let commit = TxnMarker { transaction_result: true, ..abort.clone() };
     for (marker, expected) in [(abort, [48, 3]), (commit, [42, 42])] {
-        let request = WriteTxnMarkersRequest { markers: vec![marker; 2] };
-        let markers = producer.client.call(1, &request).await.markers;
-        let results = markers.iter().flat_map(|marker| &marker.topics[0].partitions);
-        let codes: Vec<_> = results.map(|partition| partition.error_code.get()).collect();
-        assert_eq!(codes, expected.repeat(2));
+        assert_eq!(write_markers(&mut producer.client, vec![marker; 2]).await, expected.repeat(2));
     }
     assert_eq!(producer.commit().await, OK);
     assert_eq!(producer.client.read_committed(0).await, ["v"]);
+}
+
+#[tokio::test]
+async fn tool_aborts_the_transaction_of_a_lost_shard() {
+    let mut fixture = start().await;
+    let mut lost = Producer::start(&fixture, "lost", TV2).await;
+    lost.send(0, "orphan").await;
+    lost.send(1, "orphan").await;
+    lost.client.produce(7, "t", batch(&["plain"])).await;
+    assert!(fixture.stop());
+    for folder in std::fs::read_dir(fixture.data()).unwrap().map(|entry| entry.unwrap().path()) {
+        let metadata = std::fs::read_to_string(folder.join("partition.metadata"));
+        if metadata.is_ok_and(|text| text.contains("__consumer_offsets")) {
+            std::fs::remove_dir_all(folder).unwrap();
+        }
+    }
+    fixture.restart_with(|config| {
+        config.groups.skip_damage = true;
+        config.transactions.orphan_check_interval_ms = Millis::new(600_000);
+    });
+    let mut client = KafkaClient::connect(&fixture).await;
+    let marker = abort_marker(lost.pair, &[0]);
+    until_async("the shard has loaded, and the orphan is aborted", async || {
+        write_markers(&mut client, vec![marker.clone()]).await == [0]
+    })
+    .await;
+    assert_eq!(client.read_committed(0).await, ["plain"]);
+    assert_eq!(write_markers(&mut client, vec![marker]).await, [48], "nothing is open any more");
+    let other = client.fetch_committed(1).await;
+    assert_eq!((other.last_stable_offset.get(), other.high_watermark.get()), (0, 1));
 }
