@@ -148,7 +148,9 @@ impl Lag {
         // Deleted records do not count. Without a committed offset, all others do.
         let next = committed.max(log_start);
         // No consumer commits beyond the last record that it gets, so trailing markers and aborted records do not count.
-        let records = partition.records_end().since(next).max(0);
+        // Finding them reads the log, which a group at the high watermark does not need.
+        let end = if next < high_watermark { partition.records_end() } else { high_watermark };
+        let records = end.since(next).max(0);
         let ms = if records == 0 {
             0
         } else {
