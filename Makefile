@@ -78,8 +78,8 @@ upgrade-test: ## brokers of the earlier release and of this build in one cluster
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
-sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7 MOVES=1
-	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture random_histories$(if $(MOVES),_with_moves)
+sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1 or TRANSACTIONS=1 selects histories
+	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture random_histories$(if $(TRANSACTIONS),_with_transactions,$(if $(MOVES),_with_moves))
 
 sim-quorum: ## the real quorum of three brokers in a simulated network: make sim-quorum N=1000 SEED=7
 	$(TEST) --test metadata -- --include-ignored --nocapture voters_agree
