@@ -52,9 +52,18 @@ impl Log {
             self.shared.replay_from_snapshot(&segments, older, end..end)?.producers
         };
         found.retain_known(&self.producers);
-        let mut producers = self.producers.below(end);
+        let mut producers = self.producers.below(self.whole_batches_end(end));
         producers.merge(found);
         Ok(producers)
+    }
+
+    /// The end of the batches that lie wholly below `end`, if that matters. A replica that starts over inside a batch copies
+    /// that batch, and must not find its transaction open already, under the epoch of an earlier transaction.
+    fn whole_batches_end(&self, end: Offset) -> Offset {
+        if self.producers.oldest_open().is_none_or(|first| first >= end) {
+            return end;
+        }
+        self.reader().batch_at(end).ok().flatten().map_or(end, |batch| batch.base_offset.min(end))
     }
 
     /// Writes the state of the producers at `end` durably, unless there has never been any.

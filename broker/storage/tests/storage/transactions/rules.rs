@@ -3,7 +3,7 @@
 use std::panic::catch_unwind;
 
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
-use thalweg_protocol::{LeaderEpoch, Offset, ProducerId};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TransactionNumber};
 use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
@@ -204,6 +204,20 @@ fn replica_that_starts_over_knows_the_transactions() {
     assert_eq!(follower.reader().open_transactions(), leader.reader().open_transactions());
     let error = refusal(&mut follower, &permitted(pair(1, 0), 0, 7));
     assert!(matches!(error, SequenceError::OutdatedPermit { .. }), "{error}");
+}
+
+/// Otherwise the replica would list the transaction with the epoch of the marker, and could never abort it as an orphan.
+#[test]
+fn replica_starts_over_inside_a_first_batch() {
+    let mut leader = Bench::new();
+    leader.mark(pair(1, 0), 1, Commit);
+    leader.store(&transactional(pair(1, 1), 0, 3).permitted(TransactionNumber::new(2)));
+    leader.log().delete_below(Offset::new(2)).unwrap();
+    let mut follower = leader.started_over();
+    follower.catch_up_with(&leader);
+    let open = follower.reader().open_transactions();
+    assert_eq!(open, leader.reader().open_transactions());
+    assert!(follower.log().abort_orphan(open[0], LeaderEpoch::FIRST, NOW).unwrap().is_some());
 }
 
 #[test]
