@@ -60,6 +60,8 @@ defects! {
     IgnorePermitNumber = "ignore-permit-number",
     /// Append a late copy of a marker, which ends the next transaction.
     IgnoreMarkerNumber = "ignore-marker-number",
+    /// Refuse a repeated marker, so that its transaction never ends.
+    RefuseRepeatedMarker = "refuse-repeated-marker",
     /// Append no marker if no transaction is open.
     SkipEmptyMarker = "skip-empty-marker",
     /// Acknowledge the duplicate of a batch whose transaction has ended.
@@ -74,6 +76,8 @@ defects! {
     MissingAbortsAsEmpty = "missing-aborts-as-empty",
     /// List only the aborts whose marker is in the same segment as the batches.
     SearchAbortsInOneSegment = "search-aborts-in-one-segment",
+    /// List the aborts of the current segments for batches of a segment that compaction has just replaced.
+    ListAbortsOfNewerSegments = "list-aborts-of-newer-segments",
     /// Create a missing partition folder again, empty.
     RecreateMissingFolder = "recreate-missing-folder",
     /// Respond to `acks=all` before the batch is synced.

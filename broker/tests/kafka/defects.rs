@@ -3,7 +3,7 @@
 use thalweg_harness::assert_fails_with;
 use thalweg_storage::defects::Defect;
 
-const CAUGHT_BY: [(Defect, &str); 12] = [
+const CAUGHT_BY: [(Defect, &str); 13] = [
     // Codecs.
     (Defect::NullRecords, "fetch::entries_without_records_are_empty"),
     (Defect::RefuseVersionInNewer, "connection::newer_client_falls_back_to_known_versions"),
@@ -16,6 +16,8 @@ const CAUGHT_BY: [(Defect, &str); 12] = [
     (Defect::IgnoreSessionEpoch, "sessions::client_out_of_step_learns_why"),
     (Defect::OmitBacklog, "sessions::consumer_catches_up_within_its_session"),
     (Defect::StarveOtherPartitions, "sessions::large_backlog_does_not_starve_other_partitions"),
+    // Transactions.
+    (Defect::FetchOmitsAborts, "transactions::records::waiting_fetch_learns_of_the_abort"),
     // Sequences of idempotent producers.
     (Defect::IgnoreSequenceGap, "sequences::client_repeats_its_last_five_batches"),
     (Defect::IgnoreProducerEpoch, "sequences::batch_of_an_earlier_epoch_is_refused"),

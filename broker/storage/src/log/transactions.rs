@@ -11,7 +11,7 @@ use super::append_outcome::AppendedMarker;
 use super::checked_batch::CheckedBatch;
 use super::log::Log;
 use crate::defects::{Defect, planted};
-use crate::producer::{LastMarker, OpenTransaction, TransactionChange};
+use crate::producer::{LastMarker, OpenTransaction, SequenceError, TransactionChange};
 use crate::segment::Segment;
 
 impl Log {
@@ -30,6 +30,11 @@ impl Log {
         let mut known = self.producers.last_marker(pair.id).filter(|last| last.number >= number);
         if planted(Defect::IgnoreMarkerNumber) {
             known = None;
+        }
+        if planted(Defect::RefuseRepeatedMarker) {
+            let producer = pair.id;
+            let refusal = |last| SequenceError::OutdatedPermit { producer, permit: number, last };
+            known.map_or(Ok(()), |last| Err(refusal(last.number)))?;
         }
         if planted(Defect::SkipEmptyMarker) {
             let unwritten = LastMarker { number, offset: self.log_end().plus(-1), appended: now };

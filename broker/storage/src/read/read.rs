@@ -306,7 +306,11 @@ impl LogReader {
         blocking: Blocking,
     ) -> Result<InLog, ReadError> {
         let may_block = blocking == Blocking::Allowed;
-        let found = match self.find_aborts(segments, &(from..read.next), may_block) {
+        let mut found = self.find_aborts(segments, &(from..read.next), may_block);
+        if planted(Defect::ListAbortsOfNewerSegments) {
+            found = self.find_aborts(&self.segments(), &(from..read.next), may_block);
+        }
+        let found = match found {
             Ok(found) => found,
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(InLog::Cold),
             Err(_) if segments.as_slice().iter().any(|it| it.is_retired()) => {

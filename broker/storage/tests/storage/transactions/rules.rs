@@ -257,10 +257,11 @@ fn missing_index_is_rebuilt_and_saved() {
 
 #[test]
 fn planted_defects_are_caught() {
-    let cases: [(Defect, fn()); 9] = [
+    let cases: [(Defect, fn()); 10] = [
         (Defect::IgnorePermitNumber, batch_that_its_abort_has_overtaken_is_refused),
         (Defect::SkipEmptyMarker, batch_that_its_abort_has_overtaken_is_refused),
         (Defect::IgnoreMarkerNumber, late_marker_does_not_end_the_next_transaction),
+        (Defect::RefuseRepeatedMarker, late_marker_does_not_end_the_next_transaction),
         (Defect::AcceptEndedDuplicate, duplicate_from_an_ended_transaction_is_refused),
         (Defect::DiscardMarkedProducer, open_and_recently_marked_producers_do_not_expire),
         (Defect::ReleaseAtUncommittedMarker, uncommitted_abort_holds_the_last_stable_offset),

@@ -1,5 +1,7 @@
 //! Single rules. A scenario for a planted defect passes without the defect, and fails with it.
 
+use std::sync::{Arc, Mutex};
+
 use thalweg_protocol::batch::Batch;
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
 use thalweg_protocol::{LeaderEpoch, Offset};
@@ -79,6 +81,34 @@ fn marker_is_not_replaced_by_a_later_marker() {
         pair.transaction(2, (3, 3), Abort);
         pair.compact(NOT_KEPT);
     });
+}
+
+/// Reads an aborted record from a cold disk. While the read waits, compaction removes the record and its entry in the
+/// aborted index. Returns the number of aborts that the read lists.
+fn aborts_read_during_compaction() -> usize {
+    let mut pair = Pair::new(1);
+    pair.transaction(2, (1, 1), Abort);
+    pair.leader.roll();
+    let (disk, reader) = (pair.leader.machine.disk.clone(), pair.leader.reader());
+    let (waiting, compacted) = (Mutex::new(Some(pair)), Arc::new(Mutex::new(None)));
+    let done = Arc::clone(&compacted);
+    disk.during_cold_read(move || {
+        let Some(mut pair) = waiting.lock().unwrap().take() else { return };
+        assert_eq!(pair.compact(NOT_KEPT).removed_records, 1);
+        *done.lock().unwrap() = Some(pair);
+    });
+    disk.set_cold(true);
+    let read = reader.read_committed(Offset::ZERO, 1 << 20, reader.log_end(), true).unwrap();
+    assert!(compacted.lock().unwrap().take().is_some(), "vacuous: the disk was not cold");
+    assert!(read.begins_with_records(), "vacuous: the read has missed the aborted record");
+    read.aborted().len()
+}
+
+#[test]
+fn batches_and_aborts_come_from_the_same_segments() {
+    assert_eq!(aborts_read_during_compaction(), 1);
+    let _planted = plant(Defect::ListAbortsOfNewerSegments);
+    assert_eq!(aborts_read_during_compaction(), 0, "the defect is not caught");
 }
 
 /// The follower has a record that is then aborted, and a later transaction of the same producer commits.
