@@ -174,7 +174,7 @@ impl World {
                 writeln!(
                     text,
                     "  {partition}: high watermark {high_watermark}, last stable offset {}, {:?}; {entry:?}",
-partition.last_stable_offset(),
+                    partition.last_stable_offset(),
                     partition.position()
                 )
                 .unwrap();

@@ -25,7 +25,7 @@ use super::outbound::{Awaited, Outbound, Suspect};
 use super::process::ProcessContext;
 use super::shard::{ImageTopics, Requester, Shard};
 use crate::messages::{ClientResponse, Message, Outgoing};
-use crate::transactions::{Body, Call, Content, Copied, Reply, Write};
+use crate::transactions::{Body, Call, Content, Copied, Reply, TransactionTotals, Write};
 
 /// Far shorter than in the product, so that the questions meet transactions that are ending.
 const ORPHAN_CHECK: Duration = Duration::from_millis(700);
@@ -104,9 +104,11 @@ impl Coordinator {
         self.shards.get(&shard).is_some_and(|shard| shard.is_idle(&broker.group_context()))
     }
 
-    /// The number of transactions that have timed out since the last call.
-    pub fn take_timeouts(&mut self) -> u64 {
-        self.shards.values_mut().map(|shard| std::mem::take(&mut shard.timeouts)).sum()
+    /// Adds the events that the shards have counted since the last call.
+    pub fn add_totals(&mut self, totals: &mut TransactionTotals) {
+        for shard in self.shards.values_mut() {
+            totals.add(&std::mem::take(&mut shard.totals));
+        }
     }
 
     pub fn serve(

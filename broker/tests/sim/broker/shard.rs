@@ -19,6 +19,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 
 use crate::defects::DriverDefect;
 use crate::messages::Address;
+use crate::transactions::TransactionTotals;
 
 /// The sender of a call, and the call's number.
 pub type Requester = (Address, u64);
@@ -45,8 +46,8 @@ pub struct Shard {
     next_tick: Monotonic,
     /// A round was not committed, so the shard must be loaded again.
     pub has_failed: bool,
-    /// The number of transactions that have timed out since the world last took it.
-    pub timeouts: u64,
+    /// The timeouts and waits since the world last took them.
+    pub totals: TransactionTotals,
 }
 
 impl Shard {
@@ -83,7 +84,7 @@ impl Shard {
             pending: BTreeMap::new(),
             next_tick: context.now.plus(SESSION_CHECK),
             has_failed: false,
-            timeouts: 0,
+            totals: TransactionTotals::default(),
         };
         shard.write(round, None, context.wall);
         Some(shard)
@@ -134,12 +135,13 @@ impl Shard {
     fn write(&mut self, round: Round, from: Option<Requester>, wall: TimestampMs) {
         assert!(self.state.violation().is_none(), "{:?}", self.state.violation());
         let timeouts = round.decisions.iter().filter(|it| matches!(it.cause, Cause::Timeout));
-        self.timeouts += timeouts.count() as u64;
+        self.totals.timeouts += timeouts.count() as u64;
         let code = |error: GroupError| error.code();
         let mut answers = Vec::new();
         for (to, answer) in from.into_iter().zip(round.answers) {
             if let Ok(Answer::Pending(id)) = answer {
                 self.pending.insert(id, to);
+                self.totals.waits += 1;
             } else {
                 answers.push((to, answer.map_err(code)));
             }

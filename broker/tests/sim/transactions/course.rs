@@ -115,7 +115,7 @@ impl World {
         }
         let process = self.machines[index].process.as_mut();
         if let Some(replicas) = process.and_then(|process| process.replicas.as_mut()) {
-            self.totals.transactions.timeouts += replicas.coordinator.take_timeouts();
+            replicas.coordinator.add_totals(&mut self.totals.transactions);
             for partition in layout.outputs.iter().filter_map(|at| replicas.table.get(*at).ok()) {
                 let at = partition.at();
                 let Some(observed) = self.invariants.observed(index, at) else { continue };
