@@ -15,7 +15,11 @@ const UNSEQUENCED: u64 = 1 << 63;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Plain,
-    Transactional(ProducerPair, Copied),
+    Transactional {
+        pair: ProducerPair,
+        copied: Copied,
+        batch_start: i64,
+    },
     Marker(Outcome),
     /// A record of a shard, with the decision that it stores.
     Shard(Option<Outcome>),
@@ -104,7 +108,11 @@ fn kind_of(header: &BatchHeader, record: &RecordRef<'_>) -> Kind {
         let number = TransactionNumber::new(control.coordinator_epoch);
         Kind::Marker(Outcome { pair, number, marker: control.marker })
     } else if header.attributes.is_transactional() {
-        Kind::Transactional(pair, Copied::of(record))
+        Kind::Transactional {
+            pair,
+            copied: Copied::of(record),
+            batch_start: header.base_offset.get(),
+        }
     } else if header.is_idempotent() {
         Kind::Plain
     } else {

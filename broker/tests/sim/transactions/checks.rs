@@ -160,10 +160,23 @@ impl Replica<'_> {
     fn compare(&self) -> CheckResult {
         let (mut replay, matching) = (Replay::default(), self.observed.matching);
         let tail = self.observed.records[matching..].iter().flatten();
-        self.committed[..matching].iter().chain(tail).for_each(|record| replay.apply(record));
+        let head = &self.committed[..matching.min(self.whole_batches_end())];
+        head.iter().chain(tail).for_each(|record| replay.apply(record));
         self.compare_producers(&replay)?;
         self.compare_visible(&replay)?;
         self.check_removed()
+    }
+
+    /// The log end, unless the replica has just started over inside a batch. It knows nothing of that batch until it has
+    /// copied the whole batch.
+    fn whole_batches_end(&self) -> usize {
+        let Look { log_start, log_end, .. } = self.look;
+        match self.committed.get(log_end).map(|next| next.kind) {
+            Some(Kind::Transactional { batch_start, .. }) if log_start == log_end => {
+                usize::try_from(batch_start).unwrap()
+            }
+            _ => log_end,
+        }
     }
 
     fn compare_producers(&self, replay: &Replay) -> CheckResult {
@@ -221,7 +234,7 @@ impl Replica<'_> {
         let held = self.look.log_start..self.observed.matching;
         let is_removed = |offset: &usize| held.contains(offset) && self.record(*offset).is_none();
         let key = |offset: usize| match self.committed[offset].kind {
-            Kind::Transactional(_, copied) => copied.key,
+            Kind::Transactional { copied, .. } => copied.key,
             other => panic!("a span includes {other:?}"),
         };
         let spans = self.committed_spans();

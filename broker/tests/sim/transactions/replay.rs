@@ -37,7 +37,7 @@ impl Replay {
         let offset = usize::try_from(record.offset).unwrap();
         self.end = offset + 1;
         match record.kind {
-            Kind::Transactional(pair, _) => {
+            Kind::Transactional { pair, .. } => {
                 let index = *self.open.entry(pair.id).or_insert(self.spans.len());
                 if index == self.spans.len() {
                     self.spans.push(Span { producer: pair.id, offsets: Vec::new(), end: None });
@@ -68,7 +68,7 @@ impl Replay {
                 })?;
                 check_decided(record, outcome, decisions)?;
             }
-            Kind::Transactional(pair, _) => {
+            Kind::Transactional { pair, .. } => {
                 let last = self.last_markers.get(&pair.id);
                 ensure(last.is_none_or(|last| last.pair.epoch <= pair.epoch), || {
                     format!("{record:?} is committed, although the marker {last:?} has fenced it")
