@@ -12,6 +12,7 @@ use super::log::{Log, SNAPSHOTS_KEPT};
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::producer::ProducerTable;
+use crate::read::Shared;
 use crate::state::{FileKind, checkpoint};
 
 impl Log {
@@ -49,7 +50,9 @@ impl Log {
             producers.below(end)
         } else {
             let segments = self.shared.segments.load();
-            self.shared.replay_from_snapshot(&segments, older, end..end)?.producers
+            self.shared
+                .replay_from_snapshot(&segments, older, Shared::read_snapshot, end..end)?
+                .producers
         };
         found.retain_known(&self.producers);
         let mut producers = self.producers.below(self.whole_batches_end(end));

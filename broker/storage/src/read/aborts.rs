@@ -18,7 +18,7 @@ use bytes::Bytes;
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{BatchHeader, BatchReader};
 
-use super::reader::LogReader;
+use super::reader::{LogReader, Shared};
 use crate::defects::{Defect, planted};
 use crate::error::ReadError;
 use crate::fs::would_block;
@@ -146,7 +146,10 @@ impl LogReader {
         let first = self.batch_at(range.start).ok().flatten();
         let latest = first.map_or(range.start, |first| first.last_offset());
         snapshots.retain(|offset| *offset <= latest);
-        let replayed = self.shared.replay_from_snapshot(segments, &snapshots, range)?;
+        // Keep all open transactions: after an interrupted compaction, aborted batches may lie below `removed_tombstones_end`.
+        // A transaction whose marker was removed has no batches, so listing it hides nothing.
+        let read = Shared::read_snapshot_as_written;
+        let replayed = self.shared.replay_from_snapshot(segments, &snapshots, read, range)?;
         let open_from = replayed.producers.oldest_open().unwrap_or(end);
         Ok(AbortedIndex::new(replayed.aborts, open_from, replayed.doubts))
     }

@@ -104,15 +104,16 @@ impl Shared {
     }
 
     /// The state at the end of the range `aborts`, and the aborts within that range. Begins with the last of these
-    /// snapshots that can be read.
+    /// snapshots that `read` returns.
     pub(crate) fn replay_from_snapshot(
         &self,
         segments: &Segments,
         snapshots: &[Offset],
+        read: fn(&Self, Offset) -> Option<ProducerTable>,
         aborts: Range<Offset>,
     ) -> io::Result<Replayed> {
         let mut newest_first = snapshots.iter().rev();
-        let found = newest_first.find_map(|at| Some((*at, self.read_snapshot(*at)?)));
+        let found = newest_first.find_map(|at| Some((*at, read(self, *at)?)));
         let (from, producers) = found.unwrap_or((Offset::ZERO, ProducerTable::new()));
         let appended = TimestampMs::new(self.last_append.load(Ordering::Acquire));
         let replay =
@@ -134,10 +135,15 @@ impl Shared {
     }
 
     /// The snapshot at `offset`, unless it is missing or damaged.
-    pub(crate) fn read_snapshot(&self, offset: Offset) -> Option<ProducerTable> {
+    pub(crate) fn read_snapshot_as_written(&self, offset: Offset) -> Option<ProducerTable> {
         let path = FileName::new(offset, FileKind::Snapshot).path(&self.partition_dir.path);
         let bytes = self.partition_dir.fs.read_small(&path, SNAPSHOT_BYTES_MAX).ok()?;
-        let mut producers = ProducerTable::decode_snapshot(&bytes).ok()?;
+        ProducerTable::decode_snapshot(&bytes).ok()
+    }
+
+    /// The snapshot at `offset`, without open transactions if compaction may have removed their markers.
+    pub(crate) fn read_snapshot(&self, offset: Offset) -> Option<ProducerTable> {
+        let mut producers = self.read_snapshot_as_written(offset)?;
         if offset < self.compaction_progress().removed_tombstones_end {
             producers.forget_open_transactions();
         }

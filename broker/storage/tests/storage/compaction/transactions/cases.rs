@@ -10,7 +10,7 @@ use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{AbortedFile, FileKind, ReadError};
 
 use super::pair::{NOT_KEPT, Pair};
-use super::replica::Replica;
+use super::replica::{DELETE_RETENTION_MS, Replica};
 use crate::lives::recovery_mark;
 
 fn assert_catches(defect: Defect, scenario: impl Fn(&mut Pair)) {
@@ -166,6 +166,33 @@ fn bare_header_keeps_its_marker() {
     pair.leader.crash(1);
     pair.transaction(1, (2, 3), Commit);
     assert_eq!(pair.check(&pair.leader), Ok(()));
+}
+
+/// A follower copies a tombstone with its horizon, so its first run may remove that tombstone and aborted records together.
+/// The run records the removal before it replaces any segment.
+#[test]
+fn index_is_rebuilt_after_an_interrupted_run() {
+    let mut was_only_recorded = false;
+    for nth in 1..6 {
+        let mut pair = Pair::new(1);
+        pair.append(Some(2), &[(1, Some(1))]);
+        pair.catch_up();
+        pair.follower.roll();
+        pair.end(2, Abort);
+        pair.append(None, &[(2, None)]);
+        pair.compact(NOT_KEPT);
+        pair.catch_up();
+        let follower = &mut pair.follower;
+        follower.roll();
+        follower.machine.disk.crash_at_sync(nth);
+        drop(follower.compact(pair.now.plus(DELETE_RETENTION_MS), NOT_KEPT, 1 << 20));
+        let index = follower.path(1, FileKind::AbortedIndex);
+        follower.restart(|disk| drop(disk.remove(&index)));
+        was_only_recorded |=
+            follower.reader().removed_tombstones_end() > Offset::ZERO && shape(follower) == "rmr";
+        assert_eq!(pair.check(&pair.follower), Ok(()), "sync {nth}");
+    }
+    assert!(was_only_recorded, "vacuous");
 }
 
 /// A leader of which one batch is damaged, and a follower with all batches.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::batch::{AbortFilter, Batch, BatchReader, RecordRef};
 use thalweg_protocol::{Offset, TimestampMs};
-use thalweg_storage::fs::sim::Crash;
+use thalweg_storage::fs::sim::{Crash, SimDisk};
 use thalweg_storage::{
     BadRange, CompactionError, CompactionOptions, CompactionRequest, CompactionStats, FileKind,
     FileName, Log, LogOptions, LogReader, RepairError, WithLog, compact, repair,
@@ -51,6 +51,14 @@ impl Replica {
     pub(super) fn crash(&mut self, seed: u64) {
         self.machine.disk.crash(Crash::seeded(seed));
         (self.log, self.machine.dir) = (None, None);
+        self.start();
+    }
+
+    /// Kills the process, lets `change` alter the files, and starts again.
+    pub(super) fn restart(&mut self, change: impl FnOnce(&SimDisk)) {
+        self.machine.disk.kill();
+        (self.log, self.machine.dir) = (None, None);
+        change(&self.machine.disk);
         self.start();
     }
 
