@@ -102,9 +102,12 @@ impl Partition {
     }
 
     /// The high watermark without the markers and aborted records just below it. A group that has committed this offset has
-    /// no lag. May block on the disk.
+    /// no lag. May block on the disk, but only in a log with transactions.
     pub fn records_end(&self) -> Offset {
         let (log_start, high_watermark) = (self.reader.log_start(), self.high_watermark());
+        if !self.reader.may_have_markers() {
+            return high_watermark;
+        }
         let (mut end, mut aborted) = (high_watermark, Vec::new());
         for _ in 0..TRAILING_BATCHES_MAX {
             if end <= log_start {

@@ -201,6 +201,9 @@ impl Log {
             if let Some(change) = self.producers.apply(header, marker, now, producers_max) {
                 self.publish_transaction(header, change);
             }
+            if marker.is_some() {
+                self.shared.may_have_markers.store(true, Ordering::Release);
+            }
             self.publish_discarded_producers();
         } else if header.attributes.is_lost() {
             self.publish_doubts(header.next_offset());

@@ -122,6 +122,7 @@ impl Log {
     pub(crate) fn publish_producers(&self) {
         self.publish_discarded_producers();
         self.publish_first_aborted();
+        self.shared.may_have_markers.store(self.producers.has_transactions(), Ordering::Release);
         self.shared.unstable.reset(self.producers.open_transactions(), self.log_end());
     }
 

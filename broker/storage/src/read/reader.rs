@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
-use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, ProducerPair, TopicPartition};
+use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 use super::unstable::Unstable;
 use crate::locks::MutexExt;
@@ -52,6 +52,8 @@ pub(crate) struct Shared {
     /// See [`ProducerTable::discarded_end`](crate::ProducerTable::discarded_end).
     pub(crate) discarded_producers_end: AtomicI64,
     pub(crate) unstable: Unstable,
+    /// False as long as the log has no marker.
+    pub(crate) may_have_markers: AtomicBool,
     /// See [`ProducerTable::first_aborted`](crate::ProducerTable::first_aborted); the largest offset if there is none.
     pub(crate) first_aborted: AtomicI64,
     /// The lowest offset from which a replay may have missed transactions at damage; the largest offset if there is none.
@@ -135,12 +137,12 @@ impl LogReader {
 
     /// The open transactions, oldest first.
     pub fn open_transactions(&self) -> Vec<OpenTransaction> {
-        self.shared.unstable.open_where(|_| true)
+        self.shared.unstable.open_transactions()
     }
 
-    /// Whether a batch of this producer needs no permit at the moment. Only an append can tell for certain.
-    pub fn has_open_transaction(&self, pair: ProducerPair) -> bool {
-        !self.shared.unstable.open_where(|open| open.pair == pair).is_empty()
+    /// False for a log that has never had a transaction. Such a log has neither markers nor aborted records.
+    pub fn may_have_markers(&self) -> bool {
+        self.shared.may_have_markers.load(Ordering::Acquire)
     }
 
     /// The size of all batches in the segments.

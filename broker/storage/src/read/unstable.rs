@@ -93,15 +93,12 @@ impl Unstable {
         })
     }
 
-    /// The open transactions that `picks` selects, oldest first.
-    pub(crate) fn open_where(
-        &self,
-        picks: impl Fn(&OpenTransaction) -> bool,
-    ) -> Vec<OpenTransaction> {
+    /// The open transactions, oldest first.
+    pub(crate) fn open_transactions(&self) -> Vec<OpenTransaction> {
         if !self.has_any.load(Ordering::Acquire) {
             return Vec::new();
         }
-        self.transactions.locked().open.values().copied().filter(picks).collect()
+        self.transactions.locked().open.values().copied().collect()
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut Transactions) -> T) -> T {

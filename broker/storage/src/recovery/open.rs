@@ -362,6 +362,7 @@ fn share(
         removed_tombstones_end: AtomicI64::new(0),
         discarded_producers_end: AtomicI64::new(0),
         unstable: Unstable::default(),
+        may_have_markers: AtomicBool::new(false),
         first_aborted: AtomicI64::new(i64::MAX),
         doubted_from: AtomicI64::new(i64::MAX),
         exchange: Mutex::new(()),

@@ -30,7 +30,7 @@ fn only_the_first_batch_needs_a_permit() {
     assert!(needs_permit(&mut bench, &transactional(one, 0, 1)));
     bench.store(&permitted(one, 0, 1));
     bench.store(&transactional(one, 1, 1));
-    assert!(bench.reader().has_open_transaction(one));
+    assert_eq!(bench.reader().open_transactions()[0].pair, one);
     bench.mark(one, 1, Commit);
     assert!(needs_permit(&mut bench, &transactional(one, 2, 1)), "sequences continue");
     bench.store(&permitted(one, 2, 2));
@@ -162,7 +162,7 @@ fn truncated_marker_of_an_expired_producer_reopens() {
     bench.close();
     bench.restart(SimDisk::kill);
     bench.log().truncate(Offset::new(1), NOW).unwrap();
-    assert!(bench.reader().has_open_transaction(pair(1, 0)));
+    assert_eq!(bench.reader().open_transactions()[0].pair, pair(1, 0));
     bench.mark(pair(1, 0), 1, Commit);
     assert_eq!(bench.committed(0).unwrap(), [0]);
 }
@@ -218,6 +218,19 @@ fn replica_starts_over_inside_a_first_batch() {
     let open = follower.reader().open_transactions();
     assert_eq!(open, leader.reader().open_transactions());
     assert!(follower.log().abort_orphan(open[0], LeaderEpoch::FIRST, NOW).unwrap().is_some());
+}
+
+#[test]
+fn log_knows_whether_it_has_markers() {
+    let mut bench = Bench::new();
+    bench.store(&plain(pair(2, 0), 0));
+    for has_markers in [false, true] {
+        assert_eq!(bench.reader().may_have_markers(), has_markers);
+        bench.close();
+        bench.restart(SimDisk::kill);
+        assert_eq!(bench.reader().may_have_markers(), has_markers, "after a restart");
+        bench.mark(pair(1, 0), 1, Commit);
+    }
 }
 
 #[test]
