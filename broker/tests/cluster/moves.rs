@@ -17,7 +17,7 @@ use thalweg_protocol::{Offset, PartitionIndex, Sequence, TimestampMs, TopicParti
 use thalweg_storage::fs::sim::SimDisk;
 
 use crate::compacted;
-use crate::support::{Cluster, number, publish, publish_value, read, within};
+use crate::support::{Cluster, number, publish, publish_value, read, read_values, within};
 
 const TOPIC: &str = "events";
 
@@ -173,6 +173,33 @@ async fn target_knows_the_batches_of_idempotent_producers() {
     scene.publish(6..10).await;
     scene.assert_records(10).await;
     scene.until_folders(1, &[]).await;
+}
+
+/// The target starts over behind the first records of two transactions, and gets their markers as the leader.
+#[tokio::test]
+async fn open_transactions_move_with_their_partition() {
+    let scene = Scene::start(2, &[1]).await;
+    let producer = async |id: &str| within(scene.client.producer().transactional(id)).await;
+    let mut committing = producer("committing").await.unwrap();
+    let mut aborting = producer("aborting").await.unwrap();
+    let mut committed = within(committing.begin()).await.unwrap();
+    let mut aborted = within(aborting.begin()).await.unwrap();
+    for value in ["deleted", "0"] {
+        within(aborted.send(Record::to(TOPIC).value("aborted"))).await.unwrap();
+        within(aborted.flush()).await.unwrap();
+        within(committed.send(Record::to(TOPIC).value(value))).await.unwrap();
+        within(committed.flush()).await.unwrap();
+    }
+    within(scene.client.admin().delete_records(TOPIC, 0, Offset::new(2))).await.unwrap();
+
+    scene.move_to(&[2]).await;
+    within(aborted.send(Record::to(TOPIC).value("aborted"))).await.unwrap();
+    within(aborted.flush()).await.unwrap();
+    within(committed.send(Record::to(TOPIC).value("1"))).await.unwrap();
+    within(committed.commit()).await.unwrap();
+    within(aborted.abort()).await.unwrap();
+    scene.publish(2..3).await;
+    assert_eq!(read_values(&scene.client, TOPIC, 3).await, ["0", "1", "2"]);
 }
 
 #[tokio::test]
