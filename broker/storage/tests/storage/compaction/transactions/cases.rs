@@ -1,6 +1,6 @@
 //! Single rules. A scenario for a planted defect passes without the defect, and fails with it.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
 use thalweg_protocol::batch::Batch;
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
@@ -9,6 +9,7 @@ use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{AbortedFile, FileKind, ReadError};
 
+use super::super::world::partition;
 use super::pair::{NOT_KEPT, Pair};
 use super::replica::{DELETE_RETENTION_MS, Replica};
 use crate::lives::recovery_mark;
@@ -83,32 +84,36 @@ fn marker_is_not_replaced_by_a_later_marker() {
     });
 }
 
-/// Reads an aborted record from a cold disk. While the read waits, compaction removes the record and its entry in the
-/// aborted index. Returns the number of aborts that the read lists.
-fn aborts_read_during_compaction() -> usize {
+/// Reads an aborted record whose marker is in a cold segment without an aborted index. While the read waits for that segment,
+/// compaction removes the record and its abort. Returns whether a consumer gets the record.
+fn shows_aborted_record_during_compaction() -> bool {
     let mut pair = Pair::new(1);
-    pair.transaction(2, (1, 1), Abort);
+    pair.append(Some(2), &[(1, Some(1))]);
     pair.leader.roll();
+    pair.end(2, Abort);
+    pair.leader.roll();
+    let (end, index) = (Offset::new(2), pair.leader.path(1, FileKind::AbortedIndex));
+    // A start would rebuild the indexes above the high watermark.
+    pair.leader.reader().dir().write_high_watermarks([(partition(), end)]).unwrap();
+    pair.leader.restart(|disk| disk.remove(&index).unwrap());
     let (disk, reader) = (pair.leader.machine.disk.clone(), pair.leader.reader());
-    let (waiting, compacted) = (Mutex::new(Some(pair)), Arc::new(Mutex::new(None)));
-    let done = Arc::clone(&compacted);
+    disk.set_cold(true);
+    assert!(reader.read(Offset::ZERO, 1 << 20, end, true).unwrap().was_cold());
+    let waiting = Mutex::new(Some(pair));
     disk.during_cold_read(move || {
         let Some(mut pair) = waiting.lock().unwrap().take() else { return };
         assert_eq!(pair.compact(NOT_KEPT).removed_records, 1);
-        *done.lock().unwrap() = Some(pair);
     });
-    disk.set_cold(true);
-    let read = reader.read_committed(Offset::ZERO, 1 << 20, reader.log_end(), true).unwrap();
-    assert!(compacted.lock().unwrap().take().is_some(), "vacuous: the disk was not cold");
-    assert!(read.begins_with_records(), "vacuous: the read has missed the aborted record");
-    read.aborted().len()
+    let read = reader.read_committed(Offset::ZERO, 1 << 20, end, true).unwrap();
+    assert_eq!(reader.cleaned_end(), end, "vacuous: the read has not waited");
+    read.begins_with_records() && read.aborted().is_empty()
 }
 
 #[test]
 fn batches_and_aborts_come_from_the_same_segments() {
-    assert_eq!(aborts_read_during_compaction(), 1);
+    assert!(!shows_aborted_record_during_compaction());
     let _planted = plant(Defect::ListAbortsOfNewerSegments);
-    assert_eq!(aborts_read_during_compaction(), 0, "the defect is not caught");
+    assert!(shows_aborted_record_during_compaction(), "the defect is not caught");
 }
 
 /// The follower has a record that is then aborted, and a later transaction of the same producer commits.
