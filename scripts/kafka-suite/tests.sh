@@ -48,8 +48,10 @@ run_test() {
     local name=$2${3:+/$3} started=$SECONDS folder result reason status
     folder=$results/$1/${name//[\/ ]/-}
     mkdir -p "$folder"
+    ln -sfn "$KAFKA_PATH/java" "$folder/java"
     (
         cd "$folder"
+        export JAVA_SOURCES=$suite/java
         export RDKAFKA_TEST_CONF=$results/$1.conf TEST_SCENARIO=${1/rights/default} TEST_KAFKA_VERSION=4.1.0 TESTS=$2
         export ${3:+"SUBTESTS=$3"} "SUBTESTS_SKIP=$([ -n "${3:-}" ] || expected_subtests "$2" | paste -sd ,)"
         timeout 900 "$runner" -L -p1 >output.txt 2>&1
