@@ -213,7 +213,9 @@ async fn transactional_id_recovers_from_lost_records() {
     let client = cluster.client();
     create(&client, "events", 1).await;
     assert!(new_instance_commits(&client, BEFORE[0]).await);
-    // An init waits for the markers of the last transaction.
+    // The first init waits for the markers, and the second stores their confirmations. Otherwise the older shard would repeat
+    // the markers, and catch up before any producer is refused.
+    producer(&client, ID).await;
     producer(&client, ID).await;
     assert!(cluster.stop_broker(1));
     let mut config = cluster.config(1);
