@@ -120,14 +120,14 @@ const DEFECTS_OF_MOVES: [Shown<Defect>; 4] = [
 
 /// Defects that need compaction, restarts or many segments. `transactions::scripted` plants the others of transactions.
 const DEFECTS_OF_TRANSACTIONS: [Shown<Defect>; 8] = [
-    (Defect::CompactByAbortedRecord, Some(Theme::Absence), None),
-    (Defect::CompactMarkerBeforeData, Some(Theme::Absence), None),
-    (Defect::CompactMarkerByKey, Some(Theme::Absence), None),
-    (Defect::CompactMarkerOfAbsentReplica, Some(Theme::Absence), None),
-    (Defect::CompactOpenTransaction, Some(Theme::Absence), None),
+    (Defect::CompactByAbortedRecord, Some(Theme::Absence), Some(0)),
+    (Defect::CompactMarkerBeforeData, Some(Theme::Absence), Some(0)),
+    (Defect::CompactMarkerByKey, Some(Theme::Absence), Some(0)),
+    (Defect::CompactMarkerOfAbsentReplica, Some(Theme::Absence), Some(0)),
+    (Defect::CompactOpenTransaction, Some(Theme::Absence), Some(0)),
     (Defect::MissingAbortsAsEmpty, Some(Theme::Restarts), None),
-    (Defect::SearchAbortsInOneSegment, None, None),
-    (Defect::StartOverWithoutMarkers, Some(Theme::Deletions), None),
+    (Defect::SearchAbortsInOneSegment, None, Some(0)),
+    (Defect::StartOverWithoutMarkers, Some(Theme::Deletions), Some(4)),
 ];
 
 /// The first of these seeds whose history fails, with the first line of the error.
@@ -190,4 +190,16 @@ fn planted_defects_are_caught() {
     }
     assert!(planted > 0, "there is no defect {asked:?}");
     assert!(missed.is_empty(), "not caught in {histories_max} histories: {missed:?}");
+}
+
+/// A history that fails without its defect would prove nothing.
+#[test]
+#[ignore = "slow: tries many cases"]
+fn seeds_of_transactions_pass_without_their_defects() {
+    let mut histories = DEFECTS_OF_TRANSACTIONS.map(|(_, theme, seed)| (theme, seed)).to_vec();
+    histories.dedup();
+    for (theme, seed) in histories {
+        let setup = Setup { theme, has_quorum: Some(false), ..Setup::with_transactions() };
+        assert_eq!(caught(setup, seed.into_iter()), None, "{theme:?}");
+    }
 }

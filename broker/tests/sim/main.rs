@@ -135,6 +135,8 @@ fn rare_histories_lose_nothing() {
     run(205, Setup::with_moves());
     // A new replica that has synced nothing wins the comparison after a recovery.
     run(1_713, Setup::with_moves());
+    // A replica starts over inside the first batch of a transaction.
+    run(31, Setup::with_transactions());
 }
 
 #[test]
