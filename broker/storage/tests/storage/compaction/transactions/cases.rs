@@ -7,7 +7,7 @@ use thalweg_protocol::batch::control::Marker::{Abort, Commit};
 use thalweg_protocol::{LeaderEpoch, Offset};
 use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{AbortedFile, FileKind, ReadError};
+use thalweg_storage::{AbortedFile, FileKind, ReadError, RepairError};
 
 use super::super::world::partition;
 use super::pair::{NOT_KEPT, Pair};
@@ -198,6 +198,61 @@ fn index_is_rebuilt_after_an_interrupted_run() {
         assert_eq!(pair.check(&pair.follower), Ok(()), "sync {nth}");
     }
     assert!(was_only_recorded, "vacuous");
+}
+
+/// The same with the marker in the active segment, for a start that has lost its newest snapshot.
+#[test]
+fn start_after_an_interrupted_run_finds_every_abort() {
+    let mut was_only_recorded = false;
+    for nth in 1..6 {
+        let mut pair = Pair::new(1);
+        pair.append(Some(2), &[(1, Some(1))]);
+        pair.catch_up();
+        pair.follower.roll();
+        pair.append(None, &[(2, None)]);
+        pair.end(2, Abort);
+        pair.compact(NOT_KEPT);
+        pair.fetch(1);
+        pair.follower.roll();
+        pair.catch_up();
+        let follower = &mut pair.follower;
+        follower.reader().sync().unwrap();
+        follower.machine.disk.crash_at_sync(nth);
+        drop(follower.compact(pair.now.plus(DELETE_RETENTION_MS), NOT_KEPT, 1 << 20));
+        let snapshot = follower.path(2, FileKind::Snapshot);
+        follower.restart(|disk| disk.remove(&snapshot).unwrap());
+        was_only_recorded |=
+            follower.reader().removed_tombstones_end() > Offset::ZERO && shape(follower) == "rrm";
+        assert_eq!(pair.check(&pair.follower), Ok(()), "sync {nth}");
+    }
+    assert!(was_only_recorded, "vacuous");
+}
+
+/// A run replaces segments before it records its end. The aborted index no longer lists a transaction that it has removed.
+#[test]
+fn repair_brings_back_no_removed_transaction() {
+    let mut was_only_replaced = false;
+    for nth in 1..8 {
+        let mut pair = Pair::new(1);
+        pair.transaction(2, (1, 1), Abort);
+        pair.transaction(2, (2, 2), Commit);
+        pair.catch_up();
+        let leader = &mut pair.leader;
+        leader.roll();
+        leader.machine.disk.crash_at_sync(nth);
+        drop(leader.compact(pair.now, NOT_KEPT, 1 << 20));
+        leader.restart(|_| {});
+        if !shape(leader).starts_with('-') {
+            continue;
+        }
+        was_only_replaced |= leader.reader().cleaned_end() == Offset::ZERO;
+        let end = leader.batches()[0].header.total_bytes();
+        leader.machine.disk.flip_bit(&leader.path(0, FileKind::Log), end - 2, 0).unwrap();
+        leader.reader().scrub(None, u64::MAX).unwrap();
+        let repaired = leader.repair_from(&pair.follower);
+        assert!(matches!(repaired, Err(RepairError::Misfit { .. })), "sync {nth}: {repaired:?}");
+    }
+    assert!(was_only_replaced, "vacuous");
 }
 
 /// A leader of which one batch is damaged, and a follower with all batches.
