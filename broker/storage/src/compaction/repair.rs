@@ -76,6 +76,7 @@ pub fn repair(
         segment: &segment,
         file: &file,
         end_offset,
+        is_compacted: options.compaction.is_some(),
         output: output.map_err(failed)?,
         restored: 0,
         missing: Vec::new(),
@@ -130,6 +131,7 @@ struct SegmentCopy<'a> {
     segment: &'a Segment,
     file: &'a dyn File,
     end_offset: Offset,
+    is_compacted: bool,
     output: Output,
     /// The number of offsets in batches of other replicas.
     restored: u64,
@@ -203,7 +205,10 @@ impl SegmentCopy<'_> {
                     batch.header
                 };
                 self.output.push(segment, fill).map_err(failed)?;
-                is_uncompacted &= is_as_written(&batch.header);
+                // An interrupted run may have removed an aborted transaction above `cleaned_end`, also from the aborted index.
+                let may_be_removed =
+                    self.is_compacted && batch.header.attributes.is_transactional();
+                is_uncompacted &= is_as_written(&batch.header) && !may_be_removed;
                 self.restored += u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1;
                 at = batch.header.next_offset();
             }
@@ -215,7 +220,7 @@ impl SegmentCopy<'_> {
             return Ok(self.keep_damaged(range, bytes).map_err(failed)?);
         }
         // With fewer records the log could lose a tombstone and keep the record that it deletes. With more it could get
-        // back a record whose tombstone it has removed.
+        // back a record whose tombstone or abort it has forgotten.
         if !is_uncompacted && self.output.bytes() - begun_at != bytes.end - bytes.start {
             let reason = "the two logs are compacted differently";
             return Err(RepairError::Misfit { at: range.from, reason });

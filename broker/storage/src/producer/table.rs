@@ -319,8 +319,12 @@ impl ProducerTable {
         }
     }
 
-    /// Forgets the open transactions, for a state from which compaction may have removed the markers that followed.
+    /// Forgets the open transactions, for a state from which compaction may have removed the markers that followed. Any of them
+    /// may have been aborted.
     pub(crate) fn forget_open_transactions(&mut self) {
+        if let Some(oldest) = self.oldest_open() {
+            self.lower_first_aborted(oldest);
+        }
         self.producers.retain(|_, known| {
             known.open = None;
             !known.is_empty()

@@ -38,12 +38,16 @@ impl Log {
         let lost = || if is_whole { ProducerId::new(0) } else { self.shared.dir.producer_next() };
         producers.raise_discarded_end(known.or_else(|| Some(lost())));
         let from = from.or(first).unwrap_or_else(|| self.log_start());
-        let mut index = self.active_aborts_below(from, &producers, &segments)?;
+        // An older snapshot has forgotten its open transactions, so this replay would miss their aborts.
+        let is_outdated = from < self.shared.compaction_progress().removed_tombstones_end
+            && producers.first_aborted().is_some();
+        let indexed_end = if is_outdated { log_end } else { from };
+        let mut index = self.active_aborts_below(indexed_end, &producers, &segments)?;
         let replay = Replay {
             producers,
             appended: now,
             producers_max: self.options.producers_max,
-            aborts_from: self.active.segment.base_offset(),
+            aborts_from: self.active.segment.base_offset().max(indexed_end),
         };
         let replayed = self.shared.replay(&segments, from..ANY, log_end, replay)?;
         index.aborts.extend(replayed.aborts);
@@ -93,7 +97,7 @@ impl Log {
         Ok(found.unwrap_or_default())
     }
 
-    /// The aborted index of the active segment up to the snapshot `producers` at `end`.
+    /// The aborted index of the active segment below `end`. The snapshot `producers` tells whether it can have entries.
     fn active_aborts_below(
         &self,
         end: Offset,
