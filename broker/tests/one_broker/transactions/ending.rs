@@ -143,7 +143,7 @@ async fn commit_can_be_cancelled_at_every_step() {
         let values = [format!("{step:02}a"), format!("{step:02}b")];
         let mut transaction = within(producer.begin()).await.unwrap();
         send(&mut transaction, &[&values[0], &values[1]]).await;
-        if let Some(result) = within(cancel_after(step, transaction.commit())).await {
+        if let Some(result) = within(cancel_after(step, Box::pin(transaction.commit()))).await {
             result.unwrap();
             expected.extend(values);
             if in_doubt > 0 {
