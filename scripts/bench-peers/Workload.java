@@ -193,6 +193,8 @@ public class Workload {
         for (int sent = 0; sent < records; sent++) {
             producer.send(new ProducerRecord<>(TOPIC, sent % partitions, null, value));
         }
+        // Otherwise the client's sender can, in rare cases, send the commit before the records.
+        producer.flush();
         producer.commitTransaction();
     }
 
