@@ -174,7 +174,7 @@ fn a_copy_may_repeat_aborted_input_and_skip_markers() {
 
 #[test]
 fn output_that_does_not_match_the_offsets_is_found() {
-    let cases: [(Range<i64>, Outcome<()>, i64, &[&str]); 5] = [
+    let cases: [(_, _, _, &[&str]); 5] = [
         (2..4, COMMITTED, 4, &[]),
         (1..4, COMMITTED, 4, &["processed twice"]),
         (3..4, COMMITTED, 4, &["unprocessed"]),
