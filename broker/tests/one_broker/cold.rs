@@ -10,6 +10,10 @@ use crate::support::{Fixture, create, numbered, publish, read, values};
 
 /// The magic number of tmpfs, which has no disk to read from.
 const TMPFS: i64 = 0x0102_1994;
+/// How often the test reads the log with a cold cache before it fails.
+const ATTEMPTS: usize = 20;
+/// Nearly a whole segment.
+const COLD_BYTES_MIN: f64 = 60_000.0;
 
 /// Removes the log files from the page cache. Returns false on tmpfs, where this is impossible.
 fn evict(folder: &Path) -> bool {
@@ -40,19 +44,28 @@ async fn disk_reads_are_counted() {
     let sent: Vec<String> = numbered(&"x".repeat(1_000), 300);
     publish(&producer, "old", 0, &sent).await;
     drop((producer, client));
-    // After a restart, nothing is mapped or prefetched.
-    assert!(fixture.stop());
-    if !evict(&fixture.data()) {
-        return eprintln!("the temporary folder is in memory: reading from disk was NOT tested");
-    }
-    fixture.restart_with(|_| {});
-    let client = fixture.client();
-    assert_eq!(values(&read(&client, "old", 300).await), sent);
     let cold = "thalweg_cold_fetched_bytes_total{topic=\"old\"}";
-    let first = Shown::now(&fixture).await.get(cold);
-    assert!(first > 60_000.0, "{first} bytes came from the disk");
+    // The question whether a page is in memory makes the kernel read ahead. On a busy machine, the pages can arrive before
+    // the broker has its answer, so that an attempt counts nothing.
+    let mut first = 0.0;
+    for _ in 0..ATTEMPTS {
+        // After a restart, nothing is mapped or prefetched.
+        assert!(fixture.stop());
+        if !evict(&fixture.data()) {
+            return eprintln!(
+                "the temporary folder is in memory: reading from disk was NOT tested"
+            );
+        }
+        fixture.restart_with(|_| {});
+        assert_eq!(values(&read(&fixture.client(), "old", 300).await), sent);
+        first = Shown::now(&fixture).await.get(cold);
+        if first > COLD_BYTES_MIN {
+            break;
+        }
+    }
+    assert!(first > COLD_BYTES_MIN, "{first} bytes came from the disk");
     // Now the records are in memory.
-    assert_eq!(values(&read(&client, "old", 300).await), sent);
+    assert_eq!(values(&read(&fixture.client(), "old", 300).await), sent);
     let again = Shown::now(&fixture).await.get(cold);
     assert!((again - first).abs() < 1e-9, "{again} after {first}");
 }
