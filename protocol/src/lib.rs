@@ -2,8 +2,9 @@
 //! on disk.
 //!
 //! Owns the record batch ([`batch`]), the native protocol ([`native`]), Kafka's protocol
-//! ([`kafka`]), the frames of both ([`frame`]), users, ACLs and quotas as values ([`access`]), and
-//! the shared identifiers and error codes. Never does I/O, reads a clock or awaits.
+//! ([`kafka`]), the frames of both ([`frame`]), users, ACLs and quotas as values ([`access`]), the
+//! conditions of a search ([`filter`]), and the shared identifiers and error codes.
+//! Never does I/O, reads a clock or awaits.
 //!
 //! Invariant: decoding never panics, and allocates no more than the received bytes justify.
 
@@ -13,6 +14,7 @@ pub mod access;
 pub mod batch;
 pub mod codec;
 mod error_code;
+pub mod filter;
 pub mod frame;
 mod id;
 pub mod kafka;

@@ -28,6 +28,26 @@ pub struct RecordRef<'a> {
     pub headers: HeadersRef<'a>,
 }
 
+impl RecordRef<'_> {
+    /// The size of key, value and headers together.
+    pub fn payload_bytes(&self) -> usize {
+        let size = |part: Option<&[u8]>| part.map_or(0, <[u8]>::len);
+        size(self.key) + size(self.value) + self.headers.bytes.len()
+    }
+
+    /// A copy that does not keep the batch in memory.
+    pub fn to_record(&self) -> Record {
+        let HeadersRef { count, bytes } = self.headers;
+        Record {
+            offset: self.offset,
+            timestamp: self.timestamp,
+            key: self.key.map(Bytes::copy_from_slice),
+            value: self.value.map(Bytes::copy_from_slice),
+            headers: Headers { count, bytes: Bytes::copy_from_slice(bytes) },
+        }
+    }
+}
+
 /// A record that shares the memory of its batch, or of the decompressed data: cloning copies
 /// nothing.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,6 +62,19 @@ pub struct Record {
     pub value: Option<Bytes>,
     /// Its headers.
     pub headers: Headers,
+}
+
+impl Record {
+    /// The same record, borrowed.
+    pub fn borrow(&self) -> RecordRef<'_> {
+        RecordRef {
+            offset: self.offset,
+            timestamp: self.timestamp,
+            key: self.key.as_deref(),
+            value: self.value.as_deref(),
+            headers: self.headers.borrow(),
+        }
+    }
 }
 
 /// One header of a record.
@@ -126,6 +159,21 @@ pub struct Headers {
 }
 
 impl Headers {
+    /// Validates consecutive headers in the format of a batch.
+    pub(crate) fn parse(bytes: Bytes) -> Option<Self> {
+        let (mut rest, mut count) = (&*bytes, 0);
+        while !rest.is_empty() {
+            take_header(&mut rest).ok()?;
+            count += 1;
+        }
+        Some(Self { count, bytes })
+    }
+
+    /// The headers in the format of a batch, without their count.
+    pub(crate) const fn encoded(&self) -> &Bytes {
+        &self.bytes
+    }
+
     /// The number of headers.
     pub const fn len(&self) -> usize {
         self.count

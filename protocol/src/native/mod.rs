@@ -33,6 +33,7 @@ mod export_access;
 mod fetch;
 mod fetch_offsets;
 mod find_coordinator;
+mod find_records;
 mod group_heartbeat;
 mod handshake;
 mod header;
@@ -120,6 +121,7 @@ pub use fetch::{
 };
 pub use fetch_offsets::{FetchOffsetsRequest, FetchOffsetsResponse, PartitionOffset, TopicOffsets};
 pub use find_coordinator::{FindCoordinatorRequest, FindCoordinatorResponse, GroupCoordinator};
+pub use find_records::{FindRecordsRequest, FindRecordsResponse, OffsetRange};
 pub use group_heartbeat::{
     AssignedTopic, GroupHeartbeatRequest, GroupHeartbeatResponse, GroupPartitions,
     GroupSubscription,

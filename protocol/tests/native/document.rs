@@ -26,7 +26,9 @@ type Fields = Vec<(String, String)>;
 fn declared() -> BTreeMap<String, Fields> {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("src/native");
     let mut structs = BTreeMap::new();
-    declared_in(&fs::read_to_string(folder.join("../transaction.rs")).unwrap(), &mut structs);
+    for other in ["../transaction.rs", "../filter.rs", "../batch/record.rs"] {
+        declared_in(&fs::read_to_string(folder.join(other)).unwrap(), &mut structs);
+    }
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|ending| ending == "rs") {
@@ -76,7 +78,7 @@ fn wire_type(kind: &str) -> (String, Option<String>) {
     let name = match kind {
         "u8" | "u16" | "u32" | "u64" | "i8" | "i16" | "i32" | "i64" | "bool" => kind,
         "String" => "text",
-        "Bytes" | "Secret" => "bytes",
+        "Bytes" | "Secret" | "Headers" => "bytes",
         "TopicId" | "DirectoryId" | "ClusterId" => "uuid",
         "BrokerEpoch" | "Offset" | "ProducerId" | "TimestampMs" | "OffsetQuery" => "i64",
         "BrokerId" | "GroupEpoch" | "LeaderEpoch" | "MemberEpoch" | "PartitionIndex" => "i32",

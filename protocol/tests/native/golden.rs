@@ -19,6 +19,7 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, ProducerId, Sequence, TimestampMs
 use super::access_samples;
 use super::broker_samples;
 use super::cluster_samples;
+use super::find_samples;
 use super::group_samples;
 use super::move_samples;
 use super::samples;
@@ -135,6 +136,7 @@ fn record_requests_match_vectors() {
     check(samples::init_producer());
     check(samples::leader_epoch());
     check(samples::delete_records());
+    check(find_samples::find_records());
 }
 
 #[test]

@@ -11,6 +11,7 @@ mod broker_samples;
 mod cluster_samples;
 mod cost;
 mod document;
+mod find_samples;
 mod golden;
 mod group_samples;
 mod hostile;

@@ -5,6 +5,8 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use fastrand::Rng;
 use thalweg_protocol::access::*;
+use thalweg_protocol::batch::Record;
+use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::frame::{
     FrameReader, decode_body, decode_request_header, decode_response_header, error_frame,
     request_frame, response_frame,
@@ -16,6 +18,8 @@ use thalweg_protocol::{
     Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
     TimestampMs, TopicId,
 };
+
+use super::find_samples;
 
 /// The number of messages of each kind.
 const ROUNDS: u64 = 300;
@@ -181,6 +185,32 @@ impl Sample for OffsetQuery {
     }
 }
 
+impl Sample for RecordFilter {
+    fn sample(rng: &mut Rng) -> Self {
+        let mut filter = Self::new();
+        (filter.key, filter.texts) = (Sample::sample(rng), Sample::sample(rng));
+        for _ in 0..rng.usize(0..3) {
+            filter = filter.header(String::sample(rng), Bytes::sample(rng));
+            filter = filter.field(String::sample(rng), String::sample(rng));
+        }
+        filter
+    }
+}
+
+impl Sample for Record {
+    fn sample(rng: &mut Rng) -> Self {
+        let (name, value) = (String::sample(rng), Option::<Bytes>::sample(rng));
+        let headers = vec![(name.as_str(), value.as_deref()); rng.usize(0..3)];
+        Self {
+            offset: Sample::sample(rng),
+            timestamp: Sample::sample(rng),
+            key: Sample::sample(rng),
+            value: Sample::sample(rng),
+            headers: find_samples::record(None, None, &headers).headers,
+        }
+    }
+}
+
 impl Sample for ErrorCode {
     fn sample(rng: &mut Rng) -> Self {
         match rng.u8(0..4) {
@@ -266,6 +296,11 @@ messages! {
     StrayReplica { topic, partition, name, path, bytes, removed, error }
     RebuildReplicasRequest { broker }
     RebuildReplicasResponse { replicas, without_copy }
+    FindRecordsRequest {
+        topic, partition, leader_epoch, isolation, start, end, hits_max, bytes_max, filter
+    }
+    FindRecordsResponse { start, end, resume, bytes_read, damaged, hits }
+    OffsetRange { start, end }
     RemoveBrokerRequest { broker, accept_loss }
     RemoveBrokerResponse { removed, replaced, not_replaced, last_copies }
     LastCopy { topic, partition, others }

@@ -2,6 +2,7 @@
 
 mod batch;
 mod decoder;
+mod filter;
 mod folders;
 mod kafka;
 mod metadata;
@@ -20,6 +21,7 @@ pub fn all() -> Vec<Decoder> {
         kafka::all(),
         sasl::all(),
         batch::all(),
+        filter::all(),
         storage::all(),
         metadata::all(),
         shard::all(),

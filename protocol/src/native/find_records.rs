@@ -1,0 +1,112 @@
+//! Searches a part of a partition for the records that match a filter.
+
+use bytes::Bytes;
+
+use super::wire::message;
+use super::{Api, Request, Wire};
+use crate::batch::{Headers, Record};
+use crate::codec::{DecodeError, Reader, Writer};
+use crate::filter::{FieldCondition, HeaderCondition, RecordFilter};
+use crate::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
+
+message! {
+    /// Searches a range of offsets from its newest end, until a limit is reached. The broker keeps
+    /// no state: the client continues with the range that remains.
+    pub struct FindRecordsRequest {
+        /// The topic.
+        pub topic: TopicId,
+        /// The partition.
+        pub partition: PartitionIndex,
+        /// The leader's epoch that the client knows, or -1.
+        pub leader_epoch: LeaderEpoch,
+        /// Whether to search the records of open and aborted transactions.
+        pub isolation: Isolation,
+        /// The lowest offset to search; it may be below the log start.
+        pub start: Offset,
+        /// Search below this offset; it may be above the end of the log.
+        pub end: Offset,
+        /// The maximum number of hits; at least 1.
+        pub hits_max: u32,
+        /// Stop after reading about this number of bytes.
+        pub bytes_max: u32,
+        /// The conditions.
+        pub filter: RecordFilter,
+    }
+
+    /// The hits in `resume..end`. The offsets `start..resume` remain to be searched.
+    pub struct FindRecordsResponse {
+        /// The start of the part of the requested range that can be read.
+        pub start: Offset,
+        /// The end of that part.
+        pub end: Offset,
+        /// The `end` of the next request; equal to `start` if nothing remains.
+        pub resume: Offset,
+        /// The bytes that were read from the log and its indexes.
+        pub bytes_read: u64,
+        /// The parts of `resume..end` that are damaged and were not searched.
+        pub damaged: Vec<OffsetRange>,
+        /// The matching records, newest first.
+        pub hits: Vec<Record>,
+    }
+
+    /// Consecutive offsets.
+    #[derive(Copy)]
+    pub struct OffsetRange {
+        /// The first offset.
+        pub start: Offset,
+        /// The offset after the last.
+        pub end: Offset,
+    }
+}
+
+impl Request for FindRecordsRequest {
+    const API: Api = Api::FindRecords;
+    type Response = FindRecordsResponse;
+}
+
+/// Gives structs of other modules the wire format of a message: their fields in order.
+macro_rules! fields_in_order {
+    ($($name:ident { $($field:ident: $kind:ty),* })*) => {$(
+        impl Wire for $name {
+            const BYTES_MIN: usize = 0 $(+ <$kind>::BYTES_MIN)*;
+
+            fn encode(&self, writer: &mut Writer) {
+                $(self.$field.encode(writer);)*
+            }
+
+            fn decode(reader: &mut Reader, _: &'static str) -> Result<Self, DecodeError> {
+                Ok(Self {
+                    $($field: Wire::decode(reader, concat!(stringify!($name), ".", stringify!($field)))?,)*
+                })
+            }
+        }
+    )*};
+}
+fields_in_order! {
+    RecordFilter {
+        key: Option<Bytes>, headers: Vec<HeaderCondition>, fields: Vec<FieldCondition>,
+        texts: Vec<String>
+    }
+    HeaderCondition { name: String, value: Bytes }
+    FieldCondition { path: String, value: String }
+    Record {
+        offset: Offset, timestamp: TimestampMs, key: Option<Bytes>, value: Option<Bytes>,
+        headers: Headers
+    }
+}
+
+/// Encoded as bytes in the format of a batch, not as a list: a valid record may have more headers
+/// than a frame may have elements.
+impl Wire for Headers {
+    const BYTES_MIN: usize = Bytes::BYTES_MIN;
+
+    fn encode(&self, writer: &mut Writer) {
+        writer.bytes(self.encoded());
+    }
+
+    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
+        let bytes = reader.bytes(what)?;
+        let found = i64::try_from(bytes.len()).unwrap_or(i64::MAX);
+        Self::parse(bytes).ok_or(DecodeError::Value { what, found })
+    }
+}
