@@ -74,6 +74,10 @@ defects! {
     ReleaseAtUncommittedMarker = "release-at-uncommitted-marker",
     /// Read a missing aborted index as an empty one.
     MissingAbortsAsEmpty = "missing-aborts-as-empty",
+    /// Use a run of a key index without comparing it with its segment.
+    TrustStaleKeyIndex = "trust-stale-key-index",
+    /// Use a bucket of a key index without verifying it.
+    TrustKeyBucket = "trust-key-bucket",
     /// List only the aborts whose marker is in the same segment as the batches.
     SearchAbortsInOneSegment = "search-aborts-in-one-segment",
     /// List the aborts of the current segments for batches of a segment that compaction has just replaced.

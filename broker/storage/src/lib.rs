@@ -17,13 +17,13 @@
 //! - log start <= synced end <= log end, except that records can be deleted above the synced end;
 //! - records below the log end change only by truncation; bytes that a reader holds never change;
 //! - everything below the synced end survives a power failure, and no restart truncates it;
-//! - the result of a read does not depend on index files: two are hints, and the aborted index is verified or rebuilt;
+//! - the result of a read does not depend on index files: two are hints, and the others are verified or rebuilt;
 //! - after a failed sync nothing more is written to the directory, and nothing is acknowledged.
 //!
 //! `docs/disk-format.md` describes the files. Where to start reading: `log/` appends and moves both ends, `read/` reads
 //! and syncs, `segment/` is one data file, `sync/` tracks what is on stable storage, `recovery/` opens a log
 //! (`decision.rs` is the table of cases), `state/` has the small files, `compaction/` keeps the last record of each
-//! key.
+//! key, `search/` finds records by their content.
 
 mod compaction;
 pub mod defects;
@@ -39,6 +39,7 @@ mod primitives;
 mod producer;
 mod read;
 mod recovery;
+mod search;
 mod segment;
 mod state;
 mod sync;
@@ -48,7 +49,7 @@ pub use compaction::{
     TombstonesKeptFrom, WithLog, compact, repair,
 };
 pub use error::{LogError, ReadError};
-pub use index::{AbortedFile, dropped_entries};
+pub use index::{AbortedFile, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, dropped_entries};
 pub use locks::{MutexExt, RwLockExt};
 pub use log::{
     ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,
@@ -67,6 +68,9 @@ pub use producer::{
 };
 pub use read::{LogReader, Read, ScrubPosition, ScrubResult, SegmentPin, TimedOffset};
 pub use recovery::{CheckpointedState, RecoveryReport};
+pub use search::{
+    KeyIndexOptions, KeyIndexStep, RunVerdict, SearchRequest, SearchResult, verify_key_run,
+};
 pub use segment::BadRange;
 pub use state::{
     COMPACTION_FILE, EPOCH_FILE, EpochEnd, EpochError, EpochStart, EpochTable, FileKind, FileName,

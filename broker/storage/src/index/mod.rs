@@ -4,18 +4,22 @@
 //! before the entry is used, and a missing, short or wrong index is rebuilt from the segment. A failed write to an
 //! index file is counted, but never fails an append.
 //!
-//! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no hints.
+//! `aborted.rs` is the format of the third index, that of aborted transactions. Its entries are no hints. `keys.rs` is
+//! the format of the key index, which `search/` builds and uses.
 //!
 //! Invariants: the entries in memory continue those in the file; both rise from entry to entry.
 
 mod aborted;
 mod file;
+mod keys;
 mod offset;
 mod sparse;
 mod time;
 
 pub use aborted::AbortedFile;
 pub(crate) use file::{IndexFile, search, search_nonblocking};
+pub use keys::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
+pub(crate) use keys::{RUN_HEADER_BYTES, SLOT_BYTES};
 pub(crate) use offset::OffsetEntry;
 pub use sparse::dropped_entries;
 pub(crate) use sparse::{IndexSearch, Sparse};

@@ -1,7 +1,7 @@
-//! Companion files: files that belong to a segment but are unknown to this release.
+//! Companion files: files that belong to a segment, but that the log itself does not use.
 //!
-//! A later release may add a file for each segment, and then the broker may be downgraded to this release. Such a file
-//! is outdated as soon as its segment is deleted, truncated or rewritten, so it is deleted, too.
+//! The key index is such a file. A later release may add others, and then the broker may be downgraded to this release. A
+//! companion is outdated as soon as its segment is deleted, truncated or rewritten, so it is deleted, too.
 
 use std::path::PathBuf;
 

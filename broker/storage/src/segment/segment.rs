@@ -23,6 +23,7 @@ use super::aborted::AbortedSlot;
 use super::deleted::DeletedFiles;
 use super::extent::Extent;
 use super::freshness::Freshness;
+use super::key_progress::KeyProgressSlot;
 use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
 use crate::fs::{File, FileSystem, Map};
@@ -63,6 +64,7 @@ pub(crate) struct Segment {
     offsets: RwLock<Sparse<OffsetEntry>>,
     times: RwLock<Sparse<TimeEntry>>,
     aborted: AbortedSlot,
+    key_progress: KeyProgressSlot,
     bad: Quarantine,
     /// True if the time index is complete: each entry has the largest timestamp up to its batch, and `newest` that of
     /// all batches. False after a start that skipped the batches after the last entry.
@@ -145,6 +147,7 @@ impl Segment {
             last_append: AtomicI64::new(TimestampMs::NONE.get()),
             offsets: RwLock::new(Sparse::new()),
             times: RwLock::new(Sparse::new()),
+            key_progress: KeyProgressSlot::default(),
             bad: Quarantine::default(),
             has_complete_times: AtomicBool::new(true),
             retired: AtomicBool::new(false),
@@ -371,6 +374,10 @@ impl Segment {
 
     pub(crate) const fn aborted(&self) -> &AbortedSlot {
         &self.aborted
+    }
+
+    pub(crate) const fn key_progress(&self) -> &KeyProgressSlot {
+        &self.key_progress
     }
 
     /// Whether the time index and [`newest`](Self::newest) are complete.

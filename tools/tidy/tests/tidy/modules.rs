@@ -18,7 +18,7 @@ const LAYERS: &[(&str, Layers)] = &[
             "log_dir",
             "error",
             "read",
-            "log",
+            "log search",
             "compaction",
             "recovery",
         ],

@@ -1,0 +1,145 @@
+//! Builds the next run of a key index from the batches.
+//!
+//! A run ends before damage, and the next run begins after it, so that searches scan the range and report it. The damage is
+//! not recorded: that is left to reads and the scrub. Like the scrub, this never maps the segment, and removes from the page
+//! cache what it has loaded.
+
+use std::io;
+
+use thalweg_protocol::Offset;
+use thalweg_protocol::batch::{Batch, BatchError, Scratch, UNCOMPRESSED_BYTES_MAX};
+
+use super::target::Target;
+use crate::fs::{File, Salvaging};
+use crate::index::{KEY_INDEX_SUFFIX, KeyEntry, KeyRun};
+use crate::read::is_good;
+use crate::segment::{KeyProgress, LocatedBatch, Walk, WalkStep, next_intact};
+
+/// A run of highly compressed batches ends once their records have this many times the size of a run.
+const UNCOMPRESSED_FACTOR_MAX: u64 = 8;
+
+/// A run ends after the batch with which it reaches this number of entries.
+const ENTRIES_MAX: usize = 1 << 20;
+
+/// The keys of consecutive batches.
+#[derive(Default)]
+pub(super) struct Keys {
+    pub(super) entries: Vec<KeyEntry>,
+    uncompressed_bytes: u64,
+    scratch: Scratch,
+}
+
+impl Keys {
+    /// Adds one entry for each distinct key of the batch, or none if a record cannot be decoded.
+    pub(super) fn add(&mut self, batch: &Batch, relative: u32) -> Result<(), BatchError> {
+        if batch.header.attributes.is_control() {
+            return Ok(());
+        }
+        let records = batch.records_within(UNCOMPRESSED_BYTES_MAX, &mut self.scratch)?;
+        let mut hashes = Vec::new();
+        for record in &records {
+            hashes.extend(record?.key.map(KeyEntry::hash_of));
+        }
+        hashes.sort_unstable();
+        hashes.dedup();
+        self.entries.extend(hashes.into_iter().map(|hash| KeyEntry { hash, relative }));
+        self.uncompressed_bytes += records.data_bytes() as u64;
+        Ok(())
+    }
+}
+
+/// Appends a run for about `run_bytes` of the segment, or skips damage. Returns the number of bytes read.
+pub(super) fn append_run(
+    target: &Target<'_>,
+    progress: &mut KeyProgress,
+    run_bytes: u64,
+) -> io::Result<u64> {
+    let segment = target.segment;
+    // Opened outside the table of open files, whose slots are for readers and writers.
+    let file = Salvaging::of(segment.slot().file_uncounted()?);
+    let KeyProgress { position: start, next: from, .. } = *progress;
+    let was_resident = file.read_nonblocking(start, &mut [0]).is_ok();
+    if !was_resident {
+        segment.end_freshness();
+    }
+    let mut collector = Collector { target, file: &file, keys: Keys::default() };
+    let last = collector.collect(progress, run_bytes)?;
+    let bytes_read = progress.position - start;
+    if !was_resident {
+        file.forget(start, bytes_read);
+    }
+    if let Some(last) = last {
+        let mut entries = collector.keys.entries;
+        entries.sort_unstable();
+        let run = KeyRun {
+            segment: segment.base_offset(),
+            from,
+            end: last.header.next_offset(),
+            last_position: last.position,
+            last_epoch: last.header.leader_epoch,
+            last_crc: last.header.crc,
+            entries: u32::try_from(entries.len()).map_err(io::Error::other)?,
+        };
+        target.append(KEY_INDEX_SUFFIX, progress.file_bytes, &run.encode(&entries))?;
+        progress.file_bytes += run.bytes();
+    }
+    Ok(bytes_read)
+}
+
+struct Collector<'a> {
+    target: &'a Target<'a>,
+    file: &'a dyn File,
+    keys: Keys,
+}
+
+impl Collector<'_> {
+    /// Collects keys until the run is full or reaches damage, and moves `progress` past their batches or past the damage.
+    /// Returns the last batch of the run.
+    fn collect(
+        &mut self,
+        progress: &mut KeyProgress,
+        run_bytes: u64,
+    ) -> io::Result<Option<LocatedBatch>> {
+        let (start, visible) = (progress.position, self.target.segment.visible());
+        let mut walk = Walk::new(self.file, start, visible, progress.next);
+        let mut last = None;
+        loop {
+            match walk.step()? {
+                WalkStep::Batch(found) if self.add(&found)? => last = Some(found),
+                WalkStep::End => return Ok(last),
+                WalkStep::Batch(_) | WalkStep::Bad => break,
+            }
+            (progress.position, progress.next) = (walk.position(), walk.expected());
+            if progress.next >= self.target.stable_end
+                || progress.position - start >= run_bytes
+                || self.keys.uncompressed_bytes / UNCOMPRESSED_FACTOR_MAX >= run_bytes
+                || self.keys.entries.len() >= ENTRIES_MAX
+            {
+                return Ok(last);
+            }
+        }
+        // Reads must verify the bytes that this step may have loaded.
+        self.target.segment.end_freshness();
+        (progress.position, progress.next) = self.after_damage(progress, visible)?;
+        Ok(last)
+    }
+
+    /// Returns false if the batch is damaged or lost.
+    fn add(&mut self, found: &LocatedBatch) -> io::Result<bool> {
+        let (header, mut bytes) = (&found.header, Vec::new());
+        let epochs = self.target.reader.shared.epochs.load();
+        let is_readable = is_good(self.file, found, &epochs, &mut bytes)?
+            && !header.attributes.is_lost()
+            && header.last_offset() < self.target.end_offset;
+        let relative = self.target.segment.relative(header.base_offset).filter(|_| is_readable);
+        let Some(relative) = relative else { return Ok(false) };
+        Ok(Batch::decode(&bytes.into()).and_then(|batch| self.keys.add(&batch, relative)).is_ok())
+    }
+
+    /// The position and base offset of the next intact batch, or the end of the segment.
+    fn after_damage(&self, damage: &KeyProgress, visible: u64) -> io::Result<(u64, Offset)> {
+        let end_offset = self.target.end_offset;
+        let good = next_intact(self.file, damage.position + 1, visible, damage.next, end_offset)?;
+        Ok(good.map_or((visible, end_offset), |it| (it.position, it.header.base_offset)))
+    }
+}

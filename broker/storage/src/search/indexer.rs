@@ -1,0 +1,151 @@
+//! Chooses the next step of indexing a log. The choice needs no file, so an idle log costs nearly nothing.
+//!
+//! | state of a segment | step |
+//! |---|---|
+//! | its index was not examined yet, or a search or a write has failed | keep the runs that match the segment |
+//! | enough committed bytes follow the last run, or the rest of a closed segment | append a run |
+//! | it is closed and indexed, but its runs are not merged | merge one group of runs |
+//!
+//! Nothing is synced, and no failure changes the state of the log directory.
+
+use std::io;
+
+use thalweg_protocol::Offset;
+
+use super::collect::append_run;
+use super::index_file::{IndexFile, path_of};
+use super::merge::merge_runs;
+use super::target::Target;
+use crate::error::ReadError;
+use crate::fs::is_full;
+use crate::index::KEY_INDEX_SUFFIX;
+use crate::read::LogReader;
+use crate::segment::{KeyProgress, MergeProgress};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyIndexOptions {
+    /// The bytes of a segment that one step reads, and that an active segment must have gained since its last run.
+    pub run_bytes: u64,
+    /// Smaller segments get no index, because a scan is as fast.
+    pub segment_bytes_min: u64,
+    /// Runs are merged up to this number of entries. A merge needs 24 bytes of memory for each.
+    pub merged_entries_max: u32,
+}
+
+impl Default for KeyIndexOptions {
+    fn default() -> Self {
+        Self { run_bytes: 8 << 20, segment_bytes_min: 64 << 10, merged_entries_max: 1 << 20 }
+    }
+}
+
+/// The result of [`LogReader::index_keys`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyIndexStep {
+    /// No work is due.
+    Idle,
+    /// More work may be due.
+    Worked { bytes_read: u64 },
+    /// Work is due, but the log directory is full or offline.
+    Paused,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Work {
+    Examine,
+    Append(KeyProgress),
+    Merge(KeyProgress),
+}
+
+impl LogReader {
+    /// Takes one step of indexing the committed and synced records, in the newest segment that needs a step. Blocks on the
+    /// disk; run one step of a log at a time. After an error the step can be repeated.
+    pub fn index_keys(
+        &self,
+        high_watermark: Offset,
+        options: &KeyIndexOptions,
+    ) -> Result<KeyIndexStep, ReadError> {
+        // Load the ends before the list, so that it covers everything below them.
+        let (stable_end, log_end) = (high_watermark.min(self.synced_end()), self.log_end());
+        let segments = self.shared.segments.load_full();
+        let mut targets = segments.as_slice().iter().enumerate().rev().map(|(place, segment)| {
+            let end_offset = segments.end_of(place, log_end);
+            let is_closed = segments.get(place + 1).is_some();
+            let stable_end = stable_end.min(end_offset);
+            Target { reader: self, segment, end_offset, stable_end, is_closed }
+        });
+        let due = targets.find_map(|target| Some((due_work(&target, options)?, target)));
+        let Some((work, target)) = due else { return Ok(KeyIndexStep::Idle) };
+        if self.dir().refusal().is_some() {
+            return Ok(KeyIndexStep::Paused);
+        }
+        let done = perform(&target, work, options);
+        target.segment.key_progress().set(done.as_ref().ok().map(|(progress, _)| *progress));
+        match done {
+            Ok((_, bytes_read)) => Ok(KeyIndexStep::Worked { bytes_read }),
+            Err(_) if !target.is_in_log() => Ok(KeyIndexStep::Worked { bytes_read: 0 }),
+            Err(error) if is_full(&error) => Ok(KeyIndexStep::Paused),
+            Err(error) => {
+                Err(ReadError::io("index the keys of", &target.segment.log_path(), error))
+            }
+        }
+    }
+}
+
+fn due_work(target: &Target<'_>, options: &KeyIndexOptions) -> Option<Work> {
+    let visible = target.segment.visible();
+    let is_small =
+        visible < options.segment_bytes_min || (!target.is_closed && visible < options.run_bytes);
+    if is_small || target.segment.is_retired() {
+        return None;
+    }
+    let Some(progress) = target.segment.key_progress().get() else { return Some(Work::Examine) };
+    let is_final = target.is_closed && target.stable_end == target.end_offset;
+    let bytes = visible.saturating_sub(progress.position);
+    if bytes == 0 || progress.next >= target.stable_end {
+        return (is_final && progress.merge.is_some()).then_some(Work::Merge(progress));
+    }
+    // Estimate the stable bytes from their share of the offsets.
+    let offsets_below = |end: Offset| u128::from(end.since(progress.next).unsigned_abs());
+    let stable_bytes =
+        u128::from(bytes) * offsets_below(target.stable_end) / offsets_below(target.end_offset);
+    (is_final || stable_bytes >= u128::from(options.run_bytes)).then_some(Work::Append(progress))
+}
+
+/// Returns the new progress and the number of bytes read.
+fn perform(
+    target: &Target<'_>,
+    work: Work,
+    options: &KeyIndexOptions,
+) -> io::Result<(KeyProgress, u64)> {
+    match work {
+        Work::Examine => examine(target),
+        Work::Append(mut progress) => {
+            append_run(target, &mut progress, options.run_bytes).map(|read| (progress, read))
+        }
+        Work::Merge(mut progress) => merge_runs(target, &mut progress, options.merged_entries_max)
+            .map(|read| (progress, read)),
+    }
+}
+
+/// Truncates the index file at its first run that is damaged or does not match the segment.
+fn examine(target: &Target<'_>) -> io::Result<(KeyProgress, u64)> {
+    let segment = target.segment;
+    let trusted_bytes = segment.key_progress().take_distrusted().unwrap_or(u64::MAX);
+    let merge = Some(MergeProgress::default());
+    let mut progress =
+        KeyProgress { position: 0, next: segment.base_offset(), file_bytes: 0, merge };
+    let (fs, path) = (segment.fs(), path_of(segment, KEY_INDEX_SUFFIX));
+    let file = target.with_names(|| fs.exists(&path).then(|| fs.open(&path)).transpose())?;
+    let Some(file) = file else { return Ok((progress, 0)) };
+    let index = IndexFile::of(segment, file)?;
+    for located in index.runs.iter().take_while(|it| it.end() <= trusted_bytes) {
+        let Some(last) = index.last_batch(&located.run) else { break };
+        let (position, next, file_bytes) = (last.end(), located.run.end, located.end());
+        progress = KeyProgress { position, next, file_bytes, merge };
+    }
+    if progress.file_bytes < index.length {
+        index.file.set_length(progress.file_bytes)?;
+    }
+    Ok((progress, index.take_bytes_read()))
+}

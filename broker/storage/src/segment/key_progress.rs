@@ -1,0 +1,60 @@
+//! The progress of a segment's key index. A segment that replaces another one begins without it.
+
+use std::sync::Mutex;
+
+use thalweg_protocol::Offset;
+
+use crate::locks::MutexExt;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct KeyProgress {
+    /// The byte of the segment at which the next run begins.
+    pub(crate) position: u64,
+    /// The base offset of the batch at `position`.
+    pub(crate) next: Offset,
+    /// The length of the index file; 0 if there is no file.
+    pub(crate) file_bytes: u64,
+    /// The state of the merge that follows the last run of a closed segment; `None` once it is done.
+    pub(crate) merge: Option<MergeProgress>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct MergeProgress {
+    /// The number of runs that are in the new file.
+    pub(crate) runs: usize,
+    /// The length of the new file.
+    pub(crate) file_bytes: u64,
+}
+
+/// Shared by the indexer and by searches, which report damage.
+#[derive(Debug, Default)]
+pub(crate) struct KeyProgressSlot(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    progress: Option<KeyProgress>,
+    /// The first byte of the index file that a search could not use.
+    distrusted_from: Option<u64>,
+}
+
+impl KeyProgressSlot {
+    /// `None` if the file has to be examined first.
+    pub(crate) fn get(&self) -> Option<KeyProgress> {
+        let known = self.0.locked();
+        known.progress.filter(|_| known.distrusted_from.is_none())
+    }
+
+    pub(crate) fn set(&self, progress: Option<KeyProgress>) {
+        self.0.locked().progress = progress;
+    }
+
+    /// Has the indexer replace the runs from this byte of the index file on.
+    pub(crate) fn distrust(&self, position: u64) {
+        let mut known = self.0.locked();
+        known.distrusted_from = Some(known.distrusted_from.unwrap_or(position).min(position));
+    }
+
+    pub(crate) fn take_distrusted(&self) -> Option<u64> {
+        self.0.locked().distrusted_from.take()
+    }
+}
