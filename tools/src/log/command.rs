@@ -25,7 +25,7 @@ pub(crate) struct DumpArgs {
     #[arg(required = true)]
     paths: Vec<PathBuf>,
 
-    /// Also print every record of every batch
+    /// Also print every record of every batch, and the entries of key indexes
     #[arg(short, long)]
     records: bool,
 }

@@ -10,6 +10,7 @@ use super::checkpoints::{self, Kind};
 use super::files::{self, FileType};
 use super::indexes;
 use super::item::{BatchItem, Item, ProducerItem, RecordItem};
+use super::key_index::Runs;
 use super::metadata::{self, Content};
 use super::producers;
 use super::segment::{Found, Segment, Step};
@@ -22,7 +23,7 @@ const UNCOMPRESSED_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
 pub(super) struct Dump<'a> {
     console: &'a mut Console,
-    /// Whether to print records, too.
+    /// Whether to print records and the entries of key indexes, too.
     deep: bool,
     scratch: Scratch,
 }
@@ -52,6 +53,7 @@ impl<'a> Dump<'a> {
         match file_type {
             FileType::Named(FileKind::Log | FileKind::TruncatedTail, _) => self.segment(path),
             FileType::Named(kind, base) => self.named(path, kind, base.unwrap_or(0)),
+            FileType::KeyIndex => self.key_index(path, bytes),
             FileType::MetadataLog => {
                 self.metadata(&metadata::log(&files::read_small(path)?), bytes)
             }
@@ -173,6 +175,33 @@ impl<'a> Dump<'a> {
         })
     }
 
+    fn key_index(&mut self, path: &Path, bytes: u64) -> Result<(), Failure> {
+        let failed =
+            |error: io::Error| Failure::failed(format!("cannot read {}: {error}", path.display()));
+        let mut runs = Runs::open(path).map_err(failed)?;
+        while let Some((position, content)) = runs.step().map_err(failed)? {
+            let (run, entries) = match content {
+                Ok(content) => content,
+                Err(damage) => {
+                    return self.item(&Item::Damage {
+                        position,
+                        end: bytes,
+                        reason: damage.to_string(),
+                    });
+                }
+            };
+            let (first_offset, end_offset) = (run.from.get(), run.end.get());
+            self.item(&Item::KeyRun { position, first_offset, end_offset, entries: run.entries })?;
+            if self.deep {
+                entries.into_iter().try_for_each(|entry| {
+                    let base_offset = run.offset_of(entry).get();
+                    self.item(&Item::KeyEntry { hash: entry.hash, base_offset })
+                })?;
+            }
+        }
+        Ok(())
+    }
+
     fn snapshot(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         let rows = match producers::rows(bytes) {
             Ok(rows) => rows,
@@ -253,6 +282,7 @@ fn name(file_type: FileType, path: &Path) -> &'static str {
         FileType::Named(FileKind::TransactionIndex, _) => "transaction index",
         FileType::Named(FileKind::Snapshot, _) => "producer snapshot",
         FileType::Named(FileKind::TruncatedTail, _) => "what a recovery cut off",
+        FileType::KeyIndex => "key index",
         FileType::MetadataLog => "metadata log",
         FileType::MetadataSnapshot => "metadata snapshot",
         FileType::VoterLog => "log of a voter",

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use thalweg_storage::{EPOCH_FILE, FileKind, FileName, METADATA_FILE};
+use thalweg_storage::{EPOCH_FILE, FileKind, FileName, KEY_INDEX_SUFFIX, METADATA_FILE};
 
 use crate::failure::Failure;
 
@@ -16,6 +16,7 @@ const SMALL_BYTES_MAX: u64 = 128 * 1024 * 1024;
 pub(super) enum FileType {
     /// The base offset from the file's name; `None` if the name is not an offset.
     Named(FileKind, Option<i64>),
+    KeyIndex,
     MetadataLog,
     MetadataSnapshot,
     /// The vote of a broker, and metadata that may not be committed yet.
@@ -33,11 +34,14 @@ pub(super) enum FileType {
 /// The kind of the file at `path`.
 pub(super) fn file_type(path: &Path) -> FileType {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    let suffix = name.rfind('.').and_then(|dot| name.get(dot..)).unwrap_or_default();
     match name {
         EPOCH_FILE => return FileType::Epochs,
         METADATA_FILE => return FileType::PartitionMetadata,
         "meta.properties" => return FileType::Identity,
         "clean-stop" => return FileType::Checkpoint,
+        // Also the unfinished file of a merge, whose suffix goes on.
+        _ if suffix.starts_with(KEY_INDEX_SUFFIX) => return FileType::KeyIndex,
         _ if name.ends_with(".checkpoint") => return FileType::Checkpoint,
         _ if name.ends_with("-checkpoint") => return FileType::KafkaText,
         _ => {}

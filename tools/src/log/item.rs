@@ -54,6 +54,17 @@ pub(super) enum Item {
         first_offset: i64,
         marker_offset: i64,
     },
+    /// A run of a key index.
+    KeyRun {
+        position: u64,
+        first_offset: i64,
+        end_offset: i64,
+        entries: u32,
+    },
+    KeyEntry {
+        hash: u32,
+        base_offset: i64,
+    },
     LeaderEpoch {
         leader_epoch: i32,
         first_offset: i64,
@@ -310,6 +321,13 @@ impl Item {
             }
             Self::Abort { producer, first_offset, marker_offset } => {
                 format!("  producer {producer} aborted offsets {first_offset}–{marker_offset}")
+            }
+            Self::KeyRun { position, first_offset, end_offset, entries } => {
+                let last_offset = end_offset - 1;
+                format!("  @{position:<10} offsets {first_offset}–{last_offset}  {entries} entries")
+            }
+            Self::KeyEntry { hash, base_offset } => {
+                format!("    key hash {hash:08x} in the batch at offset {base_offset}")
             }
             Self::LeaderEpoch { leader_epoch, first_offset } => {
                 format!("  leader epoch {leader_epoch} from offset {first_offset}")

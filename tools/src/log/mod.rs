@@ -10,6 +10,7 @@ mod files;
 mod findings;
 mod indexes;
 mod item;
+mod key_index;
 mod metadata;
 mod partition;
 mod producers;

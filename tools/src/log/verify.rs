@@ -11,6 +11,7 @@ use thalweg_storage::{AbortedFile, EpochTable, FileKind, FolderName, Identity, P
 use super::checkpoints::{self, Kind};
 use super::files::{self, FileType};
 use super::findings::{Finding, Findings, Sum};
+use super::key_index;
 use super::metadata::{self, Content};
 use super::partition::{self, Partition};
 use super::producers;
@@ -135,6 +136,9 @@ fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
             Some(kind) => (checkpoints::rows(path, kind).map(drop), kind.is_vital()),
             None => (Ok(()), false),
         },
+        FileType::KeyIndex => {
+            (key_index::check(path, findings).map_err(|it| it.to_string()), false)
+        }
         FileType::MetadataSnapshot => (whole(&metadata::snapshot(&bytes)), true),
         FileType::VoterLog => (check_voter_log(&bytes.into()), true),
         FileType::MetadataLog => {
