@@ -2,12 +2,11 @@
 //! wait for a disk.
 
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use thalweg_base::{Clock, Monotonic, Tasks};
 
+use super::stoppable::{StopSignal, StoppableThread};
 use crate::driver::table::Table;
 
 /// How often free space and the lag of followers are checked.
@@ -28,8 +27,7 @@ pub struct MaintenanceOptions {
 /// The handle of the threads; [`Maintenance::stop`] ends them.
 #[derive(Debug)]
 pub struct Maintenance {
-    /// Each thread ends when its sender is dropped.
-    threads: Vec<(Sender<()>, JoinHandle<()>)>,
+    threads: [StoppableThread; 2],
 }
 
 impl Maintenance {
@@ -40,11 +38,9 @@ impl Maintenance {
         clock: Arc<dyn Clock>,
         tasks: &Tasks,
     ) -> std::io::Result<Self> {
-        let (stop_ticks, stopped) = channel();
         let (ticked, ticks) = (Arc::clone(&table), Arc::clone(&clock));
-        let run = move || tick(&ticked, &*ticks, &stopped);
-        let ticking = tasks.spawn_thread("ticks", run)?;
-        let (stop, stopped) = channel();
+        let run = move |signal| tick(&ticked, &*ticks, &signal);
+        let ticking = StoppableThread::start(tasks, "ticks", run)?;
         let rounds = Rounds {
             options,
             table,
@@ -53,24 +49,22 @@ impl Maintenance {
             last_retention: Monotonic::ZERO,
             last_expiry: Monotonic::ZERO,
         };
-        let run = move || rounds.run(&stopped);
-        let working = tasks.spawn_thread("maintenance", run)?;
-        Ok(Self { threads: vec![(stop_ticks, ticking), (stop, working)] })
+        let run = move |signal| rounds.run(&signal);
+        let working = StoppableThread::start(tasks, "maintenance", run)?;
+        Ok(Self { threads: [ticking, working] })
     }
 
     pub fn stop(self) {
-        for (stop, thread) in self.threads {
-            drop(stop);
-            // A panic was counted and logged already.
-            drop(thread.join());
+        for thread in self.threads {
+            thread.stop();
         }
     }
 }
 
 /// Tells the partitions the time until the broker stops.
-fn tick(table: &Table, clock: &dyn Clock, stopped: &Receiver<()>) {
+fn tick(table: &Table, clock: &dyn Clock, signal: &StopSignal) {
     let mut wait = TICK;
-    while stopped.recv_timeout(wait) == Err(RecvTimeoutError::Timeout) {
+    while signal.wait(wait).is_ok() {
         let now = clock.now();
         let due = table.online().iter().filter_map(|partition| partition.tick(now)).min();
         wait = due.map_or(TICK, |due| due.since(clock.now()).min(TICK));
@@ -87,9 +81,9 @@ struct Rounds {
 }
 
 impl Rounds {
-    fn run(mut self, stopped: &Receiver<()>) {
+    fn run(mut self, signal: &StopSignal) {
         let tick = TICK.min(self.options.checkpoint_interval).min(self.options.retention_interval);
-        while stopped.recv_timeout(tick) == Err(RecvTimeoutError::Timeout) {
+        while signal.wait(tick).is_ok() {
             self.round();
         }
     }

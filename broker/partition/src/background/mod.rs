@@ -4,3 +4,4 @@ pub(crate) mod checkpoint;
 pub(crate) mod compactor;
 pub(crate) mod maintenance;
 pub(crate) mod scrub;
+mod stoppable;

@@ -5,13 +5,12 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use metrics::Gauge;
 use thalweg_base::{Clock, Tasks};
 
+use super::stoppable::{Stop, StopSignal, StoppableThread, time_at_rate};
 use crate::driver::partition::Partition;
 use crate::driver::table::Table;
 
@@ -30,8 +29,8 @@ pub struct ScrubOptions {
 /// The handle of the thread; [`Scrub::stop`] ends it.
 #[derive(Debug)]
 pub struct Scrub {
-    stop: Sender<()>,
-    thread: Option<JoinHandle<()>>,
+    /// `None` if the scrub is off.
+    thread: Option<StoppableThread>,
 }
 
 impl Scrub {
@@ -43,20 +42,16 @@ impl Scrub {
         last_pass: Gauge,
         tasks: &Tasks,
     ) -> io::Result<Self> {
-        let (stop, stopped) = channel();
         if options.bytes_per_second == 0 {
-            return Ok(Self { stop, thread: None });
+            return Ok(Self { thread: None });
         }
-        let passes = Passes { options, table, clock, last_pass, stopped };
-        let thread = tasks.spawn_thread("scrub", move || passes.run())?;
-        Ok(Self { stop, thread: Some(thread) })
+        let run = move |signal| Passes { options, table, clock, last_pass, signal }.run();
+        Ok(Self { thread: Some(StoppableThread::start(tasks, "scrub", run)?) })
     }
 
-    pub fn stop(mut self) {
-        // Sending fails if the scrub is off, or after a panic, which was counted and logged.
-        let _ = self.stop.send(());
-        if let Some(thread) = self.thread.take() {
-            drop(thread.join());
+    pub fn stop(self) {
+        if let Some(thread) = self.thread {
+            thread.stop();
         }
     }
 }
@@ -67,11 +62,8 @@ struct Passes {
     clock: Arc<dyn Clock>,
     /// The end of the last pass, in seconds since 1970.
     last_pass: Gauge,
-    stopped: Receiver<()>,
+    signal: StopSignal,
 }
-
-/// The broker is stopping.
-struct Stop;
 
 impl Passes {
     fn run(self) {
@@ -88,7 +80,7 @@ impl Passes {
         let wall_ms = u64::try_from(self.clock.wall().get()).unwrap_or_default();
         self.last_pass.set(Duration::from_millis(wall_ms));
         let left = self.options.interval.saturating_sub(self.clock.now().since(began));
-        self.wait(left)
+        self.signal.wait(left)
     }
 
     fn scrub(&self, partition: &Partition) -> Result<(), Stop> {
@@ -107,19 +99,12 @@ impl Passes {
             partition.directory.metrics().scrubbed_bytes.increment(done.bytes);
             partition.report_new_damage();
             let next = done.next;
-            self.wait(Duration::from_nanos(done.bytes.saturating_mul(1_000_000_000) / rate))?;
+            self.signal.wait(time_at_rate(done.bytes, rate))?;
             bytes_left = bytes_left.saturating_sub(done.bytes);
             if next.is_none() || bytes_left == 0 {
                 return Ok(());
             }
             place = next;
-        }
-    }
-
-    fn wait(&self, patience: Duration) -> Result<(), Stop> {
-        match self.stopped.recv_timeout(patience) {
-            Err(RecvTimeoutError::Timeout) => Ok(()),
-            Ok(()) | Err(RecvTimeoutError::Disconnected) => Err(Stop),
         }
     }
 }
