@@ -234,6 +234,13 @@ settings! {
         /// The most bytes that compaction reads and writes per second, together.
         compaction_bytes_per_second_max: ByteSize = ByteSize::mib(64),
             Allowed::Size(ByteSize::kib(64), ByteSize::gib(64));
+        /// How fast records are read to index their keys, in bytes a second for all data folders together; 0 switches
+        /// indexing off. A search scans the records that have no index.
+        key_index_bytes_per_second: ByteSize = ByteSize::mib(64),
+            Allowed::Size(ByteSize::new(0), ByteSize::gib(16));
+        /// How often the broker looks for records whose keys are not indexed yet.
+        key_index_interval_ms: Millis = Millis::seconds(10),
+            Allowed::Time(Millis::new(10), Millis::hours(24));
     }
 }
 

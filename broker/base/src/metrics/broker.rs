@@ -19,6 +19,7 @@ use super::process;
 use super::registry::Registry;
 use super::replication::ReplicationMetrics;
 use super::requests::RequestMetrics;
+use super::search::SearchMetrics;
 use super::security::SecurityMetrics;
 use super::topics::{PartitionMetrics, Partitions, TopicSeries, Topics};
 use crate::config::{BrokerConfig, MetricsConfig};
@@ -32,6 +33,7 @@ pub struct Metrics {
     pub broker: BrokerMetrics,
     pub connections: Arc<ConnectionMetrics>,
     pub compaction: Arc<CompactionMetrics>,
+    pub search: Arc<SearchMetrics>,
     pub replication: Arc<ReplicationMetrics>,
     pub balance: Arc<BalanceMetrics>,
     pub health: Arc<HealthMetrics>,
@@ -88,6 +90,7 @@ impl Metrics {
             broker: BrokerMetrics::new(&registry),
             connections: Arc::new(ConnectionMetrics::new(&registry)),
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
+            search: Arc::new(SearchMetrics::new(&registry)),
             replication: Arc::new(ReplicationMetrics::new(&registry)),
             balance: Arc::new(BalanceMetrics::new(&registry)),
             health: Arc::new(HealthMetrics::new(&registry)),

@@ -26,6 +26,8 @@ pub struct DirectoryMetrics {
     /// Deleted segments that readers still use.
     pub pinned_bytes: Gauge,
     pub scrubbed_bytes: Counter,
+    pub key_index_read_bytes: Counter,
+    pub key_index_failures: Counter,
     /// Appends that had to preallocate blocks or create a segment's file themselves.
     pub made_in_append: Counter,
     pub syncs: Arc<SyncMetrics>,
@@ -99,6 +101,8 @@ impl DirectoryMetrics {
             removed_segments: registry.counter(names::REMOVED_SEGMENTS, &labels),
             pinned_bytes: gauge(names::PINNED_BYTES),
             scrubbed_bytes: registry.counter(names::SCRUBBED_BYTES, &labels),
+            key_index_read_bytes: registry.counter(names::KEY_INDEX_READ_BYTES, &labels),
+            key_index_failures: registry.counter(names::KEY_INDEX_FAILURES, &labels),
             made_in_append: registry.counter(names::MADE_IN_APPEND, &labels),
             syncs: Arc::new(SyncMetrics {
                 syncs: registry.counter(names::SYNCS, &labels),

@@ -328,6 +328,18 @@ metrics! {
     COMPACTION_FAILED = Gauge, "thalweg_partition_compaction_failed", Count, ["topic", "partition"],
         "1 when the last compaction run of this log failed; topic compact --status says why.";
 
+    // search
+    SEARCHES = Gauge, "thalweg_searches", Count, [],
+        "Requests to find records that are running or waiting.";
+    SEARCH_READ_BYTES = Counter, "thalweg_search_read_bytes_total", Bytes, [],
+        "Bytes of logs and key indexes that searches have read.";
+    SEARCH_SKIPPED_OFFSETS = Counter, "thalweg_search_skipped_offsets_total", Count, [],
+        "Offsets that searches did not have to read, because a key index ruled them out.";
+    KEY_INDEX_READ_BYTES = Counter, "thalweg_key_index_read_bytes_total", Bytes, ["directory"],
+        "Bytes read to build key indexes.";
+    KEY_INDEX_FAILURES = Counter, "thalweg_key_index_failures_total", Count, ["directory"],
+        "Failed attempts to build a key index; searches scan these records until a later attempt succeeds.";
+
     // groups
     SHARD_LOADS = Counter, "thalweg_group_shard_loads_total", Count, [],
         "Partitions of `__consumer_offsets` that were loaded.";
