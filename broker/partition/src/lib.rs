@@ -27,6 +27,7 @@ mod tests;
 pub use background::compactor::{
     Compactor, CompactorHandle, CompactorOptions, Standing, SteppedCompactor,
 };
+pub use background::key_indexer::{KeyIndexer, KeyIndexerOptions};
 pub use background::maintenance::{Maintenance, MaintenanceOptions};
 pub use background::scrub::{Scrub, ScrubOptions};
 pub use disk::directory::{
@@ -44,6 +45,7 @@ pub use driver::partition::{Description, Partition, Parts};
 pub use driver::read::{Fetched, Found, OffsetQuery, ReadFrom, ReadRequest};
 pub use driver::reader::Reader;
 pub use driver::recompression::Recompression;
+pub use driver::search::Search;
 pub use driver::table::Table;
 pub use driver::transactions::AcceptedMarker;
 pub use driver::truncation::{Divergence, truncate_diverged};

@@ -1,7 +1,8 @@
-//! Threads that work on all partitions in turn: checkpoints, retention, compaction and the scrub.
+//! Threads that work on all partitions in turn: checkpoints, retention, compaction, the scrub and the key indexer.
 
 pub(crate) mod checkpoint;
 pub(crate) mod compactor;
+pub(crate) mod key_indexer;
 pub(crate) mod maintenance;
 pub(crate) mod scrub;
 mod stoppable;

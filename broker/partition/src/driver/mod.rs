@@ -17,6 +17,7 @@ pub(crate) mod reader;
 pub(crate) mod recompression;
 pub(crate) mod replicas;
 pub(crate) mod role;
+pub(crate) mod search;
 pub(crate) mod table;
 pub(crate) mod transactions;
 pub(crate) mod truncation;

@@ -303,7 +303,7 @@ impl Partition {
     }
 
     /// The high watermark for readers. A failed directory is trusted only up to its last sync.
-    fn committed_end(&self) -> Offset {
+    pub(super) fn committed_end(&self) -> Offset {
         let high_watermark = self.high_watermark();
         match self.dir().state() {
             DirState::Offline { .. } => high_watermark.min(self.reader.synced_end()),

@@ -1,0 +1,146 @@
+//! The thread that builds the key indexes of all replicas, so that a search by key need not scan.
+//!
+//! Owns the order of the logs and the speed; `storage` does the work of a step, and knows which work is due. Appends and
+//! searches never wait for an index: a search scans the records that no index covers.
+//!
+//! A round offers a step to every log, and then further steps in turn to the logs that had work. So a long backlog does
+//! not hold up the other logs, and an idle log costs one check in memory for each round.
+
+use std::collections::HashMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_base::{Clock, Monotonic, Tasks, set_thread_niceness};
+use thalweg_protocol::TopicPartition;
+use thalweg_storage::{KeyIndexOptions, KeyIndexStep};
+
+use super::stoppable::{Stop, StopSignal, StoppableThread, time_at_rate};
+use crate::driver::table::Table;
+
+/// The number of intervals for which a log is left out after a failed step.
+const RETRY_AFTER_INTERVALS: u32 = 30;
+
+/// The thread's priority. It is not the lowest, because a truncation may wait for a lock that the thread holds.
+const NICENESS: i32 = 10;
+
+/// The settings of the key indexer.
+#[derive(Clone, Copy, Debug)]
+pub struct KeyIndexerOptions {
+    /// The limit on reads, for all log directories together; 0 turns the indexer off.
+    pub bytes_per_second: u64,
+    /// The time between the starts of two rounds.
+    pub interval: Duration,
+}
+
+/// The handle of the thread; [`KeyIndexer::stop`] ends it.
+#[derive(Debug)]
+pub struct KeyIndexer {
+    /// `None` if the indexer is off.
+    thread: Option<StoppableThread>,
+}
+
+impl KeyIndexer {
+    /// Starts the thread, unless the indexer is off. `tasks` reports a panic.
+    pub fn start(
+        options: KeyIndexerOptions,
+        table: Arc<Table>,
+        clock: Arc<dyn Clock>,
+        tasks: &Tasks,
+    ) -> io::Result<Self> {
+        if options.bytes_per_second == 0 {
+            return Ok(Self { thread: None });
+        }
+        let (index, retry_at) = (KeyIndexOptions::default(), HashMap::new());
+        let run = move |signal| Rounds { options, index, table, clock, signal, retry_at }.run();
+        Ok(Self { thread: Some(StoppableThread::start(tasks, "key indexer", run)?) })
+    }
+
+    /// Ends the thread after its current step.
+    pub fn stop(self) {
+        if let Some(thread) = self.thread {
+            thread.stop();
+        }
+    }
+}
+
+struct Rounds {
+    options: KeyIndexerOptions,
+    index: KeyIndexOptions,
+    table: Arc<Table>,
+    clock: Arc<dyn Clock>,
+    signal: StopSignal,
+    /// The logs whose last step has failed.
+    retry_at: HashMap<TopicPartition, Monotonic>,
+}
+
+impl Rounds {
+    fn run(mut self) {
+        if let Err(error) = set_thread_niceness(NICENESS) {
+            tracing::debug!(%error, "the priority of the key indexer could not be lowered");
+        }
+        // The first round waits too, so that it does not compete with the start of the broker.
+        let mut next = self.clock.now().plus(self.options.interval);
+        while self.signal.wait(next.since(self.clock.now())).is_ok() {
+            next = self.clock.now().plus(self.options.interval);
+            if self.round(next).is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Works until no log has work left, or until a turn ends after `end`.
+    fn round(&mut self, end: Monotonic) -> Result<(), Stop> {
+        let now = self.clock.now();
+        self.retry_at.retain(|_, retry_at| *retry_at > now);
+        // Keep only ids. A turn may be long, and a deleted partition would keep its files on the disk meanwhile.
+        let mut due: Vec<_> = self.table.online().iter().map(|partition| partition.at()).collect();
+        due.retain(|at| !self.retry_at.contains_key(at));
+        loop {
+            due = self.turn(due)?;
+            if due.is_empty() || self.clock.now() >= end {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Offers one step to each log, and returns the logs that may have more work.
+    fn turn(&mut self, logs: Vec<TopicPartition>) -> Result<Vec<TopicPartition>, Stop> {
+        let mut due = Vec::new();
+        for at in logs {
+            let began = self.clock.now();
+            let Some(bytes_read) = self.step(at) else { continue };
+            if !self.retry_at.contains_key(&at) {
+                due.push(at);
+            }
+            let until = began.plus(time_at_rate(bytes_read, self.options.bytes_per_second));
+            self.signal.wait(until.since(self.clock.now()))?;
+        }
+        Ok(due)
+    }
+
+    /// Returns the bytes that count against the limit; `None` if the log has no work, or its disk has no space.
+    fn step(&mut self, at: TopicPartition) -> Option<u64> {
+        let partition = self.table.get(at).ok()?;
+        if partition.offline_reason().is_some() || partition.directory.hangs() {
+            return None;
+        }
+        let metrics = partition.directory.metrics();
+        match partition.reader().index_keys(partition.high_watermark(), &self.index) {
+            Ok(KeyIndexStep::Idle | KeyIndexStep::Paused) => None,
+            Ok(KeyIndexStep::Worked { bytes_read }) => {
+                metrics.key_index_read_bytes.increment(bytes_read);
+                Some(bytes_read)
+            }
+            Err(_) if partition.is_deleted() => None,
+            Err(error) => {
+                let retry_after = self.options.interval.saturating_mul(RETRY_AFTER_INTERVALS);
+                self.retry_at.insert(at, self.clock.now().plus(retry_after));
+                metrics.key_index_failures.increment(1);
+                tracing::warn!(%partition, %error, ?retry_after, "keys cannot be indexed; searches scan these records");
+                // The step may have failed after all of its reads.
+                Some(self.index.run_bytes)
+            }
+        }
+    }
+}
