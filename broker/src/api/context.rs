@@ -25,6 +25,6 @@ pub(crate) struct Context {
     pub(crate) is_confidential: bool,
     /// Cancelled when another response of the connection waits for this one. A long poll then ends with the data that it has.
     pub(crate) early_end: Option<CancellationToken>,
-    /// The bytes that the client's quota allows a fetch to read, if it has a quota. 0 while the client is in debt.
+    /// The bytes that the client's quota allows a fetch or a search to read, if it has a quota. 0 while the client is in debt.
     pub(crate) fetch_allowance: Option<usize>,
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use super::read_pool::ReadPool;
+use super::search_pool::SearchPool;
 use crate::auth::Auth;
 use crate::base::Clock;
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, MetadataHandle};
@@ -32,6 +33,7 @@ pub(crate) struct Services {
     pub(crate) recompression: Recompression,
     /// Runs reads that may wait for the disk.
     pub(crate) reads: ReadPool,
+    pub(crate) searches: SearchPool,
     /// Counts the connections of clients.
     pub(crate) clients: Arc<ClientMetrics>,
     pub(crate) auth: Arc<Auth>,

@@ -38,9 +38,11 @@ pub(crate) struct Reply<M> {
     /// The error code of each entry that failed, for the metrics.
     error_codes: Vec<ErrorCode>,
     slices: LogSlices,
+    /// The bytes that a search has read for this response.
+    searched_bytes: usize,
 }
 
-/// Gets the bytes of the records in a response, and returns the response's throttle time in milliseconds.
+/// Gets the bytes of the records that were read for a response, and returns the response's throttle time in milliseconds.
 pub(crate) type ThrottleTime<'a> = &'a mut dyn FnMut(usize) -> u32;
 
 /// Encodes the result of a handler whose response is `T`.
@@ -79,7 +81,7 @@ impl EncodedResponse {
 
 impl<M> Reply<M> {
     pub(super) fn new(error_codes: Vec<ErrorCode>, message: M) -> Self {
-        Self { message, error_codes, slices: LogSlices::default() }
+        Self { message, error_codes, slices: LogSlices::default(), searched_bytes: 0 }
     }
 
     /// The same response, which contains these slices of the log.
@@ -88,8 +90,15 @@ impl<M> Reply<M> {
         Self { slices, ..self }
     }
 
+    /// The same response, for which a search has read this many bytes.
+    #[must_use]
+    pub(super) fn with_searched_bytes(self, searched_bytes: usize) -> Self {
+        Self { searched_bytes, ..self }
+    }
+
+    /// The bytes that count against the fetch quota.
     pub(super) const fn record_bytes(&self) -> usize {
-        self.slices.bytes
+        self.slices.bytes + self.searched_bytes
     }
 
     pub(super) fn encode(mut self, frame: impl FnOnce(&mut M) -> Chunks) -> EncodedResponse {

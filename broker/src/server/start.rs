@@ -38,7 +38,9 @@ use crate::auth::Audit;
 use crate::base::{Readiness, Tasks};
 use crate::cluster::{ClusterChecker, Image};
 use crate::config::BrokerConfig;
-use crate::partition::{Compactor, Decompressor, DecompressorWorker, Maintenance, Scrub, Table};
+use crate::partition::{
+    Compactor, Decompressor, DecompressorWorker, KeyIndexer, Maintenance, Scrub, Table,
+};
 use crate::replication::MetadataPlacement;
 
 use directories::{DirectoryWorkers, open_directories, run_directories, watch_directories};
@@ -71,6 +73,7 @@ pub struct Broker {
     pub(super) assignment: Option<JoinHandle<()>>,
     pub(super) maintenance: Option<Maintenance>,
     pub(super) scrub: Option<Scrub>,
+    pub(super) key_indexer: Option<KeyIndexer>,
     pub(super) workers: DirectoryWorkers,
     pub(super) decompressor: Option<DecompressorWorker>,
     pub(super) compactor: Option<Compactor>,
@@ -138,6 +141,7 @@ impl Broker {
         parts.watch_health(vitals, &lease, &followers);
         let maintenance = parts.maintain()?;
         let scrub = parts.scrub()?;
+        let key_indexer = parts.index_keys()?;
         let compactor = parts.compact()?;
         let (decompressor, decompressor_worker) =
             Decompressor::start(&parts.threads).map_err(StartError::Thread)?;
@@ -169,6 +173,7 @@ impl Broker {
             assignment: Some(assignment),
             maintenance: Some(maintenance),
             scrub: Some(scrub),
+            key_indexer: Some(key_indexer),
             workers,
             decompressor: Some(decompressor_worker),
             compactor: Some(compactor),

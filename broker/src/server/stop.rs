@@ -150,6 +150,9 @@ impl Broker {
         if let Some(scrub) = self.scrub.take() {
             scrub.stop();
         }
+        if let Some(key_indexer) = self.key_indexer.take() {
+            key_indexer.stop();
+        }
         self.workers.stop();
     }
 

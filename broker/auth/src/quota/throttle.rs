@@ -24,7 +24,7 @@ const FETCH_CREDIT: Duration = Duration::from_millis(100);
 pub enum Charge {
     /// The bytes of a produce request.
     Produced(usize),
-    /// The bytes of the records in a fetch response.
+    /// The bytes of the records in a fetch response, or the bytes that a search has read.
     Fetched(usize),
     /// The time for handling a request, without waits.
     Handled(Duration),

@@ -9,6 +9,7 @@ mod by_topic;
 mod cluster;
 mod decode;
 mod fields;
+mod find;
 mod frames;
 mod groups;
 mod log_ends;

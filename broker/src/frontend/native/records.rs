@@ -330,10 +330,3 @@ fn compacted(response: compact_topics::Response) -> Reply<native::CompactTopicsR
     );
     Reply::new(codes, native::CompactTopicsResponse { topics })
 }
-
-impl Translate for native::FindRecordsRequest {
-    /// No handler exists yet, so the request is refused like a probe.
-    fn translate(self, _: &RequestContext<'_, Self>) -> Decoded {
-        Decoded::Probe
-    }
-}

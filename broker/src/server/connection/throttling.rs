@@ -46,7 +46,7 @@ impl Throttling {
 
     /// The bytes that a request may read from logs; `None` if it has no such limit.
     pub(super) fn fetch_allowance(&mut self, kind: Option<RequestKind>) -> Option<usize> {
-        self.throttle.as_mut().filter(|_| is_fetch(kind))?.fetch_allowance()
+        self.throttle.as_mut().filter(|_| reads_records(kind))?.fetch_allowance()
     }
 
     /// Charges a request as soon as it begins, so that the requests behind it wait.
@@ -70,9 +70,9 @@ impl Throttling {
         }
     }
 
-    /// Charges the records in a response, and returns its throttle time in milliseconds.
+    /// Charges the records that were read for a response, and returns its throttle time in milliseconds.
     pub(super) fn responding(&mut self, kind: Option<RequestKind>, record_bytes: usize) -> u32 {
-        if is_fetch(kind) {
+        if reads_records(kind) {
             self.charge(Charge::Fetched(record_bytes));
         }
         let Some(until) = self.paused_until else { return 0 };
@@ -89,6 +89,6 @@ impl Throttling {
     }
 }
 
-const fn is_fetch(kind: Option<RequestKind>) -> bool {
-    matches!(kind, Some(Native(Api::Fetch) | Kafka(ApiKey::Fetch)))
+const fn reads_records(kind: Option<RequestKind>) -> bool {
+    matches!(kind, Some(Native(Api::Fetch | Api::FindRecords) | Kafka(ApiKey::Fetch)))
 }

@@ -8,13 +8,13 @@ use super::error::StartError;
 use super::join::Membership;
 use super::listening::Listening;
 use super::supervision::supervised;
-use crate::api::{ReadPool, Services};
+use crate::api::{ReadPool, SearchPool, Services};
 use crate::base::Tasks;
 use crate::cluster::{ClusterChecker, Downtimes, Heartbeats, Image};
 use crate::coordinator::{Coordinator, CoordinatorOptions};
 use crate::partition::{
-    Compactor, CompactorHandle, CompactorOptions, Decompressor, Maintenance, MaintenanceOptions,
-    Recompression, Scrub, ScrubOptions, Table,
+    Compactor, CompactorHandle, CompactorOptions, Decompressor, KeyIndexer, KeyIndexerOptions,
+    Maintenance, MaintenanceOptions, Recompression, Scrub, ScrubOptions, Table,
 };
 use crate::replication::{AfterRestart, AssignmentDriver, LeaderSessions, ReplicationOptions};
 use crate::server::broker_identity::BrokerIdentity;
@@ -99,6 +99,16 @@ impl Parts {
         Scrub::start(options, table, clock, last_pass, &self.threads).map_err(StartError::Thread)
     }
 
+    pub(super) fn index_keys(&self) -> Result<KeyIndexer, StartError> {
+        let storage = &self.listening.config.storage;
+        let options = KeyIndexerOptions {
+            bytes_per_second: storage.key_index_bytes_per_second.bytes(),
+            interval: storage.key_index_interval_ms.duration(),
+        };
+        let (table, clock) = (Arc::clone(&self.table), Arc::clone(&self.listening.clock));
+        KeyIndexer::start(options, table, clock, &self.threads).map_err(StartError::Thread)
+    }
+
     pub(super) fn compact(&self) -> Result<Compactor, StartError> {
         let storage = &self.listening.config.storage;
         let memory = storage.compaction_memory_max.bytes();
@@ -168,6 +178,7 @@ impl Parts {
             decompressor,
             recompression: Recompression::default(),
             reads: ReadPool::new(READS_MAX, self.listening.metrics.broker.cold_reads.clone()),
+            searches: SearchPool::new(Arc::clone(&self.listening.metrics.search)),
             clients: Arc::clone(&self.listening.metrics.connections.clients),
             auth: Arc::clone(&self.listening.auth),
             config: Arc::clone(&self.listening.config),
