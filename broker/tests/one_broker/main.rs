@@ -18,6 +18,7 @@ mod brokers;
 mod cold;
 mod compaction;
 mod consumers;
+mod find;
 mod groups;
 mod large_batches;
 mod limits;

@@ -15,6 +15,7 @@ use thalweg_protocol::access::{
 };
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
 use thalweg_protocol::codec::Chunks;
+use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::frame::decode_response_header;
 use thalweg_protocol::kafka::heartbeat::HeartbeatRequest;
 use thalweg_protocol::kafka::metadata::MetadataRequest;
@@ -231,6 +232,25 @@ impl Connection {
         };
         (records.len() / VALUE_BYTES, is_throttled)
     }
+
+    /// Searches for a text that no record has. Returns the offset at which to resume, and whether there is a throttle time.
+    async fn find(&mut self) -> (i64, bool) {
+        let request = native::FindRecordsRequest {
+            topic: self.topic,
+            partition: PARTITION,
+            leader_epoch: LeaderEpoch::UNCHECKED,
+            isolation: Isolation::ReadCommitted,
+            start: Offset::ZERO,
+            end: Offset::new(i64::MAX),
+            hits_max: 1,
+            bytes_max: u32::MAX,
+            filter: RecordFilter::new().contains("absent"),
+        };
+        let frame = self.caller.exchange(&native_frame(0, &request)).await;
+        let (response, is_throttled) = decode_native::<native::FindRecordsResponse>(frame);
+        assert_eq!(response.hits.len(), 0);
+        (response.resume.get(), is_throttled)
+    }
 }
 
 /// A response, and whether it has a throttle time.
@@ -268,6 +288,20 @@ async fn fetch_gets_one_batch_and_then_none() {
         limited.limit(QuotaKey::ConsumerByteRate, 1e12).await;
         assert_eq!(limited.connect(protocol).await.fetch().await, (3, false), "{protocol:?}");
     }
+}
+
+#[tokio::test]
+async fn find_without_hits_uses_up_the_fetch_quota() {
+    let limited = Limited::start().await;
+    let mut connection = limited.connect(Protocol::Native).await;
+    for offset in 0..20 {
+        assert_eq!(connection.produce().await, (offset, false));
+    }
+    assert!(!connection.find().await.1);
+    limited.limit(QuotaKey::ConsumerByteRate, 100.0).await;
+    let (resume, is_throttled) = connection.find().await;
+    assert!(is_throttled && (1..20).contains(&resume), "{resume}");
+    assert_eq!(limited.connect(Protocol::Kafka).await.fetch().await, (0, true));
 }
 
 #[tokio::test]

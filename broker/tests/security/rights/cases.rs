@@ -14,7 +14,7 @@ use thalweg_protocol::kafka::produce::{ProducePartition, ProduceRequest, Produce
 use thalweg_protocol::native::{self, ApiError};
 use thalweg_protocol::{ErrorCode, MemberEpoch, TopicId, kafka};
 
-use super::setup::{Setup, allow, batch, create, fetch, join, produce};
+use super::setup::{Setup, allow, batch, create, fetch, find, join, produce};
 use crate::caller::{kafka_frame, native_frame, native_response};
 
 const FORBIDDEN_TOPIC: kafka::ErrorCode = kafka::ErrorCode::TOPIC_AUTHORIZATION_FAILED;
@@ -64,6 +64,17 @@ async fn refused_produce_without_acks_closes_the_connection() {
         .send(&kafka_frame(13, &ProduceRequest { acks: 0, topic_data, ..Default::default() }))
         .await;
     assert_eq!(setup.kafka.receive().await, None);
+}
+
+#[tokio::test]
+async fn find_needs_the_right_to_read() {
+    let mut setup = Setup::start(AccessMode::Enforce).await;
+    let topic = setup.topic("orders").await;
+    setup.set_acls([allow(Write, Topic, "orders")]).await;
+    let refused = setup.native.native(&find(topic)).await;
+    assert_eq!(code(refused.as_ref().err()), Some(ErrorCode::NotAuthorized));
+    setup.set_acls([allow(Read, Topic, "orders")]).await;
+    assert_eq!(setup.native.native(&find(topic)).await.unwrap().hits.len(), 1);
 }
 
 #[tokio::test]

@@ -12,7 +12,7 @@ use thalweg_protocol::{
 };
 
 use super::row::{Refusal, Row, native};
-use super::setup::{FIRST, USER, allow, commit, create, fetch, init, join, produce};
+use super::setup::{FIRST, USER, allow, commit, create, fetch, find, init, join, produce};
 
 const ABSENT_BROKER: BrokerId = BrokerId::new(99);
 
@@ -32,6 +32,7 @@ fn records() -> Vec<Row> {
     vec![
         native(&[(Write, Topic)], |it| produce(it.id)).by_id(),
         native(&[(Read, Topic)], |it| fetch(it.id, 0, 0)).by_id(),
+        native(&[(Read, Topic)], |it| find(it.id)).by_id(),
         native(&[(Describe, Topic)], move |it| {
             let partition = n::ListOffsetsPartition {
                 partition: FIRST,

@@ -5,6 +5,7 @@ use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_harness::until_async;
 use thalweg_protocol::access::{Acl, AclFilter, Operation, Pattern, ResourceKind};
 use thalweg_protocol::batch::{BatchBuilder, Compression, NO_HEADERS};
+use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{self, AccessChange, AlterAccessRequest};
 use thalweg_protocol::{
     Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
@@ -159,6 +160,20 @@ pub fn fetch(topic: TopicId, offset: i64, wait_ms_max: u32) -> native::FetchRequ
         topics,
         rack: None,
         isolation: Isolation::ReadCommitted,
+    }
+}
+
+pub fn find(topic: TopicId) -> native::FindRecordsRequest {
+    native::FindRecordsRequest {
+        topic,
+        partition: FIRST,
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        isolation: Isolation::ReadCommitted,
+        start: Offset::ZERO,
+        end: Offset::new(i64::MAX),
+        hits_max: 10,
+        bytes_max: u32::MAX,
+        filter: RecordFilter::new().key("key"),
     }
 }
 
