@@ -13,6 +13,7 @@ mod compaction;
 mod crash;
 mod golden;
 mod kafka_segments;
+mod key_index;
 mod lives;
 mod model;
 mod transactions;

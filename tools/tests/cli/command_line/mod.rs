@@ -9,6 +9,7 @@ mod demo;
 mod from_kafka;
 mod input;
 pub mod json_output;
+mod key_index;
 mod logs;
 pub mod moves;
 mod packaging;

@@ -1,7 +1,8 @@
-//! The small files of a log: producer snapshots, aborted indexes, epochs, the owners of partitions and directories, and file names.
+//! The small files of a log: producer snapshots, aborted and key indexes, epochs, the owners of partitions and directories, and file names.
 
 use thalweg_storage::{
-    AbortedFile, EpochTable, FileName, FolderName, Identity, PartitionMetadata, ProducerTable,
+    AbortedFile, EpochTable, FileName, FolderName, Identity, KeyRun, PartitionMetadata,
+    ProducerTable,
 };
 
 use super::{Decoder, golden};
@@ -24,6 +25,12 @@ pub(super) fn all() -> Vec<Decoder> {
                 mend_checkpoint(bytes);
             },
             |bytes| AbortedFile::decode(bytes).is_ok(),
+        ),
+        Decoder::quick(
+            "key index",
+            golden::files(STORAGE, ".keys"),
+            |bytes| mend_key_run(bytes),
+            key_index,
         ),
         Decoder::quick(
             "leader epochs",
@@ -78,6 +85,36 @@ pub(super) fn mend_checkpoint(bytes: &mut [u8]) -> bool {
     bytes[12..16].copy_from_slice(&content.to_be_bytes());
     let crc = crc32fast::hash(&[&bytes[..16], &bytes[HEAD_BYTES..]].concat());
     bytes[16..20].copy_from_slice(&crc.to_be_bytes());
+    true
+}
+
+/// Sets the correct checksums in the header and the directory of the first run.
+fn mend_key_run(bytes: &mut [u8]) {
+    const HEADER_BYTES: usize = 64;
+    if !bytes.get_mut(..HEADER_BYTES).is_some_and(mend_checkpoint) {
+        return;
+    }
+    let number = |bytes: &[u8], at: usize| {
+        Some(u32::from_be_bytes(*bytes.get(at..)?.first_chunk()?) as usize)
+    };
+    let buckets = number(bytes, HEADER_BYTES - 4).unwrap() / 256 + 1;
+    for bucket in 0..buckets {
+        let slot = HEADER_BYTES + 12 * bucket;
+        let Some((first, count)) = number(bytes, slot).zip(number(bytes, slot + 4)) else { return };
+        let start = HEADER_BYTES + 12 * buckets + 8 * first;
+        let Some(entries) = bytes.get(start..start + 8 * count) else { return };
+        let bucket = u32::try_from(bucket).unwrap().to_be_bytes();
+        let crc = crc32fast::hash(&[&bytes[20..HEADER_BYTES], &bucket, entries].concat());
+        bytes[slot + 8..slot + 12].copy_from_slice(&crc.to_be_bytes());
+    }
+}
+
+fn key_index(mut bytes: &[u8]) -> bool {
+    while let Some(run) = KeyRun::read(&mut bytes).unwrap() {
+        let Ok((run, entries)) = run else { return false };
+        assert!(entries.is_sorted());
+        assert!(entries.iter().all(|entry| (run.from..run.end).contains(&run.offset_of(*entry))));
+    }
     true
 }
 

@@ -18,13 +18,13 @@ use thalweg_storage::{
     RecoveryMark,
 };
 
-pub(super) const NOW: TimestampMs = TimestampMs::new(1_700_000_000_000);
+pub(crate) const NOW: TimestampMs = TimestampMs::new(1_700_000_000_000);
 
-pub(super) fn pair(id: i64, epoch: i16) -> ProducerPair {
+pub(crate) fn pair(id: i64, epoch: i16) -> ProducerPair {
     ProducerPair { id: ProducerId::new(id), epoch: ProducerEpoch::new(epoch) }
 }
 
-pub(super) fn partition() -> TopicPartition {
+pub(crate) fn partition() -> TopicPartition {
     TopicPartition::new(TopicId::from_bytes([7; 16]), PartitionIndex::new(0))
 }
 
@@ -37,23 +37,23 @@ fn build(records: i32, finish: impl FnOnce(&mut BatchBuilder) -> bytes::Bytes) -
     CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes)
 }
 
-pub(super) fn transactional(pair: ProducerPair, sequence: i32, records: i32) -> CheckedBatch {
+pub(crate) fn transactional(pair: ProducerPair, sequence: i32, records: i32) -> CheckedBatch {
     build(records, |it| it.build_transactional(pair.id, pair.epoch, Sequence::new(sequence)))
 }
 
 /// A transactional batch of one record, with the permit `number`.
-pub(super) fn permitted(pair: ProducerPair, sequence: i32, number: i32) -> CheckedBatch {
+pub(crate) fn permitted(pair: ProducerPair, sequence: i32, number: i32) -> CheckedBatch {
     transactional(pair, sequence, 1).permitted(TransactionNumber::new(number))
 }
 
-pub(super) fn plain(pair: ProducerPair, sequence: i32) -> CheckedBatch {
+pub(crate) fn plain(pair: ProducerPair, sequence: i32) -> CheckedBatch {
     build(1, |it| it.build(pair.id, pair.epoch, Sequence::new(sequence)))
 }
 
-pub(super) struct Bench {
-    pub(super) disk: SimDisk,
-    pub(super) dir: Arc<LogDir>,
-    pub(super) options: LogOptions,
+pub(crate) struct Bench {
+    pub(crate) disk: SimDisk,
+    pub(crate) dir: Arc<LogDir>,
+    pub(crate) options: LogOptions,
     log: Option<Log>,
 }
 
@@ -65,11 +65,11 @@ fn open_dir(disk: &SimDisk) -> Arc<LogDir> {
 }
 
 impl Bench {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::with(LogOptions { segment_bytes: 100_000, ..LogOptions::default() })
     }
 
-    pub(super) fn with(options: LogOptions) -> Self {
+    pub(crate) fn with(options: LogOptions) -> Self {
         let disk = SimDisk::new(1);
         let dir = open_dir(&disk);
         let metadata = PartitionMetadata { topic: partition().topic, name: "events".to_owned() };
@@ -77,28 +77,28 @@ impl Bench {
         Self { disk, dir, options, log: Some(log) }
     }
 
-    pub(super) fn log(&mut self) -> &mut Log {
+    pub(crate) fn log(&mut self) -> &mut Log {
         self.log.as_mut().unwrap()
     }
 
-    pub(super) fn reader(&self) -> LogReader {
+    pub(crate) fn reader(&self) -> LogReader {
         self.log.as_ref().unwrap().reader()
     }
 
-    pub(super) fn path(&self, base: i64, kind: FileKind) -> PathBuf {
+    pub(crate) fn path(&self, base: i64, kind: FileKind) -> PathBuf {
         FileName::new(Offset::new(base), kind).path(&self.dir.folder(partition()))
     }
 
-    pub(super) fn append(&mut self, batch: &CheckedBatch) -> Result<AppendOutcome, AppendError> {
+    pub(crate) fn append(&mut self, batch: &CheckedBatch) -> Result<AppendOutcome, AppendError> {
         self.log().append(batch, LeaderEpoch::FIRST, NOW)
     }
 
     /// Appends a batch that must be new.
-    pub(super) fn store(&mut self, batch: &CheckedBatch) {
+    pub(crate) fn store(&mut self, batch: &CheckedBatch) {
         assert!(!self.append(batch).unwrap().appended().unwrap().duplicate);
     }
 
-    pub(super) fn mark(
+    pub(crate) fn mark(
         &mut self,
         pair: ProducerPair,
         number: i32,
@@ -108,12 +108,12 @@ impl Bench {
         self.log().append_marker(pair, number, marker, LeaderEpoch::FIRST, NOW).unwrap()
     }
 
-    pub(super) fn last_stable(&self, high_watermark: i64) -> i64 {
+    pub(crate) fn last_stable(&self, high_watermark: i64) -> i64 {
         self.reader().last_stable_offset(Offset::new(high_watermark)).get()
     }
 
     /// The base offsets of the batches that a consumer with `read_committed` gets, if the whole log is committed.
-    pub(super) fn committed(&self, from: i64) -> Result<Vec<i64>, ReadError> {
+    pub(crate) fn committed(&self, from: i64) -> Result<Vec<i64>, ReadError> {
         let reader = self.reader();
         let (mut at, end) = (Offset::new(from), reader.last_stable_offset(reader.log_end()));
         let mut bases = Vec::new();
@@ -129,7 +129,7 @@ impl Bench {
     }
 
     /// Syncs the log and writes its recovery point.
-    pub(super) fn checkpoint(&self) {
+    pub(crate) fn checkpoint(&self) {
         let reader = self.reader();
         let (synced_end, log_end) = (reader.sync().unwrap(), reader.log_end());
         let mark = RecoveryMark { partition: partition(), synced_end, log_end };
@@ -137,12 +137,12 @@ impl Bench {
     }
 
     /// Closes the log, which writes a snapshot. Only [`restart`](Self::restart) may follow.
-    pub(super) fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.log.take().unwrap().close().unwrap();
     }
 
     /// Ends the process with `end`, and opens the log again.
-    pub(super) fn restart(&mut self, end: impl FnOnce(&SimDisk)) {
+    pub(crate) fn restart(&mut self, end: impl FnOnce(&SimDisk)) {
         self.log = None;
         end(&self.disk);
         self.dir = open_dir(&self.disk);
@@ -150,13 +150,13 @@ impl Bench {
     }
 
     /// A replica on another disk that has started over at this log's start.
-    pub(super) fn started_over(&mut self) -> Self {
+    pub(crate) fn started_over(&mut self) -> Self {
         let (mut follower, at) = (Self::with(self.options.clone()), self.reader().log_start());
         follower.log().start_over(at, &self.log().start_state(at), NOW).unwrap();
         follower
     }
 
-    pub(super) fn catch_up_with(&mut self, leader: &Self) {
+    pub(crate) fn catch_up_with(&mut self, leader: &Self) {
         while self.reader().log_end() < leader.reader().log_end() {
             let read = leader.reader().read_replica(self.reader().log_end(), 500, true).unwrap();
             assert!(self.log().append_replicated(read.bytes(), NOW).unwrap() > 0);

@@ -3,7 +3,7 @@
 //! `rules.rs` has a case for each rule, which fails with the rule's planted defect. `damage.rs` destroys indexes and markers.
 //! `model.rs` compares random histories with a full replay, and `golden.rs` pins the files.
 
-mod bench;
+pub(crate) mod bench;
 mod damage;
 mod golden;
 mod history;

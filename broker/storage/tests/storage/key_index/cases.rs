@@ -1,0 +1,239 @@
+//! Scripted cases. Most logs have ten records in each batch, and each record has its offset as its key.
+
+use std::cell::Cell;
+use std::ops::Range;
+use std::panic::catch_unwind;
+
+use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression, NO_HEADERS};
+use thalweg_protocol::filter::RecordFilter;
+use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_storage::defects::{Defect, plant};
+use thalweg_storage::fs::FileSystem;
+use thalweg_storage::fs::sim::SimDisk;
+use thalweg_storage::{
+    BadRange, CheckedBatch, FileKind, KeyIndexStep, KeyRun, LogOptions, SearchRequest,
+};
+
+use super::support::{by_key, content, find, index_all, index_files, offsets, options, overwrite};
+use crate::transactions::bench::{Bench, NOW};
+
+const RUN_BYTES: u64 = 5_000;
+
+fn append(bench: &mut Bench, keys: Range<i64>, value: &[u8], epoch: i32) {
+    for first in keys.step_by(10) {
+        let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
+        for key in first..first + 10 {
+            let key = format!("{key:05}");
+            builder.try_append(NOW, Some(key.as_bytes()), Some(value), NO_HEADERS).unwrap();
+        }
+        let bytes = builder.build_unsequenced();
+        let batch = CheckedBatch::new(BatchHeader::decode(&bytes).unwrap(), bytes);
+        bench.log().append(&batch, LeaderEpoch::new(epoch), NOW).unwrap();
+    }
+}
+
+/// A log with 1,000 records in a closed segment, and no index yet.
+fn closed() -> Bench {
+    let mut bench = Bench::with(LogOptions { preallocate: false, ..LogOptions::default() });
+    append(&mut bench, 0..1000, &[b'v'; 100], 0);
+    bench.log().roll().unwrap();
+    bench.checkpoint();
+    bench
+}
+
+fn indexed() -> Bench {
+    let bench = closed();
+    index_all(&bench.reader(), &options(RUN_BYTES));
+    bench
+}
+
+/// The offsets of each run in the only index file.
+fn runs(bench: &Bench) -> Vec<(i64, i64)> {
+    let [path] = &index_files(&bench.disk, &bench.reader())[..] else { panic!("not one file") };
+    let bytes = content(&bench.disk, path);
+    let mut rest = &bytes[..];
+    let runs = std::iter::from_fn(|| KeyRun::read(&mut rest).unwrap());
+    runs.map(|run| run.unwrap().0).map(|run| (run.from.get(), run.end.get())).collect()
+}
+
+/// The hits and the number of skipped offsets.
+fn lookup(bench: &Bench, key: &str) -> (Vec<i64>, u64) {
+    let found = find(&bench.reader(), key);
+    (offsets(&found.hits), found.skipped_offsets)
+}
+
+#[test]
+fn lookup_reads_one_bucket_and_one_batch() {
+    let bench = closed();
+    let scanned = find(&bench.reader(), "00512");
+    assert!(scanned.bytes_read >= bench.reader().bytes_on_disk());
+    index_all(&bench.reader(), &options(RUN_BYTES));
+    assert_eq!(runs(&bench), [(0, 1000)]);
+    let found = find(&bench.reader(), "00512");
+    assert_eq!((&found.hits, found.skipped_offsets), (&scanned.hits, 990));
+    assert!(found.bytes_read < 4096, "{} bytes", found.bytes_read);
+}
+
+#[test]
+fn merged_runs_are_bounded_and_survive_a_restart() {
+    let (mut bench, mut options) = (closed(), options(RUN_BYTES));
+    options.merged_entries_max = 400;
+    index_all(&bench.reader(), &options);
+    assert_eq!(runs(&bench), [(0, 400), (400, 800), (800, 1000)]);
+    bench.restart(SimDisk::kill);
+    bench.reader().sync().unwrap();
+    let writes = bench.disk.writes();
+    index_all(&bench.reader(), &options);
+    assert_eq!((bench.disk.writes(), lookup(&bench, "00000")), (writes, (vec![0], 990)));
+}
+
+#[test]
+fn only_committed_and_synced_batches_are_indexed() {
+    let mut bench = Bench::new();
+    append(&mut bench, 0..200, &[b'v'; 100], 0);
+    let (reader, options) = (bench.reader(), options(RUN_BYTES));
+    let index_below = |high_watermark| {
+        let step = || reader.index_keys(Offset::new(high_watermark), &options).unwrap();
+        assert!((0..100).any(|_| step() == KeyIndexStep::Idle));
+    };
+    index_below(200);
+    assert!(index_files(&bench.disk, &reader).is_empty());
+    reader.sync().unwrap();
+    index_below(120);
+    assert_eq!(runs(&bench), [(0, 50), (50, 100)]);
+}
+
+#[test]
+fn each_limit_stops_a_search_after_some_progress() {
+    let (bench, all) = (closed(), RecordFilter::new());
+    let resume = |limit: fn(&mut SearchRequest<'_>), batches: u32| {
+        let (mut request, asked) = (SearchRequest::new(&all, Offset::new(1000)), Cell::new(0));
+        limit(&mut request);
+        let goes_on = || asked.replace(asked.get() + 1) + 1 < batches;
+        let found = bench.reader().search(&request, &goes_on).unwrap();
+        assert_eq!(offsets(&found.hits), Vec::from_iter((found.resume.get()..1000).rev()));
+        found.resume.get()
+    };
+    assert_eq!(resume(|it| it.hits_max = 13, u32::MAX), 987);
+    assert_eq!(resume(|it| it.hit_bytes_max = 250, u32::MAX), 997);
+    assert_eq!(resume(|it| it.read_bytes_max = 0, u32::MAX), 990);
+    assert_eq!(resume(|_| {}, 3), 970);
+}
+
+#[test]
+fn scan_of_uneven_records_reads_little_twice() {
+    let mut bench = Bench::with(LogOptions { preallocate: false, ..LogOptions::default() });
+    append(&mut bench, 0..100, &vec![b'v'; 50_000], 0);
+    append(&mut bench, 100..10_000, b"", 0);
+    let found = find(&bench.reader(), "00042");
+    assert_eq!(offsets(&found.hits), [42]);
+    assert!(found.bytes_read < 3 * bench.reader().bytes_on_disk(), "{}", found.bytes_read);
+}
+
+#[test]
+fn stale_index_is_ignored_and_rebuilt() {
+    let mut bench = indexed();
+    let path = index_files(&bench.disk, &bench.reader()).remove(0);
+    let stale = content(&bench.disk, &path);
+    bench.log().truncate(Offset::ZERO, NOW).unwrap();
+    assert!(!bench.disk.exists(&path));
+    // Only the leader epoch tells the last batch from the batch that it replaces.
+    append(&mut bench, 5000..5990, &[b'v'; 100], 1);
+    append(&mut bench, 990..1000, &[b'v'; 100], 1);
+    overwrite(&bench.disk, &path, &stale);
+    assert_eq!(lookup(&bench, "05007"), (vec![7], 0));
+    index_all(&bench.reader(), &options(RUN_BYTES));
+    assert_eq!(lookup(&bench, "05007"), (vec![7], 990));
+}
+
+#[test]
+fn damaged_bucket_is_ignored_and_rebuilt() {
+    let bench = indexed();
+    let path = index_files(&bench.disk, &bench.reader()).remove(0);
+    let hash = crc32fast::hash(b"00512").to_be_bytes();
+    let entry = content(&bench.disk, &path).windows(4).position(|it| it == hash).unwrap();
+    bench.disk.flip_bit(&path, entry + 3, 0).unwrap();
+    assert_eq!(lookup(&bench, "00512"), (vec![512], 0));
+    index_all(&bench.reader(), &options(RUN_BYTES));
+    assert_eq!(lookup(&bench, "00512"), (vec![512], 990));
+}
+
+#[test]
+fn unreadable_index_is_ignored() {
+    let bench = indexed();
+    let path = index_files(&bench.disk, &bench.reader()).remove(0);
+    bench.disk.make_unreadable(&path, 100..10_000).unwrap();
+    assert_eq!(lookup(&bench, "00512"), (vec![512], 0));
+}
+
+#[test]
+fn damaged_batch_stays_outside_of_runs_and_is_reported() {
+    let bench = closed();
+    let (reader, path) = (bench.reader(), bench.path(0, FileKind::Log));
+    bench.disk.flip_bit(&path, content(&bench.disk, &path).len() / 2 + 100, 0).unwrap();
+    index_all(&reader, &options(RUN_BYTES));
+    assert_eq!((runs(&bench), reader.bad_ranges()), (vec![(0, 500), (510, 1000)], vec![]));
+    let found = find(&reader, "00007");
+    assert_eq!(found.damaged, [BadRange { from: Offset::new(500), next_good: Offset::new(510) }]);
+    assert_eq!((offsets(&found.hits), found.skipped_offsets), (vec![7], 980));
+}
+
+#[test]
+fn failed_writes_leave_the_directory_online() {
+    let bench = closed();
+    let (reader, options) = (bench.reader(), options(RUN_BYTES));
+    let step = || reader.index_keys(reader.log_end(), &options);
+    bench.disk.set_capacity(Some(bench.disk.used_bytes()));
+    assert!((0..5).any(|_| step().unwrap() == KeyIndexStep::Paused));
+    bench.disk.set_capacity(None);
+    bench.disk.fail_write(2);
+    assert!((0..5).any(|_| step().is_err()));
+    assert!(bench.dir.refusal().is_none());
+    index_all(&reader, &options);
+    assert_eq!(lookup(&bench, "00512"), (vec![512], 990));
+}
+
+#[test]
+fn unfinished_merge_is_deleted_with_its_segment() {
+    let (mut bench, mut options) = (closed(), options(RUN_BYTES));
+    options.merged_entries_max = 400;
+    let reader = bench.reader();
+    assert!((0..100).any(|_| {
+        reader.index_keys(reader.log_end(), &options).unwrap();
+        index_files(&bench.disk, &reader).len() == 2
+    }));
+    bench.log().delete_below(Offset::new(1000)).unwrap();
+    index_all(&reader, &options);
+    assert!(index_files(&bench.disk, &reader).is_empty());
+}
+
+#[test]
+fn deleted_partition_is_not_indexed() {
+    let mut bench = closed();
+    let reader = bench.reader();
+    bench.close();
+    reader.discard();
+    let step = reader.index_keys(reader.log_end(), &options(RUN_BYTES));
+    assert_eq!(step.unwrap(), KeyIndexStep::Idle);
+}
+
+#[test]
+fn search_ends_when_retention_overtakes_it() {
+    let bench = std::cell::RefCell::new(closed());
+    let (reader, filter) = (bench.borrow().reader(), by_key("00007"));
+    let delete = || bench.borrow_mut().log().delete_below(Offset::new(1000)).is_ok();
+    let found = reader.search(&SearchRequest::new(&filter, reader.log_end()), &delete).unwrap();
+    assert_eq!((found.resume, found.hits, found.damaged), (Offset::ZERO, vec![], vec![]));
+}
+
+#[test]
+fn planted_defects_are_caught() {
+    let cases: [(Defect, fn()); 2] = [
+        (Defect::TrustStaleKeyIndex, stale_index_is_ignored_and_rebuilt),
+        (Defect::TrustKeyBucket, damaged_bucket_is_ignored_and_rebuilt),
+    ];
+    for (defect, case) in cases {
+        let _planted = plant(defect);
+        assert!(catch_unwind(case).is_err(), "{defect} was not caught");
+    }
+}
