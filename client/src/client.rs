@@ -1,6 +1,7 @@
 //! The client, which producers, consumers and admins share.
 //!
-//! `Client::producer` and `Client::consumer` are in `producer/builder.rs` and `consumer/builder.rs`.
+//! `Client::producer` and `Client::consumer` are in `producer/builder.rs` and `consumer/builder.rs`,
+//! `Client::search` is in `search/builder.rs`.
 
 use std::fmt;
 use std::sync::Arc;

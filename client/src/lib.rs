@@ -42,6 +42,8 @@
 //! A [`TransactionalProducer`] commits records to several partitions together, also with a consumer's
 //! offsets.
 //!
+//! [`Client::search`] finds records by key, header, field or text.
+//!
 //! [`ClientBuilder::tls`] shows how to connect to a secured cluster.
 //!
 //! Descriptions such as [`DescribedTopic`] and [`ClusterDescription`] are the protocol's messages, which gain fields
@@ -76,14 +78,16 @@ mod producer;
 mod record;
 mod retry;
 mod router;
+mod search;
 mod system;
 mod tls;
 mod transaction;
 
 pub use thalweg_protocol::access;
 pub use thalweg_protocol::batch::{
-    Compression, HeaderRef, Headers, HeadersIter, HeadersRef, RecordRef,
+    Compression, HeaderRef, Headers, HeadersIter, HeadersRef, Record as FoundRecord, RecordRef,
 };
+pub use thalweg_protocol::filter::{FieldCondition, FilterError, HeaderCondition, RecordFilter};
 pub use thalweg_protocol::native::{
     AccessChange, Acks, ApiError, AssignedTopic, BalancerState,
     CheckClusterResponse as ClusterCheck, ClusterSetting, ConfigSource,
@@ -128,5 +132,8 @@ pub use error::{
 pub use producer::{Delivered, Producer, ProducerBuilder, ProducerStats, Receipt, Receipts};
 pub use record::{Partition, Record};
 pub use router::Waiting;
+pub use search::{
+    GapReason, Search, SearchBuilder, SearchCursor, SearchGap, SearchPage, SearchProgress,
+};
 pub use tls::Tls;
 pub use transaction::{Transaction, TransactionalProducer};

@@ -34,7 +34,7 @@ pub(crate) enum Lane {
     Control,
     /// Appends and other short requests to logs.
     Produce,
-    /// Long polls.
+    /// Long polls and searches.
     Fetch,
 }
 

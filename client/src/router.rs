@@ -228,6 +228,21 @@ impl Router {
         topic: &TopicName,
         partition: PartitionIndex,
         make: impl Fn(&Topic, LeaderEpoch) -> R,
+        judge: impl FnMut(R::Response) -> Result<T, ApiError>,
+    ) -> Result<T, AdminError> {
+        let route = (Lane::Produce, Duration::ZERO);
+        self.ask_leader_over(route, operation, topic, partition, make, judge).await
+    }
+
+    /// Like [`Self::ask_leader`], over this lane, for a request on which a healthy leader may work
+    /// for `wait_max`.
+    pub(crate) async fn ask_leader_over<R: Request, T>(
+        &self,
+        (lane, wait_max): (Lane, Duration),
+        operation: &str,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        make: impl Fn(&Topic, LeaderEpoch) -> R,
         mut judge: impl FnMut(R::Response) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
         self.metadata.want(topic);
@@ -241,10 +256,10 @@ impl Router {
                     let led = [LedPartition { topic: known.id, partition, epoch: leader.epoch }];
                     let call = Call {
                         address: &leader.address,
-                        lane: Lane::Produce,
+                        lane,
                         role: Role::Leader(&led),
                         timeout: attempts.timeout(),
-                        wait_max: Duration::ZERO,
+                        wait_max,
                         watcher: None,
                     };
                     match attempts.run(self.call(call, &request)).await.map(&mut judge) {

@@ -30,5 +30,5 @@ pub use group::{AssignedPartition, Event, GroupEvent, GroupPartition};
 pub use handle::Consumer;
 pub(crate) use handle::{CommitOutcome, Positions};
 pub use options::{OnCorrupt, OnOutOfRange};
-pub(crate) use start::resolve;
+pub(crate) use start::{look_up, resolve};
 pub use start_at::StartAt;

@@ -155,6 +155,17 @@ pub(crate) async fn resolve(
     start: StartAt,
     isolation: Isolation,
 ) -> Result<Offset, ConsumeError> {
+    look_up(router, topic, partition, start, isolation).await.map_err(consume_error)
+}
+
+/// Like [`resolve`], for callers other than a consumer.
+pub(crate) async fn look_up(
+    router: &Router,
+    topic: &TopicName,
+    partition: PartitionIndex,
+    start: StartAt,
+    isolation: Isolation,
+) -> Result<Offset, AdminError> {
     let query = match start {
         StartAt::Offset(offset) => return Ok(offset),
         StartAt::Earliest => OffsetQuery::Earliest,
@@ -164,13 +175,13 @@ pub(crate) async fn resolve(
         StartAt::Committed => return Err(crate::ConfigError::NoGroup.into()),
     };
     let listed = router.list_offset(topic, partition, query, isolation);
-    let offset = listed.await.map_err(consume_error)?.offset;
+    let offset = listed.await?.offset;
     if offset != Offset::NONE {
         return Ok(offset);
     }
     // No record is that recent.
     let latest = router.list_offset(topic, partition, OffsetQuery::Latest, isolation);
-    Ok(latest.await.map_err(consume_error)?.offset)
+    Ok(latest.await?.offset)
 }
 
 /// The end for a consumer with `stop_at_end`: the log end, or an earlier position.

@@ -1,5 +1,6 @@
 //! Errors in options.
 
+use thalweg_protocol::filter::FilterError;
 use thalweg_protocol::{PartitionIndex, TopicNameError};
 
 /// The reason why an option is invalid.
@@ -84,5 +85,14 @@ pub enum ConfigError {
         topic: String,
         /// The partition.
         partition: PartitionIndex,
+    },
+    /// The filter of a search exceeds a limit.
+    #[error(transparent)]
+    Filter(#[from] FilterError),
+    /// A text is not the cursor of a search.
+    #[error("{text:?} is no cursor of a search; expected ascending partitions such as 0:1500,2-7")]
+    SearchCursor {
+        /// The text as given.
+        text: String,
     },
 }

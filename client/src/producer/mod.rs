@@ -26,5 +26,6 @@ mod topics;
 pub use builder::ProducerBuilder;
 pub use handle::Producer;
 pub(crate) use options::ProducerOptions;
+pub(crate) use partitioner::of_key as partition_of_key;
 pub use receipt::{Delivered, Receipt, Receipts};
 pub use stats::ProducerStats;
