@@ -15,6 +15,7 @@ use crate::consume::ConsumeArgs;
 use crate::context::ContextCommand;
 use crate::demo::DemoArgs;
 use crate::failure::Failure;
+use crate::find::FindArgs;
 use crate::group::GroupCommand;
 use crate::log::LogCommand;
 use crate::logging;
@@ -73,6 +74,8 @@ enum Command {
     Produce(Box<ProduceArgs>),
     /// Read records, to standard output
     Consume(Box<ConsumeArgs>),
+    /// Find records by key, header, field or text, and the groups that have passed them
+    Find(Box<FindArgs>),
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(GroupCommand),
@@ -135,6 +138,7 @@ impl Cli {
             Command::Topic(command) => command.run(console),
             Command::Produce(args) => args.run(console),
             Command::Consume(args) => args.run(console),
+            Command::Find(args) => args.run(console),
             Command::Group(command) => command.run(console),
             Command::Transaction(command) => command.run(console),
             Command::Cluster(command) => command.run(console),

@@ -23,6 +23,7 @@ mod consume;
 mod context;
 mod demo;
 mod failure;
+mod find;
 mod group;
 mod log;
 mod logging;

@@ -14,7 +14,7 @@ use crate::values::exact;
 
 /// The conversion of the bytes of keys, values and headers to text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Encoding {
+pub(crate) enum Encoding {
     /// As text; in JSON, bytes that are not UTF-8 become U+FFFD
     Text,
     /// In Base64, which keeps every byte
@@ -23,7 +23,7 @@ pub(super) enum Encoding {
 
 /// The output format of each record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Format {
+pub(crate) enum Format {
     /// The value and a line break.
     Value,
     /// One JSON object per line.
@@ -34,7 +34,7 @@ pub(super) enum Format {
 
 /// A piece of a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Piece {
+pub(crate) enum Piece {
     /// Literal text.
     Text(String),
     /// `%t`
@@ -138,14 +138,14 @@ fn field(char: Option<char>) -> Result<Option<Piece>, String> {
 
 /// One record in JSON.
 #[derive(Serialize)]
-struct Shown<'a> {
+pub(crate) struct JsonRecord<'a> {
     topic: &'a str,
     partition: i32,
     offset: i64,
     timestamp: i64,
     key: Option<Cow<'a, str>>,
     value: Option<Cow<'a, str>>,
-    headers: Vec<ShownHeader<'a>>,
+    headers: Vec<JsonHeader<'a>>,
     /// The encoding of key, value and headers; `None` for text.
     #[serde(skip_serializing_if = "Option::is_none")]
     encoding: Option<&'static str>,
@@ -155,29 +155,57 @@ struct Shown<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     value_base64: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    headers_base64: Option<Vec<ShownHeader<'a>>>,
+    headers_base64: Option<Vec<JsonHeader<'a>>>,
 }
 
 /// Name and value of a header.
-type ShownHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
+type JsonHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
+
+impl<'a> JsonRecord<'a> {
+    /// The record in the form for JSON, which `produce --format json` can read.
+    pub(crate) fn new(record: &'a ConsumedRecord, encoding: Encoding) -> Self {
+        let is_text = encoding == Encoding::Text;
+        let show =
+            |bytes: &'a [u8]| if is_text { String::from_utf8_lossy(bytes) } else { base64(bytes) };
+        let exact = |bytes: Option<&[u8]>| exact(bytes.filter(|_| is_text));
+        let headers = |show: &dyn Fn(&'a [u8]) -> Cow<'a, str>| -> Vec<JsonHeader<'a>> {
+            let headers = record.headers.iter();
+            headers.map(|header| (header.key_text(), header.value.map(show))).collect()
+        };
+        let has_exact_headers = record.headers.iter().any(|header| exact(header.value).is_some());
+        Self {
+            topic: record.topic.as_str(),
+            partition: record.partition.get(),
+            offset: record.offset.get(),
+            timestamp: record.timestamp.get(),
+            key: record.key.as_deref().map(show),
+            value: record.value.as_deref().map(show),
+            headers: headers(&show),
+            encoding: (!is_text).then_some("base64"),
+            key_base64: exact(record.key.as_deref()),
+            value_base64: exact(record.value.as_deref()),
+            headers_base64: has_exact_headers.then(|| headers(&|bytes| base64(bytes))),
+        }
+    }
+}
 
 /// Prints records.
 #[derive(Debug)]
-pub(super) struct Printer {
+pub(crate) struct Printer {
     format: Format,
     encoding: Encoding,
 }
 
 impl Printer {
-    pub(super) const fn new(format: Format, encoding: Encoding) -> Self {
+    pub(crate) const fn new(format: Format, encoding: Encoding) -> Self {
         Self { format, encoding }
     }
 
     /// Writes one record.
-    pub(super) fn write(&self, out: &mut dyn Write, record: &ConsumedRecord) -> io::Result<()> {
+    pub(crate) fn write(&self, out: &mut dyn Write, record: &ConsumedRecord) -> io::Result<()> {
         match &self.format {
             Format::Json => {
-                serde_json::to_writer(&mut *out, &self.shown(record))?;
+                serde_json::to_writer(&mut *out, &JsonRecord::new(record, self.encoding))?;
                 out.write_all(b"\n")
             }
             Format::Value => {
@@ -216,32 +244,6 @@ impl Printer {
         match self.encoding {
             Encoding::Text => out.write_all(bytes),
             Encoding::Base64 => out.write_all(STANDARD.encode(bytes).as_bytes()),
-        }
-    }
-
-    /// The record in the form for JSON, which `produce --format json` can read.
-    fn shown<'a>(&self, record: &'a ConsumedRecord) -> Shown<'a> {
-        let is_text = self.encoding == Encoding::Text;
-        let show =
-            |bytes: &'a [u8]| if is_text { String::from_utf8_lossy(bytes) } else { base64(bytes) };
-        let exact = |bytes: Option<&[u8]>| exact(bytes.filter(|_| is_text));
-        let headers = |show: &dyn Fn(&'a [u8]) -> Cow<'a, str>| -> Vec<ShownHeader<'a>> {
-            let headers = record.headers.iter();
-            headers.map(|header| (header.key_text(), header.value.map(show))).collect()
-        };
-        let has_exact_headers = record.headers.iter().any(|header| exact(header.value).is_some());
-        Shown {
-            topic: record.topic.as_str(),
-            partition: record.partition.get(),
-            offset: record.offset.get(),
-            timestamp: record.timestamp.get(),
-            key: record.key.as_deref().map(show),
-            value: record.value.as_deref().map(show),
-            headers: headers(&show),
-            encoding: (!is_text).then_some("base64"),
-            key_base64: exact(record.key.as_deref()),
-            value_base64: exact(record.value.as_deref()),
-            headers_base64: has_exact_headers.then(|| headers(&|bytes| base64(bytes))),
         }
     }
 }

@@ -10,4 +10,6 @@ mod options;
 mod read;
 mod start;
 
-pub(crate) use options::ConsumeArgs;
+pub(crate) use format::{Encoding, Format, JsonRecord, Printer};
+pub(crate) use options::{ConsumeArgs, IsolationName};
+pub(crate) use start::{EndBefore, StartFrom};

@@ -101,13 +101,22 @@ pub(crate) struct ConsumeArgs {
 
 /// Isolation levels, with the names that Kafka's tools have for them.
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
-enum IsolationName {
+pub(crate) enum IsolationName {
     /// No aborted records; the log ends where its oldest open transaction begins
     #[value(name = "read_committed", aliases = ["committed", "read-committed"])]
     Committed,
     /// All records, also those of open and aborted transactions
     #[value(name = "read_uncommitted", aliases = ["uncommitted", "read-uncommitted"])]
     Uncommitted,
+}
+
+impl From<IsolationName> for Isolation {
+    fn from(name: IsolationName) -> Self {
+        match name {
+            IsolationName::Committed => Self::ReadCommitted,
+            IsolationName::Uncommitted => Self::ReadUncommitted,
+        }
+    }
 }
 
 /// Assignors of a consumer group.
@@ -153,11 +162,8 @@ impl ConsumeArgs {
         }
     }
 
-    pub(super) const fn isolation(&self) -> Isolation {
-        match self.isolation {
-            IsolationName::Committed => Isolation::ReadCommitted,
-            IsolationName::Uncommitted => Isolation::ReadUncommitted,
-        }
+    pub(super) fn isolation(&self) -> Isolation {
+        self.isolation.into()
     }
 
     /// The builder of a consumer with the requested isolation and rack.

@@ -1,0 +1,78 @@
+//! The committed offsets of the groups that read a topic, which tell who has passed a record.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use thalweg_client::{Admin, AdminError, DescribedGroup, ErrorCode, Offset, PartitionIndex};
+
+/// The most groups that one request describes, so that its response stays small.
+const DESCRIBED_MAX: usize = 100;
+
+/// The position of a group relative to a record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(super) struct GroupPosition {
+    pub(super) group: String,
+    /// `None` if a member owns the partition, but nothing is committed yet.
+    pub(super) committed: Option<i64>,
+    /// Whether the committed offset is higher than the record's. A reset causes that too.
+    pub(super) passed: bool,
+}
+
+/// The groups of one topic at one moment.
+#[derive(Debug, Default)]
+pub(super) struct GroupOffsets {
+    /// Sorted by the group's name.
+    committed: BTreeMap<PartitionIndex, Vec<(String, Offset)>>,
+    /// Why groups may be missing. Groups that the user may not describe are missing silently.
+    pub(super) error: Option<String>,
+}
+
+impl GroupOffsets {
+    /// Asks the coordinators. A failure is kept instead of returned, because hits are useful without their groups.
+    pub(super) async fn fetch(admin: &Admin, topic: &str) -> Self {
+        let mut offsets = Self::default();
+        if let Err(error) = offsets.add_all(admin, topic).await {
+            offsets.error = Some(error.to_string());
+        }
+        offsets
+    }
+
+    async fn add_all(&mut self, admin: &Admin, topic: &str) -> Result<(), AdminError> {
+        let listing = admin.list_groups(&[]).await?;
+        self.error = listing.missing.first().map(|shard| shard.error.to_string());
+        let names: Vec<String> = listing.groups.into_iter().map(|it| it.group).collect();
+        for names in names.chunks(DESCRIBED_MAX) {
+            for group in admin.describe_groups(names).await? {
+                self.add(&group, topic);
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, group: &DescribedGroup, topic: &str) {
+        if let Some(error) = &group.error
+            && !matches!(error.code, ErrorCode::UnknownGroup | ErrorCode::NotAuthorized)
+        {
+            self.error = Some(error.to_string());
+        }
+        let topics = group.offsets.iter().filter(|it| it.name == topic);
+        for offset in topics.flat_map(|it| &it.partitions) {
+            let groups = self.committed.entry(offset.partition).or_default();
+            groups.push((group.group.clone(), offset.committed));
+        }
+    }
+
+    /// The groups that read the partition, with their positions relative to `offset`.
+    pub(super) fn positions(
+        &self,
+        partition: PartitionIndex,
+        offset: Offset,
+    ) -> Vec<GroupPosition> {
+        let position = |(group, committed): &(String, Offset)| GroupPosition {
+            group: group.clone(),
+            committed: (*committed != Offset::NONE).then_some(committed.get()),
+            passed: *committed > offset,
+        };
+        self.committed.get(&partition).into_iter().flatten().map(position).collect()
+    }
+}

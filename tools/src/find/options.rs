@@ -1,0 +1,137 @@
+//! The options of `thalweg find`.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use clap::{ArgGroup, Args};
+use clap_complete::ArgValueCandidates;
+use thalweg_client::{Client, RecordFilter, SearchBuilder, SearchCursor};
+
+use crate::connect::Connect;
+use crate::consume::{Encoding, EndBefore, Format, IsolationName, StartFrom};
+use crate::{complete, values};
+
+/// Options of `thalweg find`.
+#[derive(Debug, Args)]
+#[command(
+    group = ArgGroup::new("condition").required(true).multiple(true),
+    after_help = "A record must meet all conditions. A key is looked up in an index; without a key the brokers read the whole \
+    range. The exit code is 1 if a part of the topic is damaged or unavailable.\n\n\
+    Examples:\n  \
+    thalweg find orders --key order-17\n  \
+    thalweg find orders --header trace=4bf92f35 --from 1h\n  \
+    thalweg find orders --field customer.id=42 --contains refund --output json"
+)]
+pub(crate) struct FindArgs {
+    /// The topic
+    #[arg(add = ArgValueCandidates::new(complete::topics))]
+    pub(super) topic: String,
+
+    /// The record has exactly this key
+    #[arg(short, long, value_name = "TEXT", group = "condition", allow_negative_numbers = true)]
+    key: Option<String>,
+
+    /// The same for a binary key, in Base64
+    #[arg(long, value_name = "BASE64", group = "condition", conflicts_with = "key", value_parser = base64)]
+    key_base64: Option<Bytes>,
+
+    /// The record has this header; may be repeated
+    #[arg(long, value_name = "NAME=VALUE", group = "condition", value_parser = values::pair)]
+    header: Vec<(String, String)>,
+
+    /// The value is JSON with this field, such as customer.id=42 or items.0.sku=A7; may be repeated
+    #[arg(long, value_name = "PATH=VALUE", group = "condition", value_parser = values::pair)]
+    field: Vec<(String, String)>,
+
+    /// The value contains this text; may be repeated
+    #[arg(long, value_name = "TEXT", group = "condition", allow_negative_numbers = true)]
+    contains: Vec<String>,
+
+    /// The oldest position to search: beginning, an offset, a time (2018-02-01T12:30:00Z, @milliseconds), or how long ago (1h)
+    #[arg(long, value_name = "WHERE", default_value = "beginning")]
+    from: StartFrom,
+
+    /// Search only before this position, written as for --from
+    #[arg(long, value_name = "WHERE", default_value = "end")]
+    until: EndBefore,
+
+    /// The partition (default: all of them)
+    #[arg(short, long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
+    partition: Option<i32>,
+
+    /// Stop after this number of hits
+    #[arg(short = 'n', long, value_name = "HITS", default_value = "100", value_parser = clap::value_parser!(u64).range(1..))]
+    pub(super) count: u64,
+
+    /// Stop when the brokers have read about this much
+    #[arg(long, value_name = "SIZE", default_value = "10GiB", value_parser = size)]
+    bytes_max: u64,
+
+    /// Continue a search with the same options at the cursor that it has printed
+    #[arg(long, value_name = "CURSOR")]
+    resume: Option<SearchCursor>,
+
+    /// Which records of transactions are searched
+    #[arg(long, value_enum, value_name = "LEVEL", default_value = "read_committed")]
+    isolation: IsolationName,
+
+    /// Do not look up which groups have passed the hits
+    #[arg(long)]
+    pub(super) no_groups: bool,
+
+    /// Print only the records, as `thalweg consume` does: value, json, or a pattern such as '%p %o %v'
+    #[arg(long, value_name = "FORMAT")]
+    pub(super) format: Option<Format>,
+
+    /// How keys, values and headers are printed
+    #[arg(long, value_enum, default_value = "text")]
+    pub(super) encoding: Encoding,
+
+    #[command(flatten)]
+    pub(super) connect: Connect,
+}
+
+impl FindArgs {
+    /// The search that the options describe.
+    pub(super) fn search(&self, client: &Client) -> SearchBuilder {
+        let mut search = client
+            .search(&self.topic, self.filter())
+            .start_at(self.from.0)
+            .stop_before(self.until.0)
+            .isolation(self.isolation.into())
+            .hits_max(self.count)
+            .bytes_max(self.bytes_max);
+        if let Some(partition) = self.partition {
+            search = search.partitions([partition]);
+        }
+        if let Some(cursor) = &self.resume {
+            search = search.resume(cursor.clone());
+        }
+        search
+    }
+
+    fn filter(&self) -> RecordFilter {
+        let mut filter = RecordFilter::new();
+        filter.key = self.key.clone().map(Bytes::from).or_else(|| self.key_base64.clone());
+        filter.texts.clone_from(&self.contains);
+        for (name, value) in &self.header {
+            filter = filter.header(name, value.clone());
+        }
+        for (path, value) in &self.field {
+            filter = filter.field(path, value);
+        }
+        filter
+    }
+}
+
+fn base64(text: &str) -> Result<Bytes, String> {
+    let expected = "expected Base64 with padding, as `thalweg consume --encoding base64` prints it";
+    STANDARD.decode(text).map(Bytes::from).map_err(|_| expected.to_owned())
+}
+
+fn size(text: &str) -> Result<u64, String> {
+    match values::bytes(text)? {
+        0 => Err("expected a size above 0, such as 500MiB".to_owned()),
+        bytes => Ok(bytes as u64),
+    }
+}
