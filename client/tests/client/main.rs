@@ -19,6 +19,7 @@ mod examples;
 mod failover;
 mod failover_histories;
 mod faults;
+mod find;
 mod groups;
 mod producer;
 mod recreated;

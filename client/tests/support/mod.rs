@@ -14,6 +14,7 @@
 pub mod access;
 pub mod chaos;
 pub mod faults;
+mod find;
 pub mod groups;
 pub mod leaders;
 pub mod log;

@@ -164,13 +164,13 @@ impl Server {
                 let (ok, body) = (ResponseHeader::ok(header.correlation), self.metadata(body));
                 let _ = answers.send(response_frame_in(header.version, &ok, Some(&body)));
             }
-            Api::InitProducer => match self.init_producer(body) {
-                Ok(answer) => Self::reply(&header, answers, &answer),
-                Err(error) => {
-                    let failed = ResponseHeader::failed(header.correlation, error);
-                    let _ = answers.send(error_frame(&failed));
-                }
-            },
+            Api::InitProducer => Self::reply_or_fail(&header, answers, self.init_producer(body)),
+            Api::FindRecords => {
+                let request = decode_body(body).unwrap();
+                let found =
+                    super::find::find_records(&self.state.lock().unwrap(), self.id, &request);
+                Self::reply_or_fail(&header, answers, found);
+            }
             Api::Produce => return self.produce(&header, body, answers),
             Api::Fetch => self.fetch(&header, body, answers, cut),
             Api::ListOffsets => Self::reply(&header, answers, &self.list_offsets(body)),
@@ -197,6 +197,20 @@ impl Server {
     pub(super) fn reply<T: Wire>(header: &RequestHeader, answers: &Answers, body: &T) {
         let ok = ResponseHeader::ok(header.correlation);
         let _ = answers.send(response_frame(&ok, Some(body)));
+    }
+
+    fn reply_or_fail<T: Wire>(
+        header: &RequestHeader,
+        answers: &Answers,
+        result: Result<T, ApiError>,
+    ) {
+        match result {
+            Ok(body) => Self::reply(header, answers, &body),
+            Err(error) => {
+                let _ =
+                    answers.send(error_frame(&ResponseHeader::failed(header.correlation, error)));
+            }
+        }
     }
 
     fn handshake(&self, body: Reader) -> HandshakeResponse {
@@ -684,8 +698,8 @@ fn topic_metadata(topics: &BTreeMap<String, Topic>, name: String) -> TopicMetada
 
 fn offered(api: Api, is_first_release: bool) -> Option<ApiRange> {
     match api.number() {
+        27 | 60.. if is_first_release => None,
         20..=39 if is_first_release => Some(ApiRange { version_max: 0, ..api.range() }),
-        60.. if is_first_release => None,
         _ => Some(api.range()),
     }
 }

@@ -15,6 +15,7 @@ mod backup;
 mod bench;
 mod command_line;
 mod examples;
+mod find;
 mod groups;
 mod screen;
 mod tour;

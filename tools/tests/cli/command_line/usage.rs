@@ -8,7 +8,7 @@ fn usage(args: &[&str], texts: &[&str]) {
 
 #[test]
 fn help_and_version_are_no_errors() {
-    let commands: [&[&str]; 33] = [
+    let commands: [&[&str]; 34] = [
         &[],
         &["serve"],
         &["topic"],
@@ -20,6 +20,7 @@ fn help_and_version_are_no_errors() {
         &["topic", "delete-records"],
         &["produce"],
         &["consume"],
+        &["find"],
         &["group"],
         &["group", "list"],
         &["group", "describe"],
