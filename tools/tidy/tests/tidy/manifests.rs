@@ -22,7 +22,25 @@ const ORDER: &[(&str, &[&str])] = &[
     ),
     ("tools/harness", &["protocol", "storage"]),
     ("tools/testing", &["sasl", "tls", "broker", "client"]),
-    ("tools", &["protocol", "sasl", "tls", "storage", "broker", "client", "test", "harness"]),
+    ("tools/schemas", &["tls"]),
+    ("tools/operations", &["protocol", "sasl", "tls", "client", "schemas"]),
+    ("tools/web", &["protocol", "sasl", "tls", "client", "schemas", "operations"]),
+    (
+        "tools",
+        &[
+            "protocol",
+            "sasl",
+            "tls",
+            "storage",
+            "broker",
+            "client",
+            "test",
+            "harness",
+            "schemas",
+            "operations",
+            "web",
+        ],
+    ),
 ];
 
 /// Finds dependencies that violate this order.
