@@ -35,7 +35,7 @@ pub(crate) struct Connect {
     pub(crate) context: Option<String>,
 
     /// How long to try before giving up, such as 500ms or 1min
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = values::wait)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
     pub(crate) timeout: Duration,
 
     #[command(flatten)]

@@ -5,7 +5,6 @@
 //! Exit codes: 0 success, 1 a failed operation, 2 bad usage.
 
 mod access;
-mod advertised;
 mod backup;
 mod bench;
 mod broker;
@@ -22,7 +21,7 @@ mod console;
 mod consume;
 mod context;
 mod demo;
-mod failure;
+mod exit;
 mod find;
 mod group;
 mod log;
@@ -33,7 +32,6 @@ mod private_file;
 mod produce;
 mod reader;
 mod ready;
-mod remedy;
 mod runtime;
 mod security;
 mod serve;
@@ -42,16 +40,16 @@ mod stderr;
 mod system;
 mod table;
 mod text;
-mod timestamp;
 mod top;
 mod topic;
 mod transaction;
-mod values;
+mod wait;
 mod wrap;
 
 use std::process::ExitCode;
 
 use clap::Parser;
+use thalweg_operations::{advertised, failure, timestamp, values};
 
 use crate::cli::Cli;
 use crate::console::Console;
@@ -64,6 +62,6 @@ fn main() -> ExitCode {
     let flushed = console.flush().map_err(Into::into);
     match result.and(flushed) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => failure.report(),
+        Err(failure) => exit::report(&failure),
     }
 }

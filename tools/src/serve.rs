@@ -126,7 +126,7 @@ impl ServeArgs {
         let result = logs.and(config).and_then(|config| self.run_as(config, candidates, console));
         match format {
             LogFormat::Human => result,
-            LogFormat::Json => result.map_err(Failure::logged),
+            LogFormat::Json => result.map_err(crate::exit::logged),
         }
     }
 

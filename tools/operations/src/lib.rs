@@ -1,1 +1,14 @@
 //! The operations and JSON types that the command line, the HTTP API and the console share.
+//!
+//! An operation takes a client and returns data or a [`Failure`]. It prints nothing, and has only the rights of the
+//! client's user.
+
+pub mod advertised;
+pub mod failure;
+mod failure_kind;
+mod remedy;
+pub mod timestamp;
+pub mod values;
+
+pub use failure::Failure;
+pub use failure_kind::FailureKind;

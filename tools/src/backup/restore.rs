@@ -52,27 +52,30 @@ impl RestoreArgs {
         let topics: BTreeMap<_, _> =
             manifest.topics.iter().map(|it| (it.id, restored(it))).collect();
 
-        let restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))?;
+        let restoration = Restoration::begin(&self.data_dir, BrokerId::new(self.node_id))
+            .map_err(|error| failure(&error))?;
         let progress = Progress::new(manifest.bytes(), console);
         let partitions: Vec<_> = manifest.partitions().collect();
         let logs = progress.each(&partitions, |(_, at, partition)| {
             let log_start = Offset::new(partition.log_start);
-            let mut log = restoration.create_log(&topics[&at.topic], at.partition, log_start)?;
+            let mut log = restoration
+                .create_log(&topics[&at.topic], at.partition, log_start)
+                .map_err(|error| failure(&error))?;
             for segment in &partition.segments {
                 let path = folder.segment(segment.run, *at, segment.base_offset);
                 read_segment(&path, segment, |batches| {
-                    log.append(batches)?;
+                    log.append(batches).map_err(|error| failure(&error))?;
                     progress.advance(batches.len())
                 })?;
             }
-            Ok(log.close()?)
+            log.close().map_err(|error| failure(&error))
         });
         let logs = logs.map_err(nothing_restored)?;
         let topics = topics.into_values().collect();
         let offsets = committed_offsets(&manifest);
         let cluster = restoration
             .finish(topics, logs, offsets, &access, &manifest.settings)
-            .map_err(|error| nothing_restored(error.into()))?;
+            .map_err(|error| nothing_restored(failure(&error)))?;
         if manifest.settings.get("balance").is_some_and(|mode| mode == "off") {
             console.note(
                 "warning: the backup has the setting balance=off, so topics keep a single replica when brokers join; \
@@ -93,12 +96,10 @@ impl RestoreArgs {
     }
 }
 
-impl From<RestoreError> for Failure {
-    fn from(error: RestoreError) -> Self {
-        let is_full = matches!(error, RestoreError::Append(AppendError::StorageFull { .. }));
-        let hint = "\n  hint: the disk of --data-dir is full; it must hold the size that `thalweg backup verify` prints";
-        Self::failed(error.to_string() + if is_full { hint } else { "" })
-    }
+fn failure(error: &RestoreError) -> Failure {
+    let is_full = matches!(error, RestoreError::Append(AppendError::StorageFull { .. }));
+    let hint = "\n  hint: the disk of --data-dir is full; it must hold the size that `thalweg backup verify` prints";
+    Failure::failed(error.to_string() + if is_full { hint } else { "" })
 }
 
 fn nothing_restored(cause: Failure) -> Failure {

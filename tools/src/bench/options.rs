@@ -38,11 +38,11 @@ pub(crate) struct WorkloadArgs {
     pub(super) records: Option<u64>,
 
     /// Stop after this time
-    #[arg(short, long, value_name = "TIME", value_parser = values::wait)]
+    #[arg(short, long, value_name = "TIME", value_parser = crate::wait::parse)]
     pub(super) duration: Option<Duration>,
 
     /// How long to run before measuring; with --records, at most for a tenth of them
-    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = values::wait)]
+    #[arg(long, value_name = "TIME", default_value = "1s", value_parser = crate::wait::parse)]
     pub(super) warm_up: Duration,
 
     /// Bytes of a record's value

@@ -15,7 +15,6 @@ use crate::advertised;
 use crate::broker::Broker;
 use crate::context::{self, Credentials, Prompt};
 use crate::failure::Failure;
-use crate::values;
 
 /// The setting with which embedded brokers leave some space on the disk.
 const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1GiB";
@@ -49,7 +48,7 @@ pub(super) struct TargetArgs {
     http: Option<String>,
 
     /// How long to try before giving up
-    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = values::wait)]
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
     pub(super) timeout: Duration,
 
     /// Where to create the temporary folder for brokers and controls (default: on the disk of the current folder)
@@ -191,10 +190,7 @@ impl Target {
     pub(super) fn explain(&self, failure: Failure) -> Failure {
         let logs = self.embedded.iter().map(Broker::log_end).filter(|log| !log.is_empty());
         let add = |text: String, log| format!("{text}\nthe broker's log ends:\n{log}");
-        match failure {
-            Failure::Failed(text) => Failure::Failed(logs.fold(text, add)),
-            failure => failure,
-        }
+        failure.map_text(|text| logs.fold(text, add))
     }
 }
 

@@ -58,11 +58,11 @@ pub(crate) struct TransactionsArgs {
     transaction: String,
 
     /// The time for each of the two measurements and the two controls
-    #[arg(short, long, value_name = "TIME", default_value = "3s", value_parser = values::wait)]
+    #[arg(short, long, value_name = "TIME", default_value = "3s", value_parser = crate::wait::parse)]
     duration: Duration,
 
     /// The time between two commits at full speed
-    #[arg(long, value_name = "TIME", default_value = "100ms", value_parser = values::wait)]
+    #[arg(long, value_name = "TIME", default_value = "100ms", value_parser = crate::wait::parse)]
     commit_interval: Duration,
 }
 

@@ -12,7 +12,6 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
-use crate::values;
 
 /// The pause between two checks with `--wait`.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -32,7 +31,7 @@ pub(crate) struct CheckArgs {
     #[arg(long)]
     wait: bool,
     /// End the wait early if no broker at the given addresses accepts a new connection for this time
-    #[arg(long, value_name = "TIME", requires = "wait", value_parser = values::wait)]
+    #[arg(long, value_name = "TIME", requires = "wait", value_parser = crate::wait::parse)]
     unreachable_max: Option<Duration>,
     #[command(flatten)]
     connect: Connect,

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Serialize;
 use thalweg_broker::config::BrokerConfig;
-use thalweg_broker::{CopiedMetadata, NewCluster, RecoverError, StoppedBroker};
+use thalweg_broker::{CopiedMetadata, NewCluster, StoppedBroker};
 use thalweg_client::TimestampMs;
 
 use crate::confirm::ask_people;
@@ -82,7 +82,8 @@ impl RecoverArgs {
         if !further.is_empty() && !self.new_cluster {
             return Err(Failure::usage("only --new-cluster takes several folders: name the first"));
         }
-        let mut stopped = StoppedBroker::open_with(first, &self.broker_config()?)?;
+        let mut stopped =
+            StoppedBroker::open_with(first, &self.broker_config()?).map_err(Failure::from_error)?;
         if self.new_cluster {
             self.confirm(console, LEAVES_CLUSTER)?;
             return form_new_cluster(&mut stopped, further, console);
@@ -94,11 +95,14 @@ impl RecoverArgs {
                 console.note(KEEPS_ID);
                 self.confirm(console, "Is the majority of the voters lost for good?")?;
             }
-            stopped.recover_alone().await?;
+            stopped.recover_alone().await.map_err(Failure::from_error)?;
             found = stopped.describe();
         }
-        let forgotten =
-            if self.forget_metadata { Some(stopped.forget_metadata().await?) } else { None };
+        let forgotten = if self.forget_metadata {
+            Some(stopped.forget_metadata().await.map_err(Failure::from_error)?)
+        } else {
+            None
+        };
         let shown = Shown::of(&found, self.unsafe_alone, forgotten);
         if console.is_json() {
             return console.json(&shown);
@@ -124,19 +128,14 @@ impl RecoverArgs {
     }
 }
 
-impl From<RecoverError> for Failure {
-    fn from(error: RecoverError) -> Self {
-        Self::failed(error.to_string())
-    }
-}
-
 fn form_new_cluster(
     stopped: &mut StoppedBroker,
     further_dirs: &[PathBuf],
     console: &mut Console,
 ) -> Result<(), Failure> {
     let former = stopped.describe().cluster;
-    let NewCluster { emptied, offline } = stopped.form_new_cluster(further_dirs)?;
+    let NewCluster { emptied, offline } =
+        stopped.form_new_cluster(further_dirs).map_err(Failure::from_error)?;
     let found = stopped.describe();
     if offline > 0 {
         console.note(&format!(

@@ -84,7 +84,7 @@ pub(crate) struct ConsumeArgs {
     pub(super) assignor: Option<Assignor>,
 
     /// Time without a heartbeat after which the member counts as dead, and others take over its partitions
-    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = values::wait, requires = "group")]
+    #[arg(long, value_name = "TIME", default_value = "3s", value_parser = crate::wait::parse, requires = "group")]
     pub(super) session_timeout: Duration,
 
     /// Which records of transactions are printed

@@ -135,10 +135,7 @@ async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
 }
 
 fn with_log(failure: Failure, log: &str) -> Failure {
-    match failure {
-        Failure::Failed(text) => Failure::Failed(format!("{text}\nthe broker's log ends:\n{log}")),
-        other => other,
-    }
+    failure.map_text(|text| format!("{text}\nthe broker's log ends:\n{log}"))
 }
 
 /// The moment of the kill.

@@ -113,7 +113,7 @@ mod tests {
         };
         let missing = [shard(3, "shard 3: given up"), shard(7, "shard 7: loading")];
         match all_are_there(&missing) {
-            Err(Failure::Failed(text)) => assert_eq!(
+            Err(Failure::Failed(_, text)) => assert_eq!(
                 text,
                 "groups are missing from the list: shard 3: given up; shard 7: loading"
             ),

@@ -88,7 +88,7 @@ pub(crate) struct ProduceArgs {
     batch_bytes: Option<usize>,
 
     /// Time limit for the delivery of a record, including all retries and a restart of the broker
-    #[arg(long, value_name = "TIME", default_value = "2min", value_parser = values::wait)]
+    #[arg(long, value_name = "TIME", default_value = "2min", value_parser = crate::wait::parse)]
     delivery_timeout: Duration,
 
     /// Publish all lines or none, in one transaction with this transactional id; fences any other producer with the id
@@ -96,7 +96,7 @@ pub(crate) struct ProduceArgs {
     transaction: Option<String>,
 
     /// Time from the first record after which the broker aborts the transaction
-    #[arg(long, value_name = "TIME", default_value = "1min", value_parser = values::wait, requires = "transaction")]
+    #[arg(long, value_name = "TIME", default_value = "1min", value_parser = crate::wait::parse, requires = "transaction")]
     transaction_timeout: Duration,
 
     #[command(flatten)]

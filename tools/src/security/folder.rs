@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 
 use thalweg_protocol::access::ADMIN;
 use thalweg_tls::issuing::{Authority, IssueError, Pem};
-use thalweg_tls::{Date, FileError, KeyFile};
+use thalweg_tls::{Date, KeyFile};
 
 use crate::client_settings::ClientSettings;
 use crate::context::{Context, Credentials};
@@ -90,7 +90,8 @@ impl Folder {
     /// Reads the CA, which is created unless it exists.
     pub(crate) fn create_authority(&self) -> Result<Issuer, Failure> {
         let now = clock::system_time();
-        let new = Authority::new("Thalweg CA", now - DAY..now + AUTHORITY_DAYS * DAY)?;
+        let new = Authority::new("Thalweg CA", now - DAY..now + AUTHORITY_DAYS * DAY)
+            .map_err(|error| not_issued(&error))?;
         private_file::create_if_missing(&self.ca_key(), one_file(new.pem()))?;
         let issuer = self.authority()?;
         private_file::create_if_missing(&self.ca(), issuer.certificate())?;
@@ -148,11 +149,13 @@ impl Issuer {
 
     pub(crate) fn broker(&self, hosts: &[String], days: u32) -> Result<String, Failure> {
         let hosts: Vec<&str> = hosts.iter().map(String::as_str).chain(LOOPBACK).collect();
-        Ok(one_file(&self.0.issue_broker(&hosts, self.validity(days)?)?))
+        let issued = self.0.issue_broker(&hosts, self.validity(days)?);
+        Ok(one_file(&issued.map_err(|error| not_issued(&error))?))
     }
 
     pub(super) fn user(&self, name: &str, days: u32) -> Result<String, Failure> {
-        Ok(one_file(&self.0.issue_client(name, self.validity(days)?)?))
+        let issued = self.0.issue_client(name, self.validity(days)?);
+        Ok(one_file(&issued.map_err(|error| not_issued(&error))?))
     }
 
     /// Begins a day early, for clocks that are behind. Ends with the CA at the latest, so that the
@@ -174,17 +177,9 @@ fn one_file(pem: &Pem) -> String {
     format!("{}{}", pem.key, pem.certificate)
 }
 
-impl From<IssueError> for Failure {
-    fn from(error: IssueError) -> Self {
-        match error {
-            IssueError::Failed(_) => Self::failed(error.to_string()),
-            _ => Self::usage(error.to_string()),
-        }
-    }
-}
-
-impl From<FileError> for Failure {
-    fn from(error: FileError) -> Self {
-        Self::failed(error.to_string())
+fn not_issued(error: &IssueError) -> Failure {
+    match error {
+        IssueError::Failed(_) => Failure::from_error(error),
+        _ => Failure::usage(error.to_string()),
     }
 }

@@ -29,7 +29,7 @@ pub(crate) struct GroupsArgs {
     pub(super) offsets: u32,
 
     /// How long to measure commits, heartbeats (2 s at least) and stalls
-    #[arg(short, long, value_name = "TIME", default_value = "10s", value_parser = crate::values::wait)]
+    #[arg(short, long, value_name = "TIME", default_value = "10s", value_parser = crate::wait::parse)]
     pub(super) duration: Duration,
 
     /// Where to create the temporary folders (default: on the disk of the current folder)

@@ -38,7 +38,7 @@ pub(crate) struct MachineArgs {
     data_dir: Option<PathBuf>,
 
     /// Maximum duration of each measurement
-    #[arg(short, long, value_name = "TIME", default_value = "1s", value_parser = crate::values::wait)]
+    #[arg(short, long, value_name = "TIME", default_value = "1s", value_parser = crate::wait::parse)]
     duration: Duration,
 }
 

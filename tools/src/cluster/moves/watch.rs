@@ -25,7 +25,7 @@ const REPLICA_BYTES: u64 = 1 << 20;
 #[derive(Clone, Copy, Debug, Args)]
 pub(super) struct WaitLimit {
     /// Fail if the wait takes longer; the moves go on
-    #[arg(long, value_name = "TIME", default_value = "24h", value_parser = values::wait)]
+    #[arg(long, value_name = "TIME", default_value = "24h", value_parser = crate::wait::parse)]
     wait_max: Duration,
 }
 

@@ -49,10 +49,8 @@ pub(in crate::demo) async fn tell(folder: &Path, console: &mut Console) -> Resul
     title(console, events.len())?;
     let mut nodes = Nodes::start(folder).await?;
     let told = with_cluster(&mut nodes, console, &events, started).await;
-    let summary = told.map_err(|failure| match failure {
-        Failure::Failed(text) => Failure::Failed(format!("{text}\n{}", nodes.log_ends())),
-        other => other,
-    })?;
+    let summary =
+        told.map_err(|failure| failure.map_text(|text| format!("{text}\n{}", nodes.log_ends())))?;
     if !nodes.stop().await? {
         return Err(Failure::failed("a broker did not stop clean on SIGTERM"));
     }

@@ -23,7 +23,7 @@ const ORDER: &[(&str, &[&str])] = &[
     ("tools/harness", &["protocol", "storage"]),
     ("tools/testing", &["sasl", "tls", "broker", "client"]),
     ("tools/schemas", &["tls"]),
-    ("tools/operations", &["protocol", "sasl", "tls", "client", "schemas"]),
+    ("tools/operations", &["protocol", "sasl", "tls", "base", "client", "schemas"]),
     ("tools/web", &["protocol", "sasl", "tls", "client", "schemas", "operations"]),
     (
         "tools",

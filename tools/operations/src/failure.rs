@@ -1,24 +1,25 @@
-//! The errors of commands: their messages and exit codes.
+//! The errors of operations and commands, with advice in their messages.
 
+use std::fmt::Display;
 use std::io;
-use std::process::ExitCode;
 use std::time::Duration;
 
 use thalweg_client::{
     AdminError, CallError, CommitError, ConfigError, ConsumeError, ErrorCode, FlushError,
     SendError, TransactionError,
 };
+use thalweg_tls::FileError;
 
-use crate::stderr::note;
+use crate::failure_kind::FailureKind;
 use crate::{advertised, remedy, values};
 
-/// Why a command has failed.
+/// Why an operation or a command has failed.
 #[derive(Debug)]
-pub(crate) enum Failure {
-    /// The command line is wrong; exit code 2.
+pub enum Failure {
+    /// The command line or the request is wrong; exit code 2.
     Usage(String),
     /// The operation failed; exit code 1.
-    Failed(String),
+    Failed(FailureKind, String),
     /// The error was logged already; only the exit code is left to report.
     Logged(u8),
     /// The reader of the output is gone, as in `thalweg consume … | head`: no error.
@@ -26,48 +27,76 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
-    pub(crate) fn failed(text: impl Into<String>) -> Self {
-        Self::Failed(text.into())
+    pub fn new(kind: FailureKind, text: impl Into<String>) -> Self {
+        Self::Failed(kind, text.into())
     }
 
-    pub(crate) fn usage(text: impl Into<String>) -> Self {
+    /// A failure without a known cause, which the HTTP API reports as an error of the server.
+    pub fn failed(text: impl Into<String>) -> Self {
+        Self::new(FailureKind::Other, text)
+    }
+
+    pub fn usage(text: impl Into<String>) -> Self {
         Self::Usage(text.into())
     }
 
-    /// Prints the message on standard error, and returns the exit code.
-    pub(crate) fn report(&self) -> ExitCode {
-        let (text, code) = match self {
-            Self::OutputClosed => return ExitCode::SUCCESS,
-            Self::Logged(code) => return ExitCode::from(*code),
-            Self::Failed(text) => (text, 1),
-            Self::Usage(text) => (text, 2),
-        };
-        note(&format!("error: {}", with_connection_hint(text)));
-        ExitCode::from(code)
+    /// A failure with the message of `error`, and without a known cause.
+    pub fn from_error(error: impl Display) -> Self {
+        Self::failed(error.to_string())
     }
 
-    /// For programs whose log is in JSON: logs the message, so that every line on standard error is JSON.
-    pub(crate) fn logged(self) -> Self {
-        let (text, code) = match self {
-            Self::Failed(text) => (text, 1),
-            Self::Usage(text) => (text, 2),
-            other => return other,
-        };
-        tracing::error!("{text}");
-        Self::Logged(code)
+    /// The cause.
+    pub const fn kind(&self) -> FailureKind {
+        match self {
+            Self::Usage(_) => FailureKind::Invalid,
+            Self::Failed(kind, _) => *kind,
+            Self::Logged(_) | Self::OutputClosed => FailureKind::Other,
+        }
+    }
+
+    /// Changes the message of an operation that has failed.
+    #[must_use]
+    pub fn map_text(self, change: impl FnOnce(String) -> String) -> Self {
+        match self {
+            Self::Failed(kind, text) => Self::Failed(kind, change(text)),
+            other => other,
+        }
     }
 
     /// The message.
-    pub(crate) fn into_text(self) -> String {
+    pub fn into_text(self) -> String {
         match self {
-            Self::Usage(text) | Self::Failed(text) => text,
+            Self::Usage(text) | Self::Failed(_, text) => text,
             Self::Logged(_) => "the log says why".to_owned(),
             Self::OutputClosed => "nobody reads the output any more".to_owned(),
         }
     }
 
-    fn with_hint(text: &str, hint: Option<&str>) -> Self {
-        Self::Failed(hint.map_or_else(|| text.to_owned(), |hint| format!("{text}\n  hint: {hint}")))
+    fn with_hint(kind: FailureKind, text: &str, hint: Option<&str>) -> Self {
+        let text = hint.map_or_else(|| text.to_owned(), |hint| format!("{text}\n  hint: {hint}"));
+        Self::Failed(kind, text)
+    }
+
+    fn with_code(text: &str, code: Option<ErrorCode>) -> Self {
+        Self::with_hint(FailureKind::of_code(code), text, code.and_then(hint))
+    }
+
+    /// `text` describes `error`, which is the first error if several records have failed.
+    fn not_sent(text: &str, error: &SendError) -> Self {
+        let kind = match error {
+            _ if error.maybe_stored() => FailureKind::OutcomeUnknown,
+            SendError::RecordTooLarge { .. } => FailureKind::Refused(ErrorCode::BatchTooLarge),
+            SendError::DeadlinePassed { .. } => FailureKind::Unavailable,
+            SendError::NoMetadata { last, .. } | SendError::NoProducerId { last, .. } => {
+                FailureKind::of_call(last)
+            }
+            _ => FailureKind::of_code(error.code()),
+        };
+        let hint = match error {
+            SendError::DeadlinePassed { maybe_stored: true, .. } => Some(NOT_READY),
+            _ => error.code().and_then(hint),
+        };
+        Self::with_hint(kind, text, hint)
     }
 }
 
@@ -76,7 +105,7 @@ impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::BrokenPipe => Self::OutputClosed,
-            _ => Self::Failed(format!("cannot write the output: {error}")),
+            _ => Self::failed(format!("cannot write the output: {error}")),
         }
     }
 }
@@ -93,7 +122,7 @@ const NO_CONTROLLER: &str = "only that broker changes topics and elects leaders:
      lost, let another one take over with `thalweg cluster recover`";
 
 /// The way out of a lost majority.
-pub(crate) const NO_MAJORITY: &str = "start the voters that are down, or mend the network to them; only if their \
+pub const NO_MAJORITY: &str = "start the voters that are down, or mend the network to them; only if their \
      disks are lost, let a remaining broker take over: see `thalweg cluster recover --help`";
 
 /// Advice after a timeout. A broker that has answered is running.
@@ -108,7 +137,7 @@ const fn silence(last: &CallError) -> &'static str {
 }
 
 /// Describes a failed request in one sentence.
-pub(crate) fn reason(error: &CallError) -> String {
+pub fn reason(error: &CallError) -> String {
     match error {
         CallError::Refused { error, .. } if !error.message.is_empty() => error.message.clone(),
         CallError::TimedOut { address, .. } => format!("no answer from {address}"),
@@ -131,11 +160,11 @@ fn refusal(operation: &str, message: &str, code: ErrorCode) -> Failure {
         _ if names_subject || is_about_user => message.to_owned(),
         _ => format!("{operation}: {message}"),
     };
-    Failure::with_hint(&text, hint(code))
+    Failure::with_code(&text, Some(code))
 }
 
 /// Describes why a record was not delivered.
-pub(crate) fn undelivered(error: &SendError) -> String {
+pub fn undelivered(error: &SendError) -> String {
     if let SendError::RecordTooLarge { bytes, bytes_max, .. } = error {
         return format!(
             "a record of {bytes} bytes does not fit in a batch of {bytes_max}; `--batch-bytes` raises that, up to \
@@ -165,7 +194,7 @@ pub(crate) fn undelivered(error: &SendError) -> String {
 
 /// Adds advice if TLS or the login has failed, or if the message names an advertised address that cannot be reached. A broker
 /// runs at the user's address then, so the advice to start one is removed.
-pub(crate) fn with_connection_hint(text: &str) -> String {
+pub fn with_connection_hint(text: &str) -> String {
     let (text, hint) = match (remedy::split(text), advertised::hint(text)) {
         (Some((cause, hint)), _) => (cause, hint.to_owned()),
         (None, Some(hint)) => (text.to_owned(), hint),
@@ -175,7 +204,7 @@ pub(crate) fn with_connection_hint(text: &str) -> String {
 }
 
 /// The warning about an outage during which the consumer keeps retrying.
-pub(crate) fn trying_on(error: ConsumeError) -> String {
+pub fn trying_on(error: ConsumeError) -> String {
     let text = Failure::from(error).into_text();
     with_connection_hint(&format!("{}; trying on", text.lines().next().unwrap_or_default()))
 }
@@ -183,7 +212,8 @@ pub(crate) fn trying_on(error: ConsumeError) -> String {
 /// The error for a request without an answer.
 fn unreachable(last: &CallError, waited_ms: u64) -> Failure {
     let tried = values::span(Duration::from_millis(waited_ms));
-    Failure::with_hint(&format!("{} (tried for {tried})", reason(last)), Some(silence(last)))
+    let text = format!("{} (tried for {tried})", reason(last));
+    Failure::with_hint(FailureKind::of_call(last), &text, Some(silence(last)))
 }
 
 /// Advice for an error code.
@@ -212,7 +242,7 @@ impl From<AdminError> for Failure {
             AdminError::Config(error) => Self::Usage(error.to_string()),
             AdminError::Unreachable { last, waited_ms, .. } => unreachable(last, *waited_ms),
             AdminError::Refused { operation, code, message } => refusal(operation, message, *code),
-            _ => Self::with_hint(&error.to_string(), error.code().and_then(hint)),
+            _ => Self::with_code(&error.to_string(), error.code()),
         }
     }
 }
@@ -222,7 +252,7 @@ impl From<CommitError> for Failure {
         match &error {
             CommitError::Config(error) => Self::Usage(error.to_string()),
             CommitError::Unreachable { last, waited_ms, .. } => unreachable(last, *waited_ms),
-            _ => Self::with_hint(&error.to_string(), error.code().and_then(hint)),
+            _ => Self::with_code(&error.to_string(), error.code()),
         }
     }
 }
@@ -242,10 +272,7 @@ impl From<SendError> for Failure {
     fn from(error: SendError) -> Self {
         match &error {
             SendError::Config(error) => Self::Usage(error.to_string()),
-            SendError::DeadlinePassed { maybe_stored: true, .. } => {
-                Self::with_hint(&undelivered(&error), Some(NOT_READY))
-            }
-            _ => Self::with_hint(&undelivered(&error), error.code().and_then(hint)),
+            _ => Self::not_sent(&undelivered(&error), &error),
         }
     }
 }
@@ -255,24 +282,27 @@ impl From<TransactionError> for Failure {
         match error {
             TransactionError::Config(error) => error.into(),
             TransactionError::Unknown { id, reason, .. } => Self::with_hint(
+                FailureKind::OutcomeUnknown,
                 &format!("the transaction of {id} may be committed or not: {reason}"),
                 Some(
                     "`thalweg transaction describe ID` shows the outcome, until the id is used again",
                 ),
             ),
             // The hint for an unknown transactional id does not fit a producer.
-            error => Self::Failed(error.to_string()),
+            error => Self::new(FailureKind::of_code(error.code()), error.to_string()),
         }
     }
 }
 
 impl From<FlushError> for Failure {
     fn from(error: FlushError) -> Self {
-        let hint = match &error.first {
-            SendError::DeadlinePassed { maybe_stored: true, .. } => Some(NOT_READY),
-            first => first.code().and_then(hint),
-        };
-        Self::with_hint(&error.to_string(), hint)
+        Self::not_sent(&error.to_string(), &error.first)
+    }
+}
+
+impl From<FileError> for Failure {
+    fn from(error: FileError) -> Self {
+        Self::from_error(error)
     }
 }
 
@@ -285,10 +315,11 @@ impl From<ConsumeError> for Failure {
                 refusal(operation, message, *code)
             }
             ConsumeError::OffsetOutOfRange { .. } => Self::with_hint(
+                FailureKind::Refused(ErrorCode::OffsetOutOfRange),
                 &error.to_string(),
                 Some("`--from beginning` reads from the first record that is still there"),
             ),
-            _ => Self::with_hint(&error.to_string(), error.code().and_then(hint)),
+            _ => Self::with_code(&error.to_string(), error.code()),
         }
     }
 }

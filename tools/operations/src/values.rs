@@ -5,31 +5,19 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use thalweg_broker::base::{ByteSize, Millis};
-use thalweg_broker::config::LikelySeconds;
+use thalweg_base::config::LikelySeconds;
+use thalweg_base::{ByteSize, Millis};
 use thalweg_client::BrokerId;
 
-use crate::stderr::note;
-
 /// Parses a duration such as `500ms`, `2min` or `7d`. A number without a unit means milliseconds.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+pub fn duration(text: &str) -> Result<Duration, String> {
     let millis: Millis =
         text.parse().map_err(|error| format!("{error}; write it as 500ms, 10s or 2min"))?;
     Ok(millis.duration())
 }
 
-/// Parses a time to wait. Like [`duration`], but notes that a small number does not mean seconds.
-pub(crate) fn wait(text: &str) -> Result<Duration, String> {
-    if text.trim().parse().is_ok_and(|number: u32| (1..100).contains(&number)) {
-        note(&format!(
-            "note: a time of {text} means {text} milliseconds; for seconds, write {text}s"
-        ));
-    }
-    duration(text)
-}
-
 /// Parses an age. Like [`duration`], but a number that probably means whole hours in seconds needs a unit.
-pub(crate) fn past(text: &str) -> Result<Duration, String> {
+pub fn past(text: &str) -> Result<Duration, String> {
     match LikelySeconds::find("ms", text) {
         Some(_) => {
             let number = text.trim();
@@ -42,12 +30,12 @@ pub(crate) fn past(text: &str) -> Result<Duration, String> {
 }
 
 /// Encodes bytes in base64 if they are not UTF-8 text, which would not keep them.
-pub(crate) fn exact(bytes: Option<&[u8]>) -> Option<String> {
+pub fn exact(bytes: Option<&[u8]>) -> Option<String> {
     bytes.filter(|bytes| str::from_utf8(bytes).is_err()).map(|bytes| STANDARD.encode(bytes))
 }
 
 /// Escapes the control characters in a name from a client, so that it cannot command a terminal or break a table.
-pub(crate) fn printable(text: &str) -> String {
+pub fn printable(text: &str) -> String {
     let mut printable = String::new();
     for char in text.chars() {
         if char.is_control() { printable.extend(char.escape_debug()) } else { printable.push(char) }
@@ -56,19 +44,19 @@ pub(crate) fn printable(text: &str) -> String {
 }
 
 /// Parses a whole number.
-pub(crate) fn whole<T: FromStr>(text: &str) -> Result<T, String> {
+pub fn whole<T: FromStr>(text: &str) -> Result<T, String> {
     text.parse().map_err(|_| "expected a whole number, such as 10".to_owned())
 }
 
 /// Parses a size such as `64KiB` or `1MB`. A number without a unit means bytes.
-pub(crate) fn bytes(text: &str) -> Result<usize, String> {
+pub fn bytes(text: &str) -> Result<usize, String> {
     let size: ByteSize =
         text.parse().map_err(|error| format!("{error}; write it as 65536 or 64KiB"))?;
     usize::try_from(size.bytes()).map_err(|_| format!("{text:?} is too large"))
 }
 
 /// Splits `key=value`; the value may contain `=`.
-pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
+pub fn pair(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.trim().is_empty() => {
             Ok((key.trim().to_owned(), value.to_owned()))
@@ -78,7 +66,7 @@ pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
 }
 
 /// Formats `1234567` as `1,234,567`.
-pub(crate) fn grouped(number: impl TryInto<i64>) -> String {
+pub fn grouped(number: impl TryInto<i64>) -> String {
     let number = number.try_into().unwrap_or(i64::MAX);
     let digits = number.unsigned_abs().to_string();
     let mut text = String::new();
@@ -92,13 +80,13 @@ pub(crate) fn grouped(number: impl TryInto<i64>) -> String {
 }
 
 /// Formats a count with its noun: `1 topic`, `1,234 topics`.
-pub(crate) fn count(number: impl TryInto<i64>, thing: &str) -> String {
+pub fn count(number: impl TryInto<i64>, thing: &str) -> String {
     let number = number.try_into().unwrap_or(i64::MAX);
     format!("{} {thing}{}", grouped(number), if number == 1 { "" } else { "s" })
 }
 
 /// Formats a size with three digits and a unit: `1.17 MiB`.
-pub(crate) fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     const UNITS: [&str; 6] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB"];
     let mut unit = 0;
     // In hundredths of the unit.
@@ -116,13 +104,13 @@ pub(crate) fn size(bytes: u64) -> String {
 }
 
 /// Events per second, as a whole number.
-pub(crate) fn rate(count: u64, time: Duration) -> u64 {
+pub fn rate(count: u64, time: Duration) -> u64 {
     let micros = time.as_micros().max(1);
     u64::try_from(u128::from(count) * 1_000_000 / micros).unwrap_or(u64::MAX)
 }
 
 /// Formats a time with its unit: `850 µs`, `12.3 ms`, `4.56 s`.
-pub(crate) fn time(time: Duration) -> String {
+pub fn time(time: Duration) -> String {
     match time.as_micros() {
         micros @ 0..1_000 => format!("{micros} µs"),
         micros @ 1_000..1_000_000 => format!("{}.{} ms", micros / 1_000, micros % 1_000 / 100),
@@ -131,7 +119,7 @@ pub(crate) fn time(time: Duration) -> String {
 }
 
 /// Formats a time roughly: `300 ms`, `10 s`, `3 min`.
-pub(crate) fn span(time: Duration) -> String {
+pub fn span(time: Duration) -> String {
     match (time.as_millis(), time.as_millis().saturating_add(500) / 1_000) {
         (ms @ 0..1_000, _) => format!("{ms} ms"),
         (_, seconds @ 0..120) => format!("{seconds} s"),
@@ -140,7 +128,7 @@ pub(crate) fn span(time: Duration) -> String {
 }
 
 /// Formats an age: `0 s`, `850 ms`, `12.3 s`, `15 min`, `5 h`, `2,850 d`.
-pub(crate) fn age(age: Duration) -> String {
+pub fn age(age: Duration) -> String {
     const MINUTE: u64 = 60;
     match (age.as_millis(), age.as_secs()) {
         (0, _) => "0 s".to_owned(),
@@ -153,7 +141,7 @@ pub(crate) fn age(age: Duration) -> String {
 }
 
 /// Names partitions as `events:0, events:1`. Of a long list, the first ones are named and the others counted.
-pub(crate) fn partitions<'a>(all: impl IntoIterator<Item = (&'a str, i32)>) -> String {
+pub fn partitions<'a>(all: impl IntoIterator<Item = (&'a str, i32)>) -> String {
     const NAMED_MAX: usize = 10;
     let mut all = all.into_iter();
     let named = all.by_ref().take(NAMED_MAX);
@@ -165,12 +153,12 @@ pub(crate) fn partitions<'a>(all: impl IntoIterator<Item = (&'a str, i32)>) -> S
 }
 
 /// Lists brokers as options take them: `4,2,3`.
-pub(crate) fn brokers(brokers: &[impl ToString]) -> String {
+pub fn brokers(brokers: &[impl ToString]) -> String {
     brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
 /// The ids of brokers, for JSON.
-pub(crate) fn broker_numbers(brokers: &[BrokerId]) -> Vec<i32> {
+pub fn broker_numbers(brokers: &[BrokerId]) -> Vec<i32> {
     brokers.iter().map(|broker| broker.get()).collect()
 }
 
@@ -223,10 +211,10 @@ mod tests {
     #[test]
     fn numbers_that_are_rather_seconds_need_their_unit() {
         let ms = Duration::from_millis;
-        assert_eq!((wait("10s"), wait("500"), wait("0")), (Ok(ms(10_000)), Ok(ms(500)), Ok(ms(0))));
+        assert_eq!((duration("10s"), duration("0")), (Ok(ms(10_000)), Ok(ms(0))));
         assert_eq!(past("3600000"), Ok(Duration::from_hours(1)));
         assert_eq!(past("600000"), Ok(Duration::from_mins(10)));
-        assert_eq!(wait("10"), Ok(ms(10)));
+        assert_eq!(duration("10"), Ok(ms(10)));
         assert!(past("86400").unwrap_err().ends_with("write 86400s or 86400ms"));
     }
 

@@ -12,7 +12,7 @@ const WEEKDAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
 /// Parses `2018-02-01T12:30:00Z`, with an optional fraction and UTC offset, and the forms of other logs. Without a time of day
 /// it means midnight; without an offset, UTC. `None` if the text is not such a time.
-pub(crate) fn parse(text: &str) -> Option<TimestampMs> {
+pub fn parse(text: &str) -> Option<TimestampMs> {
     let text = without_zone_name(text.trim());
     let rewritten = in_24_hours(text);
     let text = rewritten.as_deref().unwrap_or(text);
@@ -124,7 +124,7 @@ fn parse_rfc3339(text: &str) -> Option<TimestampMs> {
 /// of 1970 or far in the future is read as seconds (with an optional fraction), microseconds or nanoseconds, and `20180201`
 /// as a day. Other small numbers are rejected, such as the day numbers of spreadsheets: hardly any record is from 1 January
 /// 1970.
-pub(crate) fn parse_number(text: &str) -> Option<TimestampMs> {
+pub fn parse_number(text: &str) -> Option<TimestampMs> {
     if let Some(before_1970) = text.strip_prefix('-') {
         let ms = parse_number(before_1970)?.get();
         return (ms >= 100_000_000).then_some(TimestampMs::new(-ms));
@@ -155,7 +155,7 @@ pub(crate) fn parse_number(text: &str) -> Option<TimestampMs> {
 }
 
 /// Parses a JSON value: a string with [`parse`], a number with [`parse_number`].
-pub(crate) fn parse_json(json: &str) -> Option<TimestampMs> {
+pub fn parse_json(json: &str) -> Option<TimestampMs> {
     match serde_json::from_str(json) {
         Ok(Value::Number(_)) => parse_number(json),
         Ok(Value::String(text)) => parse(&text).or_else(|| parse_number(&text)),
@@ -164,7 +164,7 @@ pub(crate) fn parse_json(json: &str) -> Option<TimestampMs> {
 }
 
 /// Formats a time as `2018-02-01T12:30:00.000Z`, and an unknown time as `-`.
-pub(crate) fn print(timestamp: TimestampMs) -> String {
+pub fn print(timestamp: TimestampMs) -> String {
     let ms = timestamp.get();
     if timestamp == TimestampMs::NONE {
         return "-".to_owned();

@@ -12,7 +12,7 @@ use thalweg_client::{Addresses, ClientBuilder, ConnectionEvent};
 static REACHED: Mutex<BTreeMap<String, bool>> = Mutex::new(BTreeMap::new());
 
 /// A client that begins at the user's addresses, and whose connections to all others are watched.
-pub(crate) fn watch(builder: ClientBuilder, bootstrap: &str) -> ClientBuilder {
+pub fn watch(builder: ClientBuilder, bootstrap: &str) -> ClientBuilder {
     let given = bootstrap.into_addresses();
     builder.bootstrap(bootstrap).on_connection(move |event| {
         let (address, is_open) = match event {
@@ -28,7 +28,7 @@ pub(crate) fn watch(builder: ClientBuilder, bootstrap: &str) -> ClientBuilder {
 }
 
 /// Advice if `message` names an advertised address that was never reached.
-pub(crate) fn hint(message: &str) -> Option<String> {
+pub fn hint(message: &str) -> Option<String> {
     let reached = REACHED.lock().unwrap_or_else(PoisonError::into_inner);
     let words = message.split([' ', '\n', ',', ';', '(', ')']);
     let mut words = words.map(|word| word.trim_end_matches(':'));
