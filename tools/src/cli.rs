@@ -108,7 +108,7 @@ enum Command {
     /// Measure a broker, and for comparison this machine without one
     #[command(subcommand)]
     Bench(Box<BenchCommand>),
-    /// Publish real events through a broker that is killed and restarted; with --brokers 3 through a cluster
+    /// Publish real events through a broker that is killed and restarted; --console runs a cluster to explore
     Demo(DemoArgs),
     /// Store connections under names, and choose the one that commands use
     #[command(subcommand)]

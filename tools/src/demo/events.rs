@@ -1,6 +1,10 @@
 //! Earthquakes of one week, embedded in the binary.
 
+use std::sync::Arc;
+
 use serde::Deserialize;
+
+use crate::failure::Failure;
 
 /// One JSON object per line; `data/README.md` names the source.
 const LINES: &str = include_str!("../../data/earthquakes.jsonl");
@@ -10,7 +14,11 @@ const LINES: &str = include_str!("../../data/earthquakes.jsonl");
 pub(super) struct Event {
     /// The event as it was published, as `GeoJSON`.
     pub(super) line: &'static str,
-    /// The seismic network that reported it, which is the record's key.
+    /// Unique within the week.
+    pub(super) id: String,
+    /// Since 1970.
+    pub(super) time_ms: i64,
+    /// The seismic network that reported it.
     pub(super) network: String,
     /// The magnitude; `None` for some events.
     pub(super) magnitude: Option<f64>,
@@ -18,26 +26,32 @@ pub(super) struct Event {
     pub(super) place: String,
 }
 
+/// The fields of a line that the demo uses.
 #[derive(Deserialize)]
-struct Feature {
-    properties: Properties,
+pub(super) struct Feature {
+    pub(super) id: String,
+    pub(super) properties: Properties,
 }
 
 #[derive(Deserialize)]
-struct Properties {
-    net: String,
-    mag: Option<f64>,
-    place: Option<String>,
+pub(super) struct Properties {
+    pub(super) net: String,
+    pub(super) mag: Option<f64>,
+    pub(super) place: Option<String>,
+    time: i64,
 }
 
 /// All events in the order in which they happened.
-pub(super) fn all() -> Result<Vec<Event>, serde_json::Error> {
-    LINES.lines().map(event).collect()
+pub(super) fn all() -> Result<Arc<[Event]>, Failure> {
+    let events: Result<_, _> = LINES.lines().map(event).collect();
+    events.map_err(|error| Failure::failed(format!("the events within this program: {error}")))
 }
 
 fn event(line: &'static str) -> Result<Event, serde_json::Error> {
-    let Properties { net, mag, place } = serde_json::from_str::<Feature>(line)?.properties;
-    Ok(Event { line, network: net, magnitude: mag, place: place.unwrap_or_default() })
+    let Feature { id, properties } = serde_json::from_str(line)?;
+    let Properties { net, mag, place, time } = properties;
+    let place = place.unwrap_or_default();
+    Ok(Event { line, id, time_ms: time, network: net, magnitude: mag, place })
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod check;
 mod cluster;
 mod events;
+mod explore;
 mod group;
 mod narrate;
 mod publish;

@@ -13,6 +13,7 @@ use tokio::time::{interval, timeout};
 use super::check::complaints;
 use super::cluster;
 use super::events::{self, Event};
+use super::explore;
 use super::group::{Members, Summed};
 use super::narrate::{detail, good, step, title, verdict};
 use super::publish::{EventId, Round, TOPIC, Tally, reached};
@@ -42,6 +43,10 @@ pub(crate) struct DemoArgs {
     /// With 3, runs a cluster whose leaders are killed, paused and isolated while other brokers take over
     #[arg(long, value_name = "COUNT", default_value = "1", value_parser = ["1", "3"])]
     brokers: String,
+
+    /// Keeps three brokers running with live events and a group that falls behind, to explore in the console
+    #[arg(long, conflicts_with = "brokers")]
+    console: bool,
 }
 
 impl DemoArgs {
@@ -50,12 +55,13 @@ impl DemoArgs {
         let folder = TempDir::with_prefix("thalweg-demo-")
             .map_err(|error| Failure::failed(format!("cannot make a temporary folder: {error}")))?;
         let runtime = runtime()?;
-        let result = runtime.block_on(until_interrupted(async {
+        let result = runtime.block_on(async {
             match self.brokers.as_str() {
-                "3" => cluster::tell(folder.path(), console).await,
-                _ => tell(folder.path(), console).await,
+                _ if self.console => explore::tell(folder.path(), console).await,
+                "3" => until_interrupted(cluster::tell(folder.path(), console)).await,
+                _ => until_interrupted(tell(folder.path(), console)).await,
             }
-        }));
+        });
         // Tasks that still run after a failure end before the folder is removed.
         runtime.shutdown_timeout(Duration::from_secs(1));
         let removed = folder.close();
@@ -91,9 +97,7 @@ struct Stage<'a> {
 
 async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
     let started = Started::now();
-    let events: Arc<[Event]> = events::all()
-        .map_err(|error| Failure::failed(format!("the events within this program: {error}")))?
-        .into();
+    let events = events::all()?;
     let networks: BTreeSet<&str> = events.iter().map(|event| event.network.as_str()).collect();
     let networks = networks.len();
     title(console, &events, networks)?;

@@ -136,7 +136,7 @@ impl Faults<'_> {
 }
 
 /// Waits until all brokers vote, so that any one of them may fail. Returns false on a timeout.
-pub(super) async fn all_vote(admin: &Admin) -> bool {
+pub(in crate::demo) async fn all_vote(admin: &Admin) -> bool {
     let mut ticks = interval(Duration::from_millis(50));
     let joining = async {
         loop {

@@ -11,4 +11,5 @@ mod nodes;
 mod story;
 mod view;
 
+pub(super) use faults::all_vote;
 pub(super) use story::tell;

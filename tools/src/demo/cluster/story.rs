@@ -43,9 +43,7 @@ struct Summary {
 /// Runs the demo. Fails if an acknowledged event is lost, duplicated, changed or out of order.
 pub(in crate::demo) async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
     let started = Started::now();
-    let events: Arc<[Event]> = events::all()
-        .map_err(|error| Failure::failed(format!("the events within this program: {error}")))?
-        .into();
+    let events = events::all()?;
     title(console, events.len())?;
     let mut nodes = Nodes::start(folder).await?;
     let told = with_cluster(&mut nodes, console, &events, started).await;

@@ -1,0 +1,105 @@
+//! Starts the cluster and its traffic, says what there is to see, and waits for a signal.
+
+use std::path::Path;
+use std::time::Duration;
+
+use serde::Serialize;
+use thalweg_client::Client;
+use thalweg_harness::process::ANY_PORT;
+use tokio::time::timeout;
+
+use super::{replay, services};
+use crate::broker::Broker;
+use crate::console::{Console, Paint};
+use crate::demo::cluster::all_vote;
+use crate::demo::events;
+use crate::demo::narrate::detail;
+use crate::failure::Failure;
+use crate::signals::EndSignals;
+
+/// The demo may run on a disk that is nearly full, and has only four groups.
+const SETTINGS: [&str; 2] = ["storage.free_bytes_min=1MiB", "groups.offsets_partitions=3"];
+
+/// The start takes a few seconds. The deadline turns a hang into a failure.
+const START_MAX: Duration = Duration::from_secs(90);
+
+/// The running demo as JSON.
+#[derive(Debug, Serialize)]
+struct Running<'a> {
+    console: String,
+    brokers: Vec<RunningBroker<'a>>,
+}
+
+#[derive(Debug, Serialize)]
+struct RunningBroker<'a> {
+    broker: usize,
+    address: &'a str,
+    http: &'a str,
+    pid: u32,
+}
+
+/// Runs the demo until a signal ends it.
+pub(in crate::demo) async fn tell(folder: &Path, console: &mut Console) -> Result<(), Failure> {
+    let mut signals = EndSignals::watch()?;
+    let late = |_| Failure::failed(format!("the demo did not start in {} s", START_MAX.as_secs()));
+    let brokers = tokio::select! {
+        started = timeout(START_MAX, start(folder)) => started.map_err(late)??,
+        _ = signals.next() => return Err(Failure::failed("interrupted")),
+    };
+    introduce(console, &brokers)?;
+    signals.next().await;
+    // The data is deleted next, so the brokers need no orderly stop: dropping them kills them.
+    Ok(())
+}
+
+async fn start(folder: &Path) -> Result<[Broker; 3], Failure> {
+    let first = start_broker(folder, 1, None).await?;
+    let second = start_broker(folder, 2, Some(&first)).await?;
+    let third = start_broker(folder, 3, Some(&first)).await?;
+    let brokers = [first, second, third];
+    let bootstrap = brokers.each_ref().map(|broker| broker.address.as_str()).join(",");
+    let client = Client::builder().bootstrap(&bootstrap).client_name("seismometers").build()?;
+    if !all_vote(&client.admin()).await {
+        return Err(Failure::failed("the brokers do not all take part in votes"));
+    }
+    services::create_topics(&client.admin()).await?;
+    let (events, producer) = (events::all()?, client.producer().build().await?);
+    replay::publish_week(&producer, &events).await?;
+    services::start(&bootstrap, &producer).await?;
+    tokio::spawn(replay::replay(producer, events));
+    services::report_once(&client).await?;
+    Ok(brokers)
+}
+
+async fn start_broker(folder: &Path, id: usize, seed: Option<&Broker>) -> Result<Broker, Failure> {
+    let folder = folder.join(format!("broker-{id}"));
+    std::fs::create_dir(&folder)
+        .map_err(|error| Failure::failed(format!("cannot make {}: {error}", folder.display())))?;
+    let join = seed.map(|seed| format!("join={}", seed.address));
+    let settings: Vec<&str> = SETTINGS.into_iter().chain(join.as_deref()).collect();
+    Broker::start(&folder, ANY_PORT, ANY_PORT, &settings).await
+}
+
+fn introduce(console: &mut Console, brokers: &[Broker; 3]) -> Result<(), Failure> {
+    let [first, _, last] = brokers;
+    let url = format!("http://{}/", first.http);
+    if console.is_json() {
+        let brokers = (1..).zip(brokers).map(|(broker, Broker { address, http, pid, .. })| {
+            RunningBroker { broker, address, http, pid: *pid }
+        });
+        console.json(&Running { console: url, brokers: brokers.collect() })?;
+        return Ok(console.flush()?);
+    }
+    let (title, link) =
+        (console.paint(Paint::Bold, "Thalweg demo"), console.paint(Paint::Bold, &url));
+    console.line(&format!(
+        "\n{title}: three brokers, and a week of real earthquakes every minute\n\n  Open {link}\n"
+    ))?;
+    detail(console, "lag", "see why the group `archive` falls behind")?;
+    detail(console, "search", "find the key uw61345682 in `earthquakes`, and who has read it")?;
+    detail(console, "reset", "let the group `weekly-report` read its records again")?;
+    detail(console, "failure", &format!("`kill -9 {}` ends broker 3", last.pid))?;
+    detail(console, "commands", &format!("export THALWEG_BROKER={}", first.address))?;
+    console.line("\n  Ctrl-C ends the demo and deletes its data.")?;
+    Ok(console.flush()?)
+}
