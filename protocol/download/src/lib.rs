@@ -1,0 +1,131 @@
+//! Gets a small document over HTTP or HTTPS, on a connection of its own.
+//!
+//! Bounds the size of the document and follows no redirect. The caller sets the deadline.
+
+use std::{fmt, io};
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Empty, Limited};
+use hyper::header::{ACCEPT, AUTHORIZATION, HOST, USER_AGENT};
+use hyper::http::uri::Authority;
+use hyper::{Request, StatusCode, Uri};
+use hyper_util::rt::TokioIo;
+use thalweg_tls::{HandshakeError, Stream, Trust, client_config, server_name};
+use tokio::net::TcpStream;
+
+const BODY_BYTES_MAX: usize = 1024 * 1024;
+
+/// A URL that begins with `http://` or `https://` and has a host.
+#[derive(Clone, Debug)]
+pub struct Url {
+    uri: Uri,
+    authority: Authority,
+}
+
+impl Url {
+    pub fn parse(text: &str) -> Option<Self> {
+        let uri = text.parse::<Uri>().ok()?;
+        let authority = uri.authority()?.clone();
+        let has_port = !authority.as_str().ends_with(authority.host());
+        let is_valid = matches!(uri.scheme_str(), Some("http" | "https"))
+            && !authority.host().is_empty()
+            && has_port == authority.port_u16().is_some();
+        is_valid.then_some(Self { uri, authority })
+    }
+
+    pub fn is_https(&self) -> bool {
+        self.uri.scheme_str() == Some("https")
+    }
+}
+
+impl fmt::Display for Url {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.uri.fmt(f)
+    }
+}
+
+/// The reason why a document did not arrive. The caller adds the URL.
+#[derive(Debug, thiserror::Error)]
+pub enum DownloadError {
+    #[error("cannot connect: {0}")]
+    Connect(io::Error),
+    #[error(transparent)]
+    Handshake(#[from] HandshakeError),
+    #[error("status {0}")]
+    Status(StatusCode),
+    /// The response is broken or too long.
+    #[error("{0}")]
+    Exchange(Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl DownloadError {
+    /// Whether other CAs might help.
+    pub fn is_about_certificate(&self) -> bool {
+        matches!(self, Self::Handshake(error) if error.is_about_certificate())
+    }
+
+    fn exchange(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Self {
+        Self::Exchange(error.into())
+    }
+}
+
+/// A GET request.
+pub struct Get<'a> {
+    pub url: &'a Url,
+    pub accept: &'static str,
+    /// The value of the header `Authorization`.
+    pub authorization: Option<&'a str>,
+    /// Must be present for HTTPS.
+    pub trust: Option<&'a Trust>,
+}
+
+impl Get<'_> {
+    /// Returns the body of a response with status 200.
+    pub async fn send(self) -> Result<Bytes, DownloadError> {
+        let Url { uri, authority } = self.url;
+        let mut request = Request::get(uri.path_and_query().map_or("/", |path| path.as_str()))
+            .header(HOST, authority.as_str())
+            .header(ACCEPT, self.accept)
+            .header(USER_AGENT, concat!("thalweg/", env!("CARGO_PKG_VERSION")));
+        if let Some(authorization) = self.authorization {
+            request = request.header(AUTHORIZATION, authorization);
+        }
+        let request = request.body(Empty::new()).map_err(DownloadError::exchange)?;
+        exchange(self.connect().await?, request).await
+    }
+
+    async fn connect(&self) -> Result<Stream, DownloadError> {
+        let (host, is_https) = (self.url.authority.host(), self.url.is_https());
+        let port = self.url.authority.port_u16().unwrap_or(if is_https { 443 } else { 80 });
+        let socket = TcpStream::connect((host.trim_matches(['[', ']']), port)).await;
+        let socket = socket.map_err(DownloadError::Connect)?;
+        if !is_https {
+            return Ok(Stream::plain(socket));
+        }
+        let config = client_config(self.trust.expect("the caller has CAs for HTTPS"), None);
+        let stream = Stream::connect(socket, config, server_name(host)?).await;
+        Ok(stream.map_err(HandshakeError::from)?)
+    }
+}
+
+async fn exchange(stream: Stream, request: Request<Empty<Bytes>>) -> Result<Bytes, DownloadError> {
+    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
+    let (mut sender, connection) = handshake.map_err(DownloadError::exchange)?;
+    let response = async move {
+        let response = sender.send_request(request).await.map_err(DownloadError::exchange)?;
+        if response.status() != StatusCode::OK {
+            return Err(DownloadError::Status(response.status()));
+        }
+        let body = Limited::new(response.into_body(), BODY_BYTES_MAX).collect().await;
+        Ok(body.map_err(DownloadError::Exchange)?.to_bytes())
+    };
+    // The connection moves the bytes. The response reports its errors, and may still be unread when it ends.
+    let connection = async {
+        let _ = connection.await;
+        std::future::pending().await
+    };
+    tokio::select! {
+        body = response => body,
+        never = connection => never,
+    }
+}
