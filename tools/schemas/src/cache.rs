@@ -1,0 +1,105 @@
+//! The schemas that were fetched, and the recent failures. Never reads a clock.
+//!
+//! A schema id never changes its meaning, so a schema stays until its space is needed. A failure
+//! stays briefly: long enough that a topic's records do not each cause a request or a timeout.
+
+use std::collections::{HashMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::error::DecodeError;
+use crate::framing::SchemaId;
+use crate::schema::Schema;
+
+const SCHEMAS_MAX: usize = 1000;
+/// Counts the text of the schemas.
+const BYTES_MAX: usize = 16 * 1024 * 1024;
+const FAILURES_MAX: usize = 1000;
+const FAILURE_LIFETIME: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(crate) struct Cache {
+    schemas: HashMap<SchemaId, Arc<Schema>>,
+    /// The ids with their sizes. The oldest schema is evicted first.
+    order: VecDeque<(SchemaId, usize)>,
+    bytes: usize,
+    /// Kept apart, so that binary values with random ids evict no schema. The key `None` stands
+    /// for the whole registry.
+    failures: HashMap<Option<SchemaId>, (Instant, DecodeError)>,
+}
+
+impl Cache {
+    /// `None` if the registry has to be asked.
+    pub(crate) fn get(
+        &self,
+        id: SchemaId,
+        now: Instant,
+    ) -> Option<Result<Arc<Schema>, DecodeError>> {
+        if let Some(schema) = self.schemas.get(&id) {
+            return Some(Ok(Arc::clone(schema)));
+        }
+        let mut failures = [Some(id), None].into_iter().filter_map(|key| self.failures.get(&key));
+        failures.find(|(expiry, _)| now < *expiry).map(|(_, error)| Err(error.clone()))
+    }
+
+    pub(crate) fn insert(&mut self, id: SchemaId, schema: Arc<Schema>, bytes: usize) {
+        if self.schemas.insert(id, schema).is_none() {
+            self.order.push_back((id, bytes));
+            self.bytes += bytes;
+        }
+        while (self.order.len() > SCHEMAS_MAX || self.bytes > BYTES_MAX)
+            && let Some((oldest, bytes)) = self.order.pop_front()
+        {
+            self.schemas.remove(&oldest);
+            self.bytes -= bytes;
+        }
+    }
+
+    pub(crate) fn insert_failure(&mut self, id: SchemaId, error: DecodeError, now: Instant) {
+        if self.failures.len() >= FAILURES_MAX {
+            self.failures.clear();
+        }
+        let key = (!matches!(error, DecodeError::Unavailable { .. })).then_some(id);
+        self.failures.insert(key, (now + FAILURE_LIFETIME, error));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::framing::schema_id;
+
+    fn id(number: usize) -> SchemaId {
+        schema_id(&(number as u64).to_be_bytes()[3..]).unwrap()
+    }
+
+    #[test]
+    fn oldest_schemas_are_evicted_by_count_and_size() {
+        let (mut cache, now) = (Cache::default(), Instant::now());
+        for number in 1..=SCHEMAS_MAX + 1 {
+            cache.insert(id(number), Arc::new(Schema::Json), 1);
+        }
+        assert!(cache.get(id(1), now).is_none() && cache.get(id(2), now).is_some());
+        cache.insert(id(1), Arc::new(Schema::Json), BYTES_MAX - 1);
+        assert_eq!((cache.schemas.len(), cache.bytes), (2, BYTES_MAX));
+    }
+
+    #[test]
+    fn failures_expire_and_evict_no_schema() {
+        let (mut cache, now) = (Cache::default(), Instant::now());
+        cache.insert(id(1), Arc::new(Schema::Json), 1);
+        for number in 2..3 * FAILURES_MAX {
+            let error = DecodeError::Missing { schema: id(number), cause: String::new() };
+            cache.insert_failure(id(number), error, now);
+            assert!(matches!(cache.get(id(number), now), Some(Err(_))));
+            assert!(cache.get(id(number + 1), now).is_none());
+            assert!(cache.failures.len() <= FAILURES_MAX);
+        }
+        cache.insert_failure(id(2), DecodeError::Unavailable { cause: String::new() }, now);
+        assert!(matches!(cache.get(id(1), now), Some(Ok(_))));
+        assert!(matches!(cache.get(id(9999), now), Some(Err(_))));
+        assert!(cache.get(id(9999), now + FAILURE_LIFETIME).is_none());
+    }
+}

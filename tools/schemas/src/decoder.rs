@@ -1,0 +1,148 @@
+//! Decodes keys and values, and fetches their schemas when they first occur.
+
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+use crate::cache::Cache;
+use crate::error::DecodeError;
+use crate::framing::{self, SchemaId};
+use crate::registry::{OptionsError, Registry, RegistryOptions};
+use crate::schema::Schema;
+use crate::source::SchemaFormat;
+
+/// The longest wait for a schema with all its references.
+const FETCH_MAX: Duration = Duration::from_secs(10);
+
+/// A key or value in Confluent's framing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decoded {
+    pub schema: SchemaId,
+    /// `None` if the schema is missing or unusable.
+    pub format: Option<SchemaFormat>,
+    /// One line of JSON, with every digit of its numbers.
+    pub json: Result<String, DecodeError>,
+}
+
+/// The key and the value of a record, each if it is in Confluent's framing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DecodedRecord {
+    pub key: Option<Decoded>,
+    pub value: Option<Decoded>,
+}
+
+impl DecodedRecord {
+    /// A record without schemas.
+    pub const NONE: Self = Self { key: None, value: None };
+
+    pub fn key_json(&self) -> Option<&str> {
+        self.key.as_ref()?.json.as_deref().ok()
+    }
+
+    pub fn value_json(&self) -> Option<&str> {
+        self.value.as_ref()?.json.as_deref().ok()
+    }
+
+    /// The value's error, or else the key's.
+    pub fn error(&self) -> Option<&DecodeError> {
+        self.value.iter().chain(&self.key).find_map(|decoded| decoded.json.as_ref().err())
+    }
+}
+
+/// Turns keys and values into JSON. Clones share their cache. The default has no registry, and
+/// decodes nothing.
+#[derive(Clone, Default)]
+pub struct Decoder(Option<Arc<Shared>>);
+
+struct Shared {
+    registry: Registry,
+    cache: Mutex<Cache>,
+    /// Held during a fetch: the registry gets one request at a time, and readers that need the
+    /// same schema cause one fetch.
+    fetching: tokio::sync::Mutex<()>,
+}
+
+impl Decoder {
+    /// Reads the files of the options, and blocks meanwhile. Does not contact the registry.
+    pub fn new(options: &RegistryOptions) -> Result<Self, OptionsError> {
+        let registry = Registry::new(options)?;
+        let shared =
+            Shared { registry, cache: Mutex::default(), fetching: tokio::sync::Mutex::new(()) };
+        Ok(Self(Some(Arc::new(shared))))
+    }
+
+    pub const fn has_registry(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Decodes the key and the value of a record; see [`Self::decode`].
+    pub async fn record(&self, key: Option<&[u8]>, value: Option<&[u8]>) -> DecodedRecord {
+        DecodedRecord {
+            key: self.decode(key.unwrap_or_default()).await,
+            value: self.decode(value.unwrap_or_default()).await,
+        }
+    }
+
+    /// Returns `None` without a registry, and for bytes that are not in Confluent's framing. Waits
+    /// for the registry only if the schema is not cached and has not just failed.
+    pub async fn decode(&self, bytes: &[u8]) -> Option<Decoded> {
+        let shared = self.0.as_ref()?;
+        let (id, payload) = framing::split(bytes)?;
+        // A long run of records must not keep the other tasks of the thread waiting.
+        tokio::task::yield_now().await;
+        let schema = shared.schema(id).await;
+        let format = schema.as_deref().ok().map(Schema::format);
+        let json = schema.and_then(|schema| {
+            schema.decode(payload).map_err(|cause| DecodeError::BadPayload { schema: id, cause })
+        });
+        Some(Decoded { schema: id, format, json })
+    }
+}
+
+impl fmt::Debug for Decoder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Decoder").field(&self.0.as_ref().map(|it| &it.registry.url)).finish()
+    }
+}
+
+impl Shared {
+    async fn schema(&self, id: SchemaId) -> Result<Arc<Schema>, DecodeError> {
+        if let Some(known) = self.cached(id) {
+            return known;
+        }
+        // Boxed, so that the rare fetch does not enlarge the future of every record.
+        timeout(FETCH_MAX, Box::pin(self.load(id))).await.unwrap_or_else(|_elapsed| {
+            let cause = format!("{}: no response within {FETCH_MAX:?}", self.registry.url);
+            Err(self.failed(id, DecodeError::Unavailable { cause }))
+        })
+    }
+
+    async fn load(&self, id: SchemaId) -> Result<Arc<Schema>, DecodeError> {
+        let _fetching = self.fetching.lock().await;
+        if let Some(known) = self.cached(id) {
+            return known;
+        }
+        let source = self.registry.fetch(id).await.map_err(|error| self.failed(id, error))?;
+        let bytes = source.bytes();
+        let schema = Schema::compile(source).await.map(Arc::new);
+        let schema = schema
+            .map_err(|cause| self.failed(id, DecodeError::BadSchema { schema: id, cause }))?;
+        self.cache().insert(id, Arc::clone(&schema), bytes);
+        Ok(schema)
+    }
+
+    fn cached(&self, id: SchemaId) -> Option<Result<Arc<Schema>, DecodeError>> {
+        self.cache().get(id, Instant::now())
+    }
+
+    fn failed(&self, id: SchemaId, error: DecodeError) -> DecodeError {
+        self.cache().insert_failure(id, error.clone(), Instant::now());
+        error
+    }
+
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
