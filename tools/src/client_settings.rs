@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use crate::failure::Failure;
 use crate::private_file;
+use crate::values::shell_word;
 
 /// Stands for a password that is not shown.
 const PLACEHOLDER: &str = "PASSWORD";
@@ -135,15 +136,6 @@ pub(crate) fn file_stem(name: &str) -> String {
         }
     }
     stem
-}
-
-/// Quotes a text, if necessary, for a command that the user copies.
-pub(crate) fn shell_word(text: &str) -> String {
-    if !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || "/._-+:,@%".contains(c)) {
-        text.to_owned()
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
 }
 
 #[cfg(test)]

@@ -8,10 +8,8 @@ mod access;
 mod backup;
 mod bench;
 mod broker;
-mod broker_state;
 mod cli;
 mod client_settings;
-mod clock;
 mod cluster;
 mod colour;
 mod complete;
@@ -49,7 +47,7 @@ mod wrap;
 use std::process::ExitCode;
 
 use clap::Parser;
-use thalweg_operations::{advertised, failure, timestamp, values};
+use thalweg_operations::{advertised, broker_state, clock, failure, timestamp, values};
 
 use crate::cli::Cli;
 use crate::console::Console;

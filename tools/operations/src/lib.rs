@@ -4,6 +4,8 @@
 //! client's user.
 
 pub mod advertised;
+pub mod broker_state;
+pub mod clock;
 pub mod failure;
 mod failure_kind;
 mod remedy;

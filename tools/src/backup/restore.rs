@@ -16,9 +16,9 @@ use super::manifest::{Manifest, Topic};
 use super::progress::Progress;
 use super::segment::read_segment;
 use super::summary::Summary;
-use crate::client_settings::shell_word;
 use crate::console::Console;
 use crate::failure::Failure;
+use crate::values::shell_word;
 
 /// Options of `thalweg backup restore`.
 #[derive(Debug, Args)]

@@ -231,7 +231,7 @@ mod tests {
     use thalweg_client::PartitionIndex;
 
     use super::*;
-    use crate::broker_state::tests as samples;
+    use thalweg_harness::testing::samples;
 
     /// Three brokers in these states; the first one is the controller.
     fn cluster(states: [&str; 3]) -> ClusterDescription {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use thalweg_broker::config::{Address, BrokerConfig, Protocol, TlsMode};
 
-use crate::client_settings::shell_word;
+use crate::values::shell_word;
 
 /// Returns the command, or says what is missing. Without a secret, brokers accept each other over loopback only.
 /// `secure` is the folder of `--secure`.

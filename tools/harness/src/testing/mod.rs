@@ -22,6 +22,7 @@ mod log;
 pub mod member;
 mod mutate;
 pub mod observe;
+pub mod samples;
 pub mod shim;
 mod tokens;
 mod wait;

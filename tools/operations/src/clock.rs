@@ -1,4 +1,4 @@
-//! The only place in this package that reads a clock.
+//! The only place in this package and in the command line that reads a clock.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -6,33 +6,33 @@ use thalweg_protocol::TimestampMs;
 
 /// A start time.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Started(Instant);
+pub struct Started(Instant);
 
 impl Started {
     /// Starts now.
     #[expect(clippy::disallowed_methods, reason = "the package's one clock file")]
-    pub(crate) fn now() -> Self {
+    pub fn now() -> Self {
         Self(Instant::now())
     }
 
     /// The time since the start.
-    pub(crate) fn elapsed(self) -> Duration {
+    pub fn elapsed(self) -> Duration {
         self.0.elapsed()
     }
 }
 
 /// The current wall-clock time, to compute ages.
-pub(crate) fn wall_clock() -> TimestampMs {
+pub fn wall_clock() -> TimestampMs {
     timestamp(system_time())
 }
 
 /// The current wall-clock time, for the dates of certificates.
 #[expect(clippy::disallowed_methods, reason = "the package's one clock file")]
-pub(crate) fn system_time() -> SystemTime {
+pub fn system_time() -> SystemTime {
     SystemTime::now()
 }
 
-pub(crate) fn timestamp(time: SystemTime) -> TimestampMs {
+pub fn timestamp(time: SystemTime) -> TimestampMs {
     let since_1970 = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     TimestampMs::new(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))
 }

@@ -1,8 +1,9 @@
-//! The state of a broker in the words that `cluster status` and `top` share.
+//! The state of a broker in the words that `cluster status`, `top` and the console share.
 
 use std::fmt;
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::DescribedBroker;
 
@@ -10,7 +11,7 @@ use crate::values;
 
 /// The state of a broker, from the metadata and from whether the broker answers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum BrokerState {
+pub enum BrokerState {
     Online,
     /// It has returned with an older copy of a disk, and copies the missing records.
     Restoring,
@@ -27,7 +28,7 @@ pub(crate) enum BrokerState {
 }
 
 impl BrokerState {
-    pub(crate) fn of(broker: &DescribedBroker, answers: bool) -> Self {
+    pub fn of(broker: &DescribedBroker, answers: bool) -> Self {
         let is_fenced = broker.is_fenced || broker.state == "fenced";
         let is_stopping = broker.state == "stopping";
         match cause_of_sickness(broker) {
@@ -44,7 +45,7 @@ impl BrokerState {
     }
 
     /// One word, for programs.
-    const fn name(&self) -> &'static str {
+    pub const fn name(&self) -> &'static str {
         match self {
             Self::Online => "online",
             Self::Restoring => "restoring",
@@ -57,7 +58,7 @@ impl BrokerState {
     }
 
     /// A sentence about the broker, if it runs and something is wrong with it.
-    pub(crate) fn warning(&self, broker: &DescribedBroker) -> Option<String> {
+    pub fn warning(&self, broker: &DescribedBroker) -> Option<String> {
         let DescribedBroker { id, host, port, .. } = broker;
         match self {
             Self::Sick(cause) => Some(format!("broker {id} is sick: {cause}")),
@@ -83,16 +84,17 @@ impl fmt::Display for BrokerState {
 }
 
 /// The fields about a broker's state in JSON.
-#[derive(Clone, Debug, Serialize)]
-pub(crate) struct ShownState {
-    health: &'static str,
-    down_ms: Option<u64>,
-    sickness: Option<String>,
-    sickness_code: Option<String>,
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ShownState {
+    /// `online`, `sick`, `down`, `silent`, `fenced`, `stopping` or `restoring`.
+    pub health: &'static str,
+    pub down_ms: Option<u64>,
+    pub sickness: Option<String>,
+    pub sickness_code: Option<String>,
 }
 
 impl ShownState {
-    pub(crate) fn of(broker: &DescribedBroker, answers: bool) -> Self {
+    pub fn of(broker: &DescribedBroker, answers: bool) -> Self {
         let state = BrokerState::of(broker, answers);
         let code = broker.sickness.as_ref().map_or("troubled", |it| &it.code);
         Self {
@@ -116,55 +118,11 @@ fn cause_of_sickness(broker: &DescribedBroker) -> Option<String> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
-    use thalweg_client::{
-        BrokerEpoch, BrokerId, ClusterDescription, ClusterId, DescribedDirectory, DirectoryId,
-        Finding,
-    };
+mod tests {
+    use thalweg_client::{DescribedDirectory, DirectoryId, Finding};
+    use thalweg_harness::testing::samples::broker;
 
     use super::*;
-
-    /// A broker in this state of the metadata.
-    pub(crate) fn broker(id: i32, state: &str) -> DescribedBroker {
-        DescribedBroker {
-            id: BrokerId::new(id),
-            epoch: BrokerEpoch::new(1),
-            host: "10.0.0.1".to_owned(),
-            port: 9092,
-            rack: None,
-            version: String::new(),
-            leaders: 0,
-            replicas: 0,
-            directories: Vec::new(),
-            state: state.to_owned(),
-            native_connections: 0,
-            kafka_connections: 0,
-            is_fenced: state == "fenced",
-            fenced_ms: None,
-            sickness: None,
-            troubled: Vec::new(),
-            metadata_version_max: 0,
-        }
-    }
-
-    /// A cluster of these brokers without topics. Broker 1 is the controller.
-    pub(crate) fn cluster(brokers: Vec<DescribedBroker>) -> ClusterDescription {
-        ClusterDescription {
-            cluster: ClusterId::NONE,
-            controller: BrokerId::new(1),
-            brokers,
-            topics: 0,
-            partitions: 0,
-            partitions_leaderless: 0,
-            partitions_under_replicated: 0,
-            partitions_below_min_isr: 0,
-            topics_with_one_replica: 0,
-            metadata_version: 0,
-            metadata_index: 0,
-            is_current: true,
-            time_ms: None,
-        }
-    }
 
     #[test]
     fn dead_broker_is_never_stopping_or_online() {
