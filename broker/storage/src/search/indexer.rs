@@ -59,7 +59,7 @@ enum Work {
 
 impl LogReader {
     /// Takes one step of indexing the committed and synced records, in the newest segment that needs a step. Blocks on the
-    /// disk; run one step of a log at a time. After an error the step can be repeated.
+    /// disk; run one step of a log at a time. After an error, the other segments come first.
     pub fn index_keys(
         &self,
         high_watermark: Offset,
@@ -68,19 +68,23 @@ impl LogReader {
         // Load the ends before the list, so that it covers everything below them.
         let (stable_end, log_end) = (high_watermark.min(self.synced_end()), self.log_end());
         let segments = self.shared.segments.load_full();
-        let mut targets = segments.as_slice().iter().enumerate().rev().map(|(place, segment)| {
+        let targets = segments.as_slice().iter().enumerate().rev().map(|(place, segment)| {
             let end_offset = segments.end_of(place, log_end);
             let is_closed = segments.get(place + 1).is_some();
             let stable_end = stable_end.min(end_offset);
             Target { reader: self, segment, end_offset, stable_end, is_closed }
         });
-        let due = targets.find_map(|target| Some((due_work(&target, options)?, target)));
+        let due = targets.filter_map(|target| Some((due_work(&target, options)?, target)));
+        let due = due.min_by_key(|(_, target)| target.segment.key_progress().failed_steps());
         let Some((work, target)) = due else { return Ok(KeyIndexStep::Idle) };
         if self.dir().refusal().is_some() {
             return Ok(KeyIndexStep::Paused);
         }
         let done = perform(&target, work, options);
-        target.segment.key_progress().set(done.as_ref().ok().map(|(progress, _)| *progress));
+        match &done {
+            Ok((progress, _)) => target.segment.key_progress().set(*progress),
+            Err(_) => target.segment.key_progress().fail(),
+        }
         match done {
             Ok((_, bytes_read)) => Ok(KeyIndexStep::Worked { bytes_read }),
             Err(_) if !target.is_in_log() => Ok(KeyIndexStep::Worked { bytes_read: 0 }),

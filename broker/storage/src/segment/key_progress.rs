@@ -35,6 +35,7 @@ struct Known {
     progress: Option<KeyProgress>,
     /// The first byte of the index file that a search could not use.
     distrusted_from: Option<u64>,
+    failed_steps: u32,
 }
 
 impl KeyProgressSlot {
@@ -44,8 +45,18 @@ impl KeyProgressSlot {
         known.progress.filter(|_| known.distrusted_from.is_none())
     }
 
-    pub(crate) fn set(&self, progress: Option<KeyProgress>) {
-        self.0.locked().progress = progress;
+    pub(crate) fn set(&self, progress: KeyProgress) {
+        self.0.locked().progress = Some(progress);
+    }
+
+    /// Counts a failed step, after which the content of the file is unknown.
+    pub(crate) fn fail(&self) {
+        let mut known = self.0.locked();
+        (known.progress, known.failed_steps) = (None, known.failed_steps.saturating_add(1));
+    }
+
+    pub(crate) fn failed_steps(&self) -> u32 {
+        self.0.locked().failed_steps
     }
 
     /// Has the indexer replace the runs from this byte of the index file on.

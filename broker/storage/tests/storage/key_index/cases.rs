@@ -194,6 +194,21 @@ fn failed_writes_leave_the_directory_online() {
 }
 
 #[test]
+fn failing_segment_does_not_hold_up_older_segments() {
+    let mut bench = closed();
+    append(&mut bench, 1000..2000, &[b'v'; 100], 0);
+    bench.log().roll().unwrap();
+    bench.checkpoint();
+    // No file can be written under the name of a folder.
+    let obstacle = bench.path(1000, FileKind::Log).with_extension("keys");
+    bench.disk.create_folder(&obstacle).unwrap();
+    let (reader, options) = (bench.reader(), options(RUN_BYTES));
+    let failures = (0..100).filter(|_| reader.index_keys(reader.log_end(), &options).is_err());
+    assert!(failures.count() > 1);
+    assert_eq!(lookup(&bench, "00512"), (vec![512], 990));
+}
+
+#[test]
 fn unfinished_merge_is_deleted_with_its_segment() {
     let (mut bench, mut options) = (closed(), options(RUN_BYTES));
     options.merged_entries_max = 400;
