@@ -21,6 +21,9 @@ use crate::driver::table::Table;
 /// The number of intervals for which a log is left out after a failed step.
 const RETRY_AFTER_INTERVALS: u32 = 30;
 
+/// The number of intervals without an append after which the rest of an active segment is indexed.
+const QUIET_AFTER_INTERVALS: u32 = 6;
+
 /// The thread's priority. It is not the lowest, because a truncation may wait for a lock that the thread holds.
 const NICENESS: i32 = 10;
 
@@ -92,6 +95,8 @@ impl Rounds {
     /// Works until no log has work left, or until a turn ends after `end`.
     fn round(&mut self, end: Monotonic) -> Result<(), Stop> {
         let now = self.clock.now();
+        let quiet_ms = self.options.interval.saturating_mul(QUIET_AFTER_INTERVALS).as_millis();
+        self.index.quiet_since = i64::try_from(quiet_ms).ok().map(|ms| self.clock.wall().plus(-ms));
         self.retry_at.retain(|_, retry_at| *retry_at > now);
         // Keep only ids. A turn may be long, and a deleted partition would keep its files on the disk meanwhile.
         let mut due: Vec<_> = self.table.online().iter().map(|partition| partition.at()).collect();

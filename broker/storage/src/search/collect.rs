@@ -82,6 +82,7 @@ pub(super) fn append_run(
         };
         target.append(KEY_INDEX_SUFFIX, progress.file_bytes, &run.encode(&entries))?;
         progress.file_bytes += run.bytes();
+        progress.runs += 1;
     }
     Ok(bytes_read)
 }

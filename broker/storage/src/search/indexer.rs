@@ -3,14 +3,14 @@
 //! | state of a segment | step |
 //! |---|---|
 //! | its index was not examined yet, or a search or a write has failed | keep the runs that match the segment |
-//! | enough committed bytes follow the last run, or the rest of a closed segment | append a run |
+//! | enough committed bytes follow the last run, or the rest of a closed or quiet segment | append a run |
 //! | it is closed and indexed, but its runs are not merged | merge one group of runs |
 //!
 //! Nothing is synced, and no failure changes the state of the log directory.
 
 use std::io;
 
-use thalweg_protocol::Offset;
+use thalweg_protocol::{Offset, TimestampMs};
 
 use super::collect::append_run;
 use super::index_file::{IndexFile, path_of};
@@ -22,6 +22,9 @@ use crate::index::KEY_INDEX_SUFFIX;
 use crate::read::LogReader;
 use crate::segment::{KeyProgress, MergeProgress};
 
+/// An index with this number of runs gets no more short runs for a quiet segment, because a lookup reads from every run.
+const QUIET_RUNS_MAX: usize = 256;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct KeyIndexOptions {
@@ -31,11 +34,19 @@ pub struct KeyIndexOptions {
     pub segment_bytes_min: u64,
     /// Runs are merged up to this number of entries. A merge needs 24 bytes of memory for each.
     pub merged_entries_max: u32,
+    /// An active segment without an append after this time is quiet, and needs only `segment_bytes_min` for a run. Otherwise
+    /// every search of a resting topic would scan the end of each partition.
+    pub quiet_since: Option<TimestampMs>,
 }
 
 impl Default for KeyIndexOptions {
     fn default() -> Self {
-        Self { run_bytes: 8 << 20, segment_bytes_min: 64 << 10, merged_entries_max: 1 << 20 }
+        Self {
+            run_bytes: 8 << 20,
+            segment_bytes_min: 64 << 10,
+            merged_entries_max: 1 << 20,
+            quiet_since: None,
+        }
     }
 }
 
@@ -98,8 +109,10 @@ impl LogReader {
 
 fn due_work(target: &Target<'_>, options: &KeyIndexOptions) -> Option<Work> {
     let visible = target.segment.visible();
+    let is_quiet = options.quiet_since.is_some_and(|since| target.segment.last_append() <= since);
+    let is_growing = !target.is_closed && !is_quiet;
     let is_small =
-        visible < options.segment_bytes_min || (!target.is_closed && visible < options.run_bytes);
+        visible < options.segment_bytes_min || (is_growing && visible < options.run_bytes);
     if is_small || target.segment.is_retired() {
         return None;
     }
@@ -113,7 +126,9 @@ fn due_work(target: &Target<'_>, options: &KeyIndexOptions) -> Option<Work> {
     let offsets_below = |end: Offset| u128::from(end.since(progress.next).unsigned_abs());
     let stable_bytes =
         u128::from(bytes) * offsets_below(target.stable_end) / offsets_below(target.end_offset);
-    (is_final || stable_bytes >= u128::from(options.run_bytes)).then_some(Work::Append(progress))
+    let may_be_short = is_quiet && progress.runs < QUIET_RUNS_MAX;
+    let bytes_min = if may_be_short { options.segment_bytes_min } else { options.run_bytes };
+    (is_final || stable_bytes >= u128::from(bytes_min)).then_some(Work::Append(progress))
 }
 
 /// Returns the new progress and the number of bytes read.
@@ -138,7 +153,7 @@ fn examine(target: &Target<'_>) -> io::Result<(KeyProgress, u64)> {
     let trusted_bytes = segment.key_progress().take_distrusted().unwrap_or(u64::MAX);
     let merge = Some(MergeProgress::default());
     let mut progress =
-        KeyProgress { position: 0, next: segment.base_offset(), file_bytes: 0, merge };
+        KeyProgress { position: 0, next: segment.base_offset(), file_bytes: 0, runs: 0, merge };
     let (fs, path) = (segment.fs(), path_of(segment, KEY_INDEX_SUFFIX));
     let file = target.with_names(|| fs.exists(&path).then(|| fs.open(&path)).transpose())?;
     let Some(file) = file else { return Ok((progress, 0)) };
@@ -146,7 +161,7 @@ fn examine(target: &Target<'_>) -> io::Result<(KeyProgress, u64)> {
     for located in index.runs.iter().take_while(|it| it.end() <= trusted_bytes) {
         let Some(last) = index.last_batch(&located.run) else { break };
         let (position, next, file_bytes) = (last.end(), located.run.end, located.end());
-        progress = KeyProgress { position, next, file_bytes, merge };
+        progress = KeyProgress { position, next, file_bytes, runs: progress.runs + 1, merge };
     }
     if progress.file_bytes < index.length {
         index.file.set_length(progress.file_bytes)?;

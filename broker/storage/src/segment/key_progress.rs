@@ -14,6 +14,8 @@ pub(crate) struct KeyProgress {
     pub(crate) next: Offset,
     /// The length of the index file; 0 if there is no file.
     pub(crate) file_bytes: u64,
+    /// The number of runs in the index file, until they are merged.
+    pub(crate) runs: usize,
     /// The state of the merge that follows the last run of a closed segment; `None` once it is done.
     pub(crate) merge: Option<MergeProgress>,
 }

@@ -104,6 +104,31 @@ fn only_committed_and_synced_batches_are_indexed() {
 }
 
 #[test]
+fn rest_of_a_quiet_segment_gets_a_short_run() {
+    let (mut bench, mut options) = (Bench::new(), options(RUN_BYTES));
+    append(&mut bench, 0..70, &[b'v'; 100], 0);
+    options.quiet_since = Some(NOW.plus(-1));
+    index_all(&bench.reader(), &options);
+    assert_eq!(runs(&bench), [(0, 50)]);
+    options.quiet_since = Some(NOW);
+    index_all(&bench.reader(), &options);
+    assert_eq!(runs(&bench), [(0, 50), (50, 70)]);
+}
+
+#[test]
+fn number_of_short_runs_is_bounded() {
+    let (mut bench, mut options) = (Bench::new(), options(1 << 20));
+    options.quiet_since = Some(NOW);
+    for first in (0..2600).step_by(10) {
+        append(&mut bench, first..first + 10, b"", 0);
+        index_all(&bench.reader(), &options);
+    }
+    bench.restart(SimDisk::kill);
+    index_all(&bench.reader(), &options);
+    assert_eq!((runs(&bench).len(), lookup(&bench, "02599")), (256, (vec![2599], 2560)));
+}
+
+#[test]
 fn each_limit_stops_a_search_after_some_progress() {
     let (bench, all) = (closed(), RecordFilter::new());
     let resume = |limit: fn(&mut SearchRequest<'_>), batches: u32| {

@@ -292,6 +292,7 @@ fn searches_equal_plain_scans() {
         });
         let mut options = options(random.choice([1, 300, 1_000]).unwrap());
         options.merged_entries_max = random.choice([10, 1_000]).unwrap();
+        options.quiet_since = random.bool().then_some(NOW);
         let (high_watermark, versions) = (Offset::ZERO, Vec::new());
         let mut world =
             World { random, bench, options, epoch: 0, high_watermark, versions, seen: &mut seen };
