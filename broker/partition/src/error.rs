@@ -178,6 +178,9 @@ pub enum PartitionError {
     /// The log could not be read.
     #[error("{name}: {error}")]
     Read { name: String, error: ReadError },
+    /// The segments were replaced again and again while a search read them.
+    #[error("{name}: the log has changed at offset {offset} during the search; try again")]
+    SearchInterrupted { name: String, offset: Offset },
     /// A checkpoint that a restart needs could not be written.
     #[error("{name}: {error}")]
     Checkpoint { name: String, error: CheckpointError },
@@ -222,6 +225,7 @@ impl PartitionError {
             Self::BothDamaged { .. } => ErrorCode::Corrupt,
             Self::StillElectable { .. }
             | Self::TombstonesGone { .. }
+            | Self::SearchInterrupted { .. }
             | Self::DecompressorBusy { .. } => ErrorCode::Overloaded,
             Self::Stopping { .. } => ErrorCode::ShuttingDown,
             Self::Append { error, .. } => error.code(),

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset};
-use thalweg_storage::{SearchRequest, SearchResult};
+use thalweg_storage::{ReadError, SearchRequest, SearchResult};
 
 use super::partition::Partition;
 use crate::error::PartitionError;
@@ -50,6 +50,12 @@ impl Partition {
         let result = self.reader.search(&request, goes_on);
         // Only a follower truncates. So if the epoch still holds, all hits are from one history.
         self.check_leads(epoch)?;
-        result.map_err(|error| PartitionError::Read { name: self.to_string(), error })
+        result.map_err(|error| match error {
+            // The search has chosen this offset itself, so the client has made no mistake.
+            ReadError::OutOfRange { offset, .. } => {
+                PartitionError::SearchInterrupted { name: self.to_string(), offset }
+            }
+            error => PartitionError::Read { name: self.to_string(), error },
+        })
     }
 }

@@ -24,7 +24,8 @@ impl LogReader {
     /// makes progress, so a caller can repeat the search for the remaining offsets. Never returns markers. Blocks on the
     /// disk.
     ///
-    /// Damage is part of the result. [`ReadError::OutOfRange`] means that the log has lost its end meanwhile.
+    /// Damage is part of the result. [`ReadError::OutOfRange`] means that the log has lost its end meanwhile, or that a
+    /// segment was replaced during each attempt to read it.
     pub fn search(
         &self,
         request: &SearchRequest<'_>,
