@@ -55,7 +55,8 @@ impl Call for Request {
         Started::pending(async move {
             let shared = Arc::clone(&services);
             let search = move || self.run(&shared, time_max);
-            let result = services.searches.run(context.timeout, search).await??;
+            let identity = context.rights.identity();
+            let result = services.searches.run(identity, context.timeout, search).await??;
             // Check the right again, because records may have arrived after a revocation.
             if context.rights.is_restricted() {
                 Guard::new(&services, &context).view().require_by_id(Operation::Read, topic)?;

@@ -1,13 +1,15 @@
 //! The threads for searches, and the bounded queue before them.
 
-use std::sync::Arc;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_protocol::ErrorCode;
-use tokio::sync::Semaphore;
+use thalweg_storage::MutexExt;
 
 use super::Failure;
 use super::read_pool::ReadPool;
+use crate::auth::{Identity, Principal};
 use crate::metrics::SearchMetrics;
 
 /// Searches that run at a time.
@@ -16,22 +18,31 @@ const RUNNING_MAX: usize = 2;
 /// Searches that wait for their turn. Further searches are refused.
 const WAITING_MAX: usize = 64;
 
+/// Running and waiting searches of one client, so that no client can fill the queue.
+const PER_CLIENT_MAX: usize = 16;
+
+/// A user at an address. Neither a connection nor a client id would do, because a client can have any number of them.
+type Client = (Principal, IpAddr);
+
 /// Runs searches in the order of their arrival, apart from the reads of fetches.
 #[derive(Debug)]
 pub(crate) struct SearchPool {
     threads: ReadPool,
-    /// One permit for each search that runs or waits.
-    admitted: Arc<Semaphore>,
+    /// The client of each search that runs or waits.
+    admitted: Arc<Mutex<Vec<Client>>>,
     metrics: Arc<SearchMetrics>,
+}
+
+/// A place in the pool, which is free again when this is dropped.
+struct Admission {
+    admitted: Arc<Mutex<Vec<Client>>>,
+    client: Client,
 }
 
 impl SearchPool {
     pub(crate) fn new(metrics: Arc<SearchMetrics>) -> Self {
-        Self {
-            threads: ReadPool::new(RUNNING_MAX, metrics.searches.clone()),
-            admitted: Arc::new(Semaphore::new(RUNNING_MAX + WAITING_MAX)),
-            metrics,
-        }
+        let threads = ReadPool::new(RUNNING_MAX, metrics.searches.clone());
+        Self { threads, admitted: Arc::default(), metrics }
     }
 
     pub(super) fn metrics(&self) -> &SearchMetrics {
@@ -41,18 +52,14 @@ impl SearchPool {
     /// Runs `search` on another thread. A search that still waits after `timeout` never runs.
     pub(super) async fn run<T: Send + 'static>(
         &self,
+        identity: &Identity,
         timeout: Duration,
         search: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Failure> {
-        let Ok(permit) = Arc::clone(&self.admitted).try_acquire_owned() else {
-            let message = format!(
-                "{WAITING_MAX} searches are waiting on this broker already; try again later"
-            );
-            return Err(Failure::new(ErrorCode::Overloaded, message));
-        };
+        let admission = self.admit((identity.principal.clone(), identity.address))?;
         let admitted = move || {
             let result = search();
-            drop(permit);
+            drop(admission);
             result
         };
         tokio::time::timeout(timeout, self.threads.run(admitted)).await.map_err(|_elapsed| {
@@ -61,6 +68,30 @@ impl SearchPool {
             );
             Failure::new(ErrorCode::TimedOut, message)
         })
+    }
+
+    fn admit(&self, client: Client) -> Result<Admission, Failure> {
+        let mut admitted = self.admitted.locked();
+        let cause = if admitted.iter().filter(|it| **it == client).count() >= PER_CLIENT_MAX {
+            let (user, address) = (client.0.name(), client.1);
+            format!("user {user} at {address} has {PER_CLIENT_MAX} searches")
+        } else if admitted.len() >= RUNNING_MAX + WAITING_MAX {
+            format!("{WAITING_MAX} searches are waiting")
+        } else {
+            admitted.push(client.clone());
+            return Ok(Admission { admitted: Arc::clone(&self.admitted), client });
+        };
+        let message = format!("{cause} on this broker already; try again later");
+        Err(Failure::new(ErrorCode::Overloaded, message))
+    }
+}
+
+impl Drop for Admission {
+    fn drop(&mut self) {
+        let mut admitted = self.admitted.locked();
+        if let Some(index) = admitted.iter().position(|it| *it == self.client) {
+            admitted.swap_remove(index);
+        }
     }
 }
 
@@ -77,12 +108,33 @@ mod tests {
 
     const PATIENCE: Duration = Duration::from_mins(1);
 
+    fn pool() -> SearchPool {
+        SearchPool::new(Arc::clone(&Metrics::new(&BrokerConfig::default()).search))
+    }
+
+    fn user(number: usize) -> Principal {
+        Principal::User(number.to_string().into())
+    }
+
+    #[test]
+    fn one_client_cannot_fill_the_queue() {
+        let (pool, here, there) = (pool(), [10, 0, 0, 1].into(), [10, 0, 0, 2].into());
+        let admit = |number, address| pool.admit((user(number), address)).map_err(|it| it.code);
+        let mut admissions: Vec<_> = (0..PER_CLIENT_MAX).map(|_| admit(1, here).unwrap()).collect();
+        assert_eq!(admit(1, here).err(), Some(ErrorCode::Overloaded));
+        assert!(admit(2, here).is_ok() && admit(1, there).is_ok());
+        admissions.pop();
+        assert!(admit(1, here).is_ok());
+    }
+
     #[tokio::test]
     async fn queue_has_a_bound_and_a_deadline() {
-        let pool = SearchPool::new(Arc::clone(&Metrics::new(&BrokerConfig::default()).search));
+        let pool = pool();
+        let identity = |number| Identity::new(user(number), [10, 0, 0, 1].into(), "");
+        let identities: Vec<_> = (0..RUNNING_MAX + WAITING_MAX).map(identity).collect();
         let release = Arc::new(Barrier::new(RUNNING_MAX + 1));
         let mut searches = Vec::new();
-        for number in 0..RUNNING_MAX + WAITING_MAX {
+        for (number, identity) in identities.iter().enumerate() {
             let release = Arc::clone(&release);
             let search = move || {
                 if number < RUNNING_MAX {
@@ -90,15 +142,15 @@ mod tests {
                 }
                 number
             };
-            let mut search = Box::pin(pool.run(PATIENCE, search));
+            let mut search = Box::pin(pool.run(identity, PATIENCE, search));
             assert!(search.as_mut().now_or_never().is_none(), "search {number} has not waited");
             searches.push(search);
         }
-        let refused = pool.run(PATIENCE, || ()).await;
+        let refused = pool.run(&identities[0], PATIENCE, || ()).await;
         // A search whose client has left frees its place.
         searches.pop();
         let (ran, runs) = mpsc::channel();
-        let late = pool.run(Duration::from_millis(1), move || ran.send(())).await;
+        let late = pool.run(&identities[0], Duration::from_millis(1), move || ran.send(())).await;
         release.wait();
 
         assert_eq!(refused.unwrap_err().code, ErrorCode::Overloaded);

@@ -142,7 +142,7 @@ async fn flood_of_searches_is_answered_or_refused() {
             None => assert_eq!(header.error.unwrap().code, ErrorCode::Overloaded),
         }
     }
-    assert!(answered >= 64, "{answered}");
+    assert!(answered >= 16, "{answered}");
     assert_eq!(setup.find(setup.by_key("key-3")).await, [3]);
     assert!(setup.metric("thalweg_searches").await < 1.0);
 }
