@@ -122,6 +122,18 @@ impl SearchBuilder {
         self.filter.check().map_err(ConfigError::from)?;
         let operation = format!("search topic {topic}");
         let (topic_id, count) = self.describe(&operation).await?;
+        if let Some(other) = self.cursor.as_ref().and_then(|cursor| cursor.topic)
+            && other != topic_id
+        {
+            let message = format!(
+                "the cursor belongs to the topic with the id {other}, but {topic} has the id {topic_id}; search without the cursor"
+            );
+            return Err(AdminError::Refused {
+                operation,
+                code: ErrorCode::InvalidRequest,
+                message,
+            });
+        }
         let positions = self.positions(count).map_err(|partition| AdminError::Refused {
             operation,
             code: ErrorCode::UnknownPartition,

@@ -3,18 +3,22 @@
 use std::fmt;
 use std::str::FromStr;
 
-use thalweg_protocol::{Offset, PartitionIndex};
+use thalweg_protocol::{Offset, PartitionIndex, TopicId};
 
 use crate::error::ConfigError;
 
 /// The partitions that a search has not finished, each with the offset below which it continues.
 ///
 /// As text, `0:1500,2-7` stands for partition 0 below offset 1500, and all of partitions 2 to 7.
-/// A cursor holds neither the filter nor the range: continue with the same options.
+/// An `@` and the topic's id follow, so that the cursor does not continue in another topic, or in a
+/// later topic of the same name. A cursor holds neither the filter nor the range: continue with the
+/// same options.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SearchCursor {
     /// Ascending, disjoint and not empty.
     spans: Vec<Span>,
+    /// `None` if the text had no id. Such a cursor fits every topic.
+    pub(super) topic: Option<TopicId>,
 }
 
 /// Consecutive partitions that continue below the same offset.
@@ -38,7 +42,16 @@ impl SearchCursor {
                 _ => spans.push(Span { first: number, last: number, end }),
             }
         }
-        (!spans.is_empty()).then_some(Self { spans })
+        (!spans.is_empty()).then_some(Self { spans, topic: None })
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let (spans, topic) = match text.split_once('@') {
+            Some((spans, topic)) => (spans, Some(topic.parse().ok()?)),
+            None => (text, None),
+        };
+        let spans: Vec<Span> = spans.split(',').map(Span::parse).collect::<Option<_>>()?;
+        spans.is_sorted_by(|one, next| one.last < next.first).then_some(Self { spans, topic })
     }
 
     /// Each partition in ascending order, with the offset below which it continues.
@@ -60,7 +73,7 @@ impl fmt::Display for SearchCursor {
                 write!(f, ":{end}")?;
             }
         }
-        Ok(())
+        self.topic.map_or(Ok(()), |topic| write!(f, "@{topic}"))
     }
 }
 
@@ -68,13 +81,7 @@ impl FromStr for SearchCursor {
     type Err = ConfigError;
 
     fn from_str(text: &str) -> Result<Self, ConfigError> {
-        let spans: Option<Vec<Span>> = text.split(',').map(Span::parse).collect();
-        match spans {
-            Some(spans) if spans.is_sorted_by(|one, next| one.last < next.first) => {
-                Ok(Self { spans })
-            }
-            _ => Err(ConfigError::SearchCursor { text: text.to_owned() }),
-        }
+        Self::parse(text).ok_or_else(|| ConfigError::SearchCursor { text: text.to_owned() })
     }
 }
 
@@ -100,11 +107,14 @@ mod tests {
         assert_eq!(cursor.positions().count(), 8);
         let joined = SearchCursor::new(cursor.positions()).unwrap();
         assert_eq!(joined.to_string(), "0:1500,1,3-6,7-8:9");
+        let with_topic = SearchCursor { topic: Some(TopicId::from_bytes([7; 16])), ..joined };
+        assert_eq!(with_topic.to_string().parse::<SearchCursor>().unwrap(), with_topic);
     }
 
     #[test]
     fn malformed_cursors_are_refused() {
-        for text in ["", "x", "-1", "1,", "1,1", "0-3,2", "3-1", "0:-1", "0:", "0--1"] {
+        for text in ["", "x", "-1", "1,", "1,1", "0-3,2", "3-1", "0:-1", "0:", "0--1", "0@", "0@x"]
+        {
             assert!(text.parse::<SearchCursor>().is_err(), "{text}");
         }
     }

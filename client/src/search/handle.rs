@@ -106,7 +106,9 @@ impl Search {
     /// The position for [`SearchBuilder::resume`](crate::SearchBuilder::resume): all gaps except
     /// the damaged ranges. `None` if there are no such gaps.
     pub fn cursor(&self) -> Option<SearchCursor> {
-        self.plan.cursor()
+        let mut cursor = self.plan.cursor()?;
+        cursor.topic = Some(self.query.topic_id);
+        Some(cursor)
     }
 }
 

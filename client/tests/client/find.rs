@@ -25,7 +25,7 @@ async fn search_follows_a_leader_that_moves() {
     cluster.state().topics.get_mut("events").unwrap().partitions[0].log_end = 3;
     let mut search = start(&cluster.client()).await;
     within(search.next()).await.unwrap().unwrap();
-    assert_eq!(search.cursor().unwrap().to_string(), "0:2");
+    assert!(search.cursor().unwrap().to_string().starts_with("0:2@"));
     cluster.state().lead("events", 0, 1);
     finish(&mut search).await;
     assert!(search.is_complete(), "{:?}", search.gaps());
@@ -56,6 +56,17 @@ async fn dead_leader_costs_one_timeout_and_can_be_resumed() {
     finish(&mut rest).await;
     assert!(rest.is_complete() && !search.is_complete());
     assert_eq!(rest.progress().partitions_done, 20);
+}
+
+#[tokio::test]
+async fn cursor_of_another_topic_is_refused() {
+    let cluster = Cluster::start_with_events().await;
+    cluster.create("orders", 1);
+    let cursor = start(&cluster.client()).await.cursor().unwrap();
+    let other = cluster.client().search("orders", RecordFilter::new()).resume(cursor);
+    let error = within(other.start()).await.unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::InvalidRequest));
+    assert!(error.to_string().contains("the cursor belongs to"), "{error}");
 }
 
 #[tokio::test]
