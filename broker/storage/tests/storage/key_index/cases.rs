@@ -2,20 +2,20 @@
 
 use std::cell::Cell;
 use std::ops::Range;
-use std::panic::catch_unwind;
+use std::sync::Arc;
 
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, Compression, NO_HEADERS};
 use thalweg_protocol::filter::RecordFilter;
-use thalweg_protocol::{LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, plant};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{
-    BadRange, CheckedBatch, FileKind, KeyIndexStep, KeyRun, LogOptions, SearchRequest,
+    BadRange, CheckedBatch, FileKind, KeyIndexStep, KeyRun, Log, LogDir, LogDirOptions, LogOptions,
+    OpenFiles, Owner, SearchRequest,
 };
 
 use super::support::{by_key, content, find, index_all, index_files, offsets, options, overwrite};
-use crate::transactions::bench::{Bench, NOW};
+use crate::transactions::bench::{Bench, NOW, partition};
 
 const RUN_BYTES: u64 = 5_000;
 
@@ -219,6 +219,34 @@ fn failed_writes_leave_the_directory_online() {
 }
 
 #[test]
+fn indexing_pauses_above_the_minimum_of_free_space() {
+    const FREE_BYTES_MIN: u64 = 1 << 20;
+    let mut bench = closed();
+    bench.close();
+    let (disk, owner) = (&bench.disk, Owner { node: BrokerId::new(1), cluster: None });
+    disk.kill();
+    let open_files = OpenFiles::new(4);
+    let limits = LogDirOptions { free_bytes_min: FREE_BYTES_MIN, reserve_bytes: 0, open_files };
+    let dir = LogDir::open(Arc::new(disk.clone()), bench.dir.path(), &owner, limits).unwrap();
+    let (log, _) = Log::open(&dir, partition(), bench.options.clone(), NOW).unwrap();
+    let (reader, options) = (log.reader(), options(RUN_BYTES));
+    let leave_free = |bytes| {
+        disk.set_capacity(Some(disk.used_bytes() + bytes));
+        assert_eq!(dir.check_space(), Some(bytes));
+    };
+    let step = || reader.index_keys(reader.log_end(), &options).unwrap();
+    // At the minimum the directory still accepts writes, and below it the directory is read-only.
+    for (bytes, is_read_only) in [(FREE_BYTES_MIN, false), (FREE_BYTES_MIN / 2, true)] {
+        leave_free(bytes);
+        assert!((0..5).any(|_| step() == KeyIndexStep::Paused));
+        assert_eq!((dir.refusal().is_some(), index_files(disk, &reader)), (is_read_only, vec![]));
+    }
+    leave_free(2 * FREE_BYTES_MIN);
+    index_all(&reader, &options);
+    assert_eq!(find(&reader, "00512").skipped_offsets, 990);
+}
+
+#[test]
 fn failing_segment_does_not_hold_up_older_segments() {
     let mut bench = closed();
     append(&mut bench, 1000..2000, &[b'v'; 100], 0);
@@ -264,16 +292,4 @@ fn search_ends_when_retention_overtakes_it() {
     let delete = || bench.borrow_mut().log().delete_below(Offset::new(1000)).is_ok();
     let found = reader.search(&SearchRequest::new(&filter, reader.log_end()), &delete).unwrap();
     assert_eq!((found.resume, found.hits, found.damaged), (Offset::ZERO, vec![], vec![]));
-}
-
-#[test]
-fn planted_defects_are_caught() {
-    let cases: [(Defect, fn()); 2] = [
-        (Defect::TrustStaleKeyIndex, stale_index_is_ignored_and_rebuilt),
-        (Defect::TrustKeyBucket, damaged_bucket_is_ignored_and_rebuilt),
-    ];
-    for (defect, case) in cases {
-        let _planted = plant(defect);
-        assert!(catch_unwind(case).is_err(), "{defect} was not caught");
-    }
 }

@@ -7,6 +7,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::env;
+use std::panic::catch_unwind;
 use std::path::PathBuf;
 
 use fastrand::Rng;
@@ -14,6 +15,7 @@ use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression, NO_HEADERS};
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::{LeaderEpoch, Offset, Sequence, TransactionNumber};
+use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, SimDisk};
 use thalweg_storage::{
@@ -26,6 +28,8 @@ use crate::transactions::bench::{Bench, NOW, pair};
 
 /// The first two have the same CRC-32.
 const KEYS: [&str; 8] = ["plumless", "buckeroo", "", "a", "b", "c", "d", "e"];
+
+const WRONG_HITS: &str = "the hits differ from those of a scan";
 
 /// How often each kind of step has had an effect.
 type Seen = BTreeMap<&'static str, u64>;
@@ -251,7 +255,7 @@ impl World<'_> {
         request.hits_max = self.random.choice([1, 3, usize::MAX]).unwrap();
         request.hit_bytes_max = self.random.choice([30, usize::MAX]).unwrap();
         request.read_bytes_max = self.random.choice([0, 500, u64::MAX]).unwrap();
-        let (asked, period) = (Cell::new(0), self.random.choice([1, 4, u32::MAX]).unwrap());
+        let (asked, period) = (Cell::new(0_u32), self.random.choice([1, 4, u32::MAX]).unwrap());
         let goes_on = || !(asked.replace(asked.get() + 1) + 1).is_multiple_of(period);
         let (mut hits, mut damaged, mut skipped) = (Vec::new(), Vec::new(), 0);
         loop {
@@ -266,7 +270,7 @@ impl World<'_> {
             assert!(found.resume < found.offsets.end, "no progress in {request:?}");
             request.offsets.end = found.resume;
         }
-        assert_eq!(hits, expected, "{request:?}");
+        assert_eq!(hits, expected, "{WRONG_HITS}: {request:?}");
         // The index may know that a damaged batch lacks the key.
         damaged.sort_unstable();
         assert!(damaged.iter().all(|offset| unreadable.contains(offset)), "{damaged:?}");
@@ -276,31 +280,52 @@ impl World<'_> {
     }
 }
 
+fn run_history(seed: u64, seen: &mut Seen) {
+    eprintln!("seed {seed}");
+    let mut random = Rng::with_seed(seed);
+    let bench = Bench::with(LogOptions {
+        segment_bytes: random.choice([1_000, 4_000, 20_000]).unwrap(),
+        compaction: Some(CompactionOptions::default()),
+        preallocate: false,
+        ..LogOptions::default()
+    });
+    let mut options = options(random.choice([1, 300, 1_000]).unwrap());
+    options.merged_entries_max = random.choice([10, 1_000]).unwrap();
+    options.quiet_since = random.bool().then_some(NOW);
+    let (high_watermark, versions) = (Offset::ZERO, Vec::new());
+    let mut world = World { random, bench, options, epoch: 0, high_watermark, versions, seen };
+    (0..120).for_each(|_| world.step());
+    world.damage_segment();
+}
+
 #[test]
 fn searches_equal_plain_scans() {
     let number = |name| env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let seeds = number("SEED").map_or_else(|| 0..number("N").unwrap_or(20), |seed| seed..seed + 1);
+    let seeds = number("SEED").map_or_else(|| 0..number("N").unwrap_or(6), |seed| seed..seed + 1);
     let mut seen = Seen::new();
-    for seed in seeds.clone() {
-        eprintln!("seed {seed}");
-        let mut random = Rng::with_seed(seed);
-        let bench = Bench::with(LogOptions {
-            segment_bytes: random.choice([1_000, 4_000, 20_000]).unwrap(),
-            compaction: Some(CompactionOptions::default()),
-            preallocate: false,
-            ..LogOptions::default()
-        });
-        let mut options = options(random.choice([1, 300, 1_000]).unwrap());
-        options.merged_entries_max = random.choice([10, 1_000]).unwrap();
-        options.quiet_since = random.bool().then_some(NOW);
-        let (high_watermark, versions) = (Offset::ZERO, Vec::new());
-        let mut world =
-            World { random, bench, options, epoch: 0, high_watermark, versions, seen: &mut seen };
-        (0..120).for_each(|_| world.step());
-        world.damage_segment();
-    }
+    seeds.clone().for_each(|seed| run_history(seed, &mut seen));
     eprintln!("{seen:?}");
     if seeds.count() > 1 {
         assert!(seen.len() == 10 && seen.values().all(|count| *count > 0), "vacuous: {seen:?}");
+    }
+}
+
+#[test]
+#[ignore = "slow: tries many histories"]
+fn searches_equal_plain_scans_in_many_histories() {
+    (6..100).for_each(|seed| run_history(seed, &mut Seen::new()));
+}
+
+#[test]
+fn planted_defects_change_the_hits() {
+    // Begin with a seed that is known to reveal the defect. A changed model may need a later seed.
+    for (defect, first) in [(Defect::TrustStaleKeyIndex, 16), (Defect::TrustKeyBucket, 1)] {
+        let _planted = plant(defect);
+        let changes_hits = |seed| {
+            let failure = catch_unwind(|| run_history(seed, &mut Seen::new())).err();
+            failure
+                .is_some_and(|it| it.downcast::<String>().is_ok_and(|it| it.contains(WRONG_HITS)))
+        };
+        assert!((first..first + 100).any(changes_hits), "{defect} was not caught");
     }
 }
