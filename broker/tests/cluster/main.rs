@@ -19,6 +19,7 @@ mod damage;
 mod deletion;
 mod disks;
 mod failover;
+mod find;
 mod groups;
 mod growth;
 mod joining;
