@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker exactly-once
+.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-search bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -132,6 +132,9 @@ bench-starts: ## what a start, a kill, an idle broker or cluster and many partit
 
 bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; three minutes
 	@scripts/bench-moves.sh
+
+bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; ten minutes
+	@scripts/bench-search.sh
 
 bench-hostile: ## what malformed frames, stalled readers and a consumer of old records cost a producer; needs a quiet machine
 	$(CARGO) bench --package thalweg --bench hostile -- $(ONLY)
