@@ -32,6 +32,8 @@ pub struct RecordFilter {
     pub fields: Vec<FieldCondition>,
     /// Texts that the value must contain.
     pub texts: Vec<String>,
+    /// Whether a value with the framing of a schema registry counts as having all fields and texts.
+    pub passes_framed: bool,
 }
 
 /// A header that a record must have. If a name is repeated, any of its headers may match.
@@ -130,6 +132,14 @@ impl RecordFilter {
         self
     }
 
+    /// Leaves the fields and texts of a value with a schema to the client, which can decode the
+    /// value. Such a value begins with a zero byte and the four bytes of its schema's id.
+    #[must_use]
+    pub const fn pass_framed(mut self) -> Self {
+        self.passes_framed = true;
+        self
+    }
+
     /// Checks the limits that bound the cost of [`Self::matches`].
     pub fn check(&self) -> Result<(), FilterError> {
         let count = self.headers.len() + self.fields.len() + self.texts.len();
@@ -158,14 +168,19 @@ impl RecordFilter {
                 header.key == wanted.name.as_bytes() && header.value == Some(&*wanted.value)
             })
         };
-        let has_text = |text: &String| record.value.is_some_and(|value| contains(value, text));
-        let has_field = |wanted: &FieldCondition| {
-            record.value.is_some_and(|value| json::has_field(value, &wanted.path, &wanted.value))
-        };
+        let is_passed = self.passes_framed && matches!(record.value, Some([0, _, _, _, _, ..]));
         self.key.as_deref().is_none_or(|key| record.key == Some(key))
             && self.headers.iter().all(has_header)
-            && self.texts.iter().all(has_text)
-            && self.fields.iter().all(has_field)
+            && (is_passed || self.matches_value(record.value))
+    }
+
+    /// Whether the value has all texts and fields, regardless of `passes_framed`.
+    pub fn matches_value(&self, value: Option<&[u8]>) -> bool {
+        let has_text = |text: &String| value.is_some_and(|value| contains(value, text));
+        let has_field = |wanted: &FieldCondition| {
+            value.is_some_and(|value| json::has_field(value, &wanted.path, &wanted.value))
+        };
+        self.texts.iter().all(has_text) && self.fields.iter().all(has_field)
     }
 }
 

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
+use thalweg_protocol::batch::Record;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::MetadataRequest;
 use thalweg_protocol::{ErrorCode, Isolation, Offset, PartitionIndex, TopicId, TopicName};
@@ -9,7 +11,7 @@ use thalweg_protocol::{ErrorCode, Isolation, Offset, PartitionIndex, TopicId, To
 use super::cursor::SearchCursor;
 use super::handle::Search;
 use super::plan::{Limits, Plan};
-use super::request::Query;
+use super::request::{Query, Refinement};
 use crate::client::Client;
 use crate::consumer::StartAt;
 use crate::error::{AdminError, ConfigError};
@@ -47,6 +49,7 @@ impl Client {
             stop_before: StartAt::Latest,
             partitions: None,
             cursor: None,
+            refinement: None,
             limits: Limits { hits_max: 100, bytes_max: 10 << 30 },
         }
     }
@@ -64,6 +67,7 @@ pub struct SearchBuilder {
     stop_before: StartAt,
     partitions: Option<Vec<PartitionIndex>>,
     cursor: Option<SearchCursor>,
+    refinement: Option<Refinement>,
     limits: Limits,
 }
 
@@ -116,6 +120,18 @@ impl SearchBuilder {
         self
     }
 
+    /// Applies a condition that a broker cannot test, such as a field of a value with a schema.
+    /// `refine` gets the hits of each response, and returns those to keep, in the same order. Only
+    /// these count as hits.
+    pub fn refine<F, R>(mut self, refine: F) -> Self
+    where
+        F: Fn(Vec<Record>) -> R + Send + Sync + 'static,
+        R: Future<Output = Vec<Record>> + Send + 'static,
+    {
+        self.refinement = Some(Refinement(Arc::new(move |hits| refine(hits).boxed())));
+        self
+    }
+
     /// Checks the options and looks up the topic.
     pub async fn start(self) -> Result<Search, AdminError> {
         let topic = TopicName::new(&self.topic).map_err(ConfigError::from)?;
@@ -142,10 +158,12 @@ impl SearchBuilder {
             ),
         })?;
 
-        let Self { router, filter, isolation, start_at, stop_before, limits, .. } = self;
+        let Self { router, filter, isolation, start_at, stop_before, refinement, limits, .. } =
+            self;
         let preferred = filter.key.as_ref().map(|key| partition_of_key(key, count));
         let preferred = preferred.and_then(|it| i32::try_from(it).ok()).map(PartitionIndex::new);
-        let query = Query { router, topic, topic_id, filter, isolation, start_at, stop_before };
+        let query =
+            Query { router, topic, topic_id, filter, isolation, start_at, stop_before, refinement };
         Ok(Search::new(query, Plan::new(positions, preferred, limits)))
     }
 

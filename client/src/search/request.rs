@@ -1,8 +1,11 @@
 //! Sends one step of a search to the leader of its partition.
 
+use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
+use thalweg_protocol::batch::Record;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{ApiError, FindRecordsRequest, FindRecordsResponse};
 use thalweg_protocol::{ErrorCode, Isolation, Offset, PartitionIndex, TopicId, TopicName};
@@ -29,6 +32,19 @@ pub(super) struct Query {
     pub(super) isolation: Isolation,
     pub(super) start_at: StartAt,
     pub(super) stop_before: StartAt,
+    pub(super) refinement: Option<Refinement>,
+}
+
+type Refine = dyn Fn(Vec<Record>) -> BoxFuture<'static, Vec<Record>> + Send + Sync;
+
+/// Selects among the hits of a response.
+#[derive(Clone)]
+pub(super) struct Refinement(pub(super) Arc<Refine>);
+
+impl fmt::Debug for Refinement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Refinement").finish_non_exhaustive()
+    }
 }
 
 impl Query {
@@ -36,6 +52,8 @@ impl Query {
     pub(super) async fn send(&self, step: Step) -> Result<FindRecordsResponse, AdminError> {
         let partition = step.partition;
         let (start, end) = self.range(step).await?;
+        // A refinement may drop most hits, so only the leader's own limits apply.
+        let hits_max = if self.refinement.is_some() { u64::MAX } else { step.limits.hits_max };
         let make = |_: &Topic, leader_epoch| FindRecordsRequest {
             topic: self.topic_id,
             partition,
@@ -43,13 +61,20 @@ impl Query {
             isolation: self.isolation,
             start,
             end,
-            hits_max: u32::try_from(step.limits.hits_max).unwrap_or(u32::MAX),
+            hits_max: u32::try_from(hits_max).unwrap_or(u32::MAX),
             bytes_max: u32::try_from(step.limits.bytes_max).unwrap_or(u32::MAX),
             filter: self.filter.clone(),
         };
         let operation = format!("search partition {partition} of topic {}", self.topic);
         let judge = |response| advancing(response, end);
-        self.router.ask_leader_over(ROUTE, &operation, &self.topic, partition, make, judge).await
+        let mut response = self
+            .router
+            .ask_leader_over(ROUTE, &operation, &self.topic, partition, make, judge)
+            .await?;
+        if let Some(Refinement(refine)) = &self.refinement {
+            response.hits = refine(response.hits).await;
+        }
+        Ok(response)
     }
 
     /// The address of the partition's leader, if it is known.

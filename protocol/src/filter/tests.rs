@@ -24,6 +24,18 @@ fn key_matches_whole_and_empty_is_not_absent() {
 }
 
 #[test]
+fn framed_value_passes_only_fields_and_texts() {
+    let strict = RecordFilter::new().key("k").field("a", "1").contains("text");
+    let (passing, framed) = (strict.clone().pass_framed(), Some(&b"\0\0\0\0\x07"[..]));
+    assert!(passing.matches(&record(Some(b"k"), framed)));
+    assert!(!strict.matches(&record(Some(b"k"), framed)) && !passing.matches_value(framed));
+    assert!(!passing.matches(&record(Some(b"other"), framed)));
+    for plain in [None, Some(&b"\0\0\0\0"[..]), Some(b"plain")] {
+        assert!(!passing.matches(&record(Some(b"k"), plain)));
+    }
+}
+
+#[test]
 fn any_header_of_a_name_matches() {
     // a=1, a=2, and b without a value.
     let headers = Headers::parse(Bytes::from_static(b"\x02a\x021\x02a\x022\x02b\x01")).unwrap();

@@ -85,7 +85,7 @@ macro_rules! fields_in_order {
 fields_in_order! {
     RecordFilter {
         key: Option<Bytes>, headers: Vec<HeaderCondition>, fields: Vec<FieldCondition>,
-        texts: Vec<String>
+        texts: Vec<String>, passes_framed: bool
     }
     HeaderCondition { name: String, value: Bytes }
     FieldCondition { path: String, value: String }

@@ -189,6 +189,7 @@ impl Sample for RecordFilter {
     fn sample(rng: &mut Rng) -> Self {
         let mut filter = Self::new();
         (filter.key, filter.texts) = (Sample::sample(rng), Sample::sample(rng));
+        filter.passes_framed = rng.bool();
         for _ in 0..rng.usize(0..3) {
             filter = filter.header(String::sample(rng), Bytes::sample(rng));
             filter = filter.field(String::sample(rng), String::sample(rng));

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::FileExt;
 
-use thalweg_client::Record;
+use thalweg_client::{FoundRecord, Record};
 use thalweg_harness::until_async;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{FindRecordsRequest, FindRecordsResponse};
@@ -57,6 +57,23 @@ async fn limits_split_a_search_without_losing_a_hit() {
         let most = pages.iter().map(|page| page.hits.len()).max().unwrap();
         assert!(most <= hits_max, "{most} hits in a page, instead of {hits_max}");
     }
+}
+
+#[tokio::test]
+async fn only_refined_hits_count_against_the_limit() {
+    let setup = with_records(100).await;
+    let tenths = |mut hits: Vec<FoundRecord>| {
+        hits.retain(|hit| hit.offset.get() % 10 == 0);
+        std::future::ready(hits)
+    };
+    let builder = setup.fixture.client().search(TOPIC, RecordFilter::new()).refine(tenths);
+    let mut search = within(builder.hits_max(3).start()).await.unwrap();
+    let mut found = Vec::new();
+    while let Some(page) = within(search.next()).await {
+        found.extend(page.unwrap().hits.iter().map(|hit| hit.offset.get()));
+    }
+    assert_eq!(found, [90, 80, 70]);
+    assert!((61..=70).contains(&search.gaps()[0].end.unwrap().get()), "{:?}", search.gaps());
 }
 
 #[tokio::test]
