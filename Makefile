@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-search bench-hostile audit dump-tool metrics-check fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker exactly-once
+.PHONY: help demo demo-cluster demo-console run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-search bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -29,6 +29,10 @@ demo: ## build, then see real events flow through a broker that is killed and re
 demo-cluster: ## three brokers replicate real events while their leaders are killed, paused and cut off; a fourth takes its share
 	@$(BUILD)
 	@$(if $(DEFECT),THALWEG_DEFECT=$(DEFECT)) target/debug/thalweg demo --brokers 3
+
+demo-console: ## three brokers with live events and a group that falls behind, to explore in the browser
+	@$(BUILD)
+	@target/debug/thalweg demo --console
 
 run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
 	@$(BUILD)
@@ -99,6 +103,19 @@ fuzz-guided: ## decoders under libFuzzer, guided by coverage; needs a C++ compil
 metrics-check: ## a real Prometheus over a broker under load, every alert, every query of the dashboard
 	@scripts/debian-package.sh prometheus prometheus promtool
 	$(TEST) --test prometheus -- --include-ignored --nocapture
+
+# With THALWEG=FILE, these three take a program that is built.
+browser-test: ## the console's tasks on three brokers, with and without login; needs Chromium and Python
+	@$(if $(THALWEG),,$(BUILD))
+	@python3 -B scripts/console/browser_test.py
+
+api-check: ## Schemathesis against the OpenAPI document; needs Python: make api-check N=50 SEED=7
+	@$(if $(THALWEG),,$(BUILD))
+	@python3 -B scripts/console/api_check.py
+
+screenshot: ## the README's picture of the console; needs Chromium and Python, and three minutes
+	@$(if $(THALWEG),,$(BUILD))
+	@python3 -B scripts/console/screenshot.py
 
 release: ## the optimised binary, in target/release
 	$(CARGO) build --release --package thalweg

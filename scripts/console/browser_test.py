@@ -1,0 +1,96 @@
+#!/usr/bin/env python3
+"""Uses the console of three brokers in Chromium: without a login, and with TLS and a login.
+
+Any script error, violation of the content security policy or unexpected status fails the test.
+THALWEG names the program. A failure leaves a picture of the page in target/browser-test.
+"""
+
+import argparse
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import checks
+from browser import Browser, Failure, chromium
+from cluster import cluster
+from scene import Scene, expect, fill
+from tasks import FIVE_TASKS
+
+Step = Callable[[Scene], None]
+
+SHORT: list[Step] = [checks.log_in, *FIVE_TASKS, checks.markup_stays_text]
+WITH_LOGIN: list[Step] = [
+    *SHORT,
+    checks.foreign_page_reads_and_changes_nothing,
+    checks.local_console_needs_its_token,
+    checks.another_user_sees_only_its_topics,
+]
+WITHOUT_LOGIN: list[Step] = [
+    *FIVE_TASKS,
+    checks.live_tail_shows_new_records,
+    checks.create_and_delete_a_topic,
+    checks.every_page_fits_a_phone,
+    checks.foreign_page_reads_and_changes_nothing,
+    checks.open_page_notices_a_killed_broker,
+]
+
+
+def perform(scene: Scene, step: Step, name: str) -> bool:
+    began, browser = time.monotonic(), scene.browser
+    try:
+        step(scene)
+        browser.evaluate("() => null")
+        expect("the browser's problems", browser.problems, [])
+    except Failure as failure:
+        picture = Path("target/browser-test") / f"{name.replace(' ', '-')}.png"
+        browser.screenshot(picture, whole_page=True)
+        print(f"FAILED  {name}: {failure}", f"at {browser.path()}, see {picture}", sep="\n  ")
+        print("".join(f"  {problem}\n" for problem in browser.problems), end="", flush=True)
+        browser.problems.clear()
+        return False
+    print(f"ok      {name} ({time.monotonic() - began:.1f} s)", flush=True)
+    return True
+
+
+def run(browser: Browser, steps: list[Step], secure: bool) -> bool:
+    """Goes on after a failure, so that one run shows all failures."""
+    with cluster() as running:
+        running.start_brokers(3, secure)
+        fill(running)
+        # The second broker is not the controller, and leads only some partitions.
+        scene = Scene(browser, running, running.console(2))
+        mode = "with login" if secure else "without login"
+        passed = [perform(scene, it, f"{it.__name__.replace('_', ' ')} {mode}") for it in steps]
+        browser.open("about:blank")
+        return all(passed)
+
+
+def check_that_problems_are_noticed(browser: Browser) -> None:
+    browser.open("data:text/html,<script>missing()</script>")
+    policy = "<meta http-equiv=Content-Security-Policy content=\"default-src 'self'\">"
+    browser.open(f"data:text/html,{policy}<p style='color:red'>")
+    browser.evaluate("() => null")
+    sources = [problem.split(":")[0] for problem in browser.problems]
+    expect("the problems of two faulty pages", sources, ["script error", "security"])
+    browser.problems.clear()
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--short", action="store_true", help="only the five tasks, with a login")
+    short = parser.parse_args().short
+    runs = [(SHORT, True)] if short else [(WITHOUT_LOGIN, False), (WITH_LOGIN, True)]
+    with chromium() as browser:
+        check_that_problems_are_noticed(browser)
+        # The brokers' certificate is from the CA that they have just created.
+        browser.call("Security.setIgnoreCertificateErrors", ignore=True)
+        passed = [run(browser, steps, secure) for steps, secure in runs]
+    return 0 if all(passed) else 1
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except Failure as failure:
+        sys.exit(f"FAILED  {failure}")
