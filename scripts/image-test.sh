@@ -96,6 +96,9 @@ expect "a volume gives no warning" 0 "$(count_in_log 'on no volume')"
 start --env KAFKA_LOG_DIRS=/tmp/kraft-combined-logs "$image"
 expect "a data folder outside of the volume gives a warning" 1 "$(count_in_log 'on no volume')"
 
+start --publish 127.0.0.1:9644:9644 --env THALWEG_HTTP_API=write "$image"
+expect "the console answers on the host" 200 "$(curl -s -o /dev/null -w '%{http_code}' http://localhost:9644/)"
+
 start --memory 256m "$image"
 expect "the budgets follow the memory limit" 1 "$(count_in_log 'limit=256MiB requests=32MiB')"
 

@@ -3,6 +3,7 @@
 #   make image
 #   docker compose -f deploy/compose/compose.yaml up --wait
 #
+# The console is at http://localhost:9644.
 # Nobody has to log in, so all ports are published on 127.0.0.1 only. See docs/operating/containers.md.
 name: thalweg
 
@@ -10,6 +11,8 @@ x-environment: &environment
   # The same list on all brokers: they form the cluster once all three run.
   THALWEG_JOIN: broker-1:29092,broker-2:29092,broker-3:29092
   THALWEG_CLUSTER_SECRET_FILE: /run/secrets/cluster
+  # A broker serves the console and the HTTP API beyond loopback only with this setting.
+  THALWEG_HTTP_API: write
 
 x-broker: &broker
   image: ${BROKER_IMAGE:-thalweg:latest}
@@ -32,7 +35,7 @@ services:
       <<: *environment
       THALWEG_NODE_ID: 1
       THALWEG_ADVERTISE: 127.0.0.1:9092
-    ports: ["127.0.0.1:9092:9092"]
+    ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
     volumes: ["broker-1:/var/lib/thalweg"]
 
   broker-2:
@@ -42,7 +45,7 @@ services:
       <<: *environment
       THALWEG_NODE_ID: 2
       THALWEG_ADVERTISE: 127.0.0.1:9093
-    ports: ["127.0.0.1:9093:9092"]
+    ports: ["127.0.0.1:9093:9092", "127.0.0.1:9645:9644"]
     volumes: ["broker-2:/var/lib/thalweg"]
 
   broker-3:
@@ -52,7 +55,7 @@ services:
       <<: *environment
       THALWEG_NODE_ID: 3
       THALWEG_ADVERTISE: 127.0.0.1:9094
-    ports: ["127.0.0.1:9094:9092"]
+    ports: ["127.0.0.1:9094:9092", "127.0.0.1:9646:9644"]
     volumes: ["broker-3:/var/lib/thalweg"]
 
   prometheus:

@@ -18,7 +18,7 @@ ENV PATH=/usr/bin HOME=/var/lib/thalweg THALWEG_CONTAINER=true
 WORKDIR /var/lib/thalweg
 VOLUME /var/lib/thalweg
 
-# For the host, for other containers, and for metrics and health checks.
+# For the host, for other containers, and for metrics, health checks and, with THALWEG_HTTP_API, the console.
 EXPOSE 9092 29092 9644
 
 # The start period covers the recovery after a crash; the first success ends it.

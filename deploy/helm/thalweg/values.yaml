@@ -40,6 +40,13 @@ auth:
   # The Secret whose key `password` holds the password of the user `admin`. Empty: the chart generates it.
   existingSecret: ""
 
+# The web console and the HTTP API, on port 9644 of each pod.
+console:
+  # "off", "read", or "write", which also allows changes. With `auth.enabled`, users log in and have their own rights.
+  mode: "off"
+  # The host names under which browsers and programs reach that port, besides localhost and IP addresses.
+  hosts: []
+
 # A Service for each broker, for clients outside of Kubernetes.
 external:
   enabled: false

@@ -41,6 +41,12 @@
 {{- $_ := set $all "access.mode" "enforce" -}}
 {{- $_ := set $all "access.admin_password_file" "/etc/thalweg/admin.password" -}}
 {{- end -}}
+{{- if ne .Values.console.mode "off" -}}
+{{- $_ := set $all "http_api" .Values.console.mode -}}
+{{- with .Values.console.hosts -}}
+{{- $_ := set $all "http_hosts" (join "," .) -}}
+{{- end -}}
+{{- end -}}
 {{- include "thalweg.flatten" (dict "into" $all "prefix" "" "from" .Values.settings) -}}
 {{- toJson $all -}}
 {{- end -}}

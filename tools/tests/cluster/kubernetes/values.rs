@@ -37,6 +37,7 @@ fn settings_and_node_ports_reach_the_command_line() {
     let release = Release::render(&json!({
         "auth": { "enabled": true },
         "external": { "enabled": true, "type": "NodePort" },
+        "console": { "mode": "read", "hosts": ["a.example", "b.example"] },
         "settings": {
             "access": { "mode": "report", "super_users": ["CN=ops,O=Example", "root"] },
             "topic_defaults.retention.ms": 604_800_000,
@@ -49,6 +50,8 @@ fn settings_and_node_ports_reach_the_command_line() {
         "--set=access.super_users=CN=ops,O=Example;root",
         "--set=topic_defaults.retention.ms=604800000",
         "--set=auto_create_topics=false",
+        "--set=http_api=read",
+        "--set=http_hosts=a.example,b.example",
         "--listen=0.0.0.0:9094?advertised=$(NODE_IP):3009$(THALWEG_NODE_ID)",
     ] {
         assert!(args.contains(&expected), "{expected} is missing in {args:?}");
