@@ -47,6 +47,9 @@ fn every_line_of_the_tour_works() {
         ];
         let expected = prints.iter().any(|start| command.starts_with(start));
         assert!(!printed.trim().is_empty() || !expected, "{command} printed nothing");
+        if command.contains("$api") {
+            check_api_response(command, &printed);
+        }
         if command.contains("--until") {
             // "what happened in the first three hours of 5 February 2018"
             let is_then = |line: &str| {
@@ -57,7 +60,21 @@ fn every_line_of_the_tour_works() {
             assert!(printed.trim().lines().all(is_then), "{command} printed {printed}");
         }
     }
-    assert!(commands.iter().any(|command| command.contains("--until")), "vacuous");
+    for checked in ["--until", "$api/topics/orders/find"] {
+        assert!(commands.iter().any(|command| command.contains(checked)), "no {checked}");
+    }
+}
+
+/// `curl` also succeeds with an error response, so the response must show that the request has worked.
+fn check_api_response(command: &str, printed: &str) {
+    let record = r#""value":"{\"total\":12}""#;
+    let expected: &[&str] = match command {
+        _ if command.contains("/find?") => &[record, r#""complete":true"#],
+        _ if command.contains("?last=") => &[record, r#""key":"4711""#],
+        _ if command.contains("?key=") => &[r#""records":1"#],
+        _ => &[r#""created":true"#],
+    };
+    assert!(expected.iter().all(|text| printed.contains(text)), "{command} printed {printed}");
 }
 
 #[test]
