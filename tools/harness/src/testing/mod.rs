@@ -23,6 +23,7 @@ pub mod member;
 mod mutate;
 pub mod observe;
 pub mod samples;
+pub mod schemas;
 pub mod shim;
 mod tokens;
 mod wait;
