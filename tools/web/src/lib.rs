@@ -1,1 +1,24 @@
-//! The HTTP API and the web console.
+//! The HTTP API and the web console, as one router.
+//!
+//! Each request is served by a client that has its caller's credentials, so rights, quotas and audit apply as for any other
+//! client. This package opens no socket and knows no broker's internals: a broker or `thalweg console` serves the router.
+
+mod api;
+mod caller;
+mod changes;
+mod clock;
+mod error;
+mod extract;
+mod link;
+mod openapi;
+mod options;
+mod origin;
+mod pages;
+mod route;
+mod router;
+mod web;
+
+pub use caller::random_token;
+pub use error::HttpError;
+pub use options::{Access, Connection, Login, Logins, Options};
+pub use router::router;

@@ -1,0 +1,45 @@
+//! The cookie with a session's id, or with the token of `thalweg console`.
+
+use axum::http::header::{COOKIE, HOST};
+use axum::http::{HeaderMap, HeaderValue};
+
+pub(super) struct Cookie {
+    /// Contains the port, because browsers share cookies between all ports of a host, and each broker has its own sessions.
+    name: String,
+    is_secure: bool,
+    pub(super) value: Option<String>,
+}
+
+impl Cookie {
+    pub(super) fn read(headers: &HeaderMap, is_secure: bool) -> Self {
+        let host = headers.get(HOST).and_then(|host| host.to_str().ok());
+        let port = host.and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
+        // With this prefix, a browser accepts the cookie neither over plain HTTP nor from a sibling domain.
+        let prefix = if is_secure { "__Host-" } else { "" };
+        let name = format!("{prefix}thalweg-{}", port.unwrap_or_default());
+        let value = headers.get_all(COOKIE).iter().find_map(|line| {
+            // Other programs on this host may have set cookies that are not UTF-8.
+            let line = String::from_utf8_lossy(line.as_bytes());
+            let mut pairs = line.split(';').filter_map(|pair| pair.trim().split_once('='));
+            pairs.find(|(key, _)| *key == name).map(|(_, value)| value.to_owned())
+        });
+        Self { name, is_secure, value }
+    }
+
+    /// The value of the header `Set-Cookie`. `token` is a result of `random_token`.
+    pub(super) fn set(&self, token: &str) -> HeaderValue {
+        self.header(token, "")
+    }
+
+    pub(super) fn clear(&self) -> HeaderValue {
+        self.header("", "; Max-Age=0")
+    }
+
+    fn header(&self, value: &str, lifetime: &str) -> HeaderValue {
+        let secure = if self.is_secure { "; Secure" } else { "" };
+        // `Lax` lets a link in a chat open a page. The check of the origin stops all other foreign requests.
+        let text =
+            format!("{}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{lifetime}", self.name);
+        HeaderValue::try_from(text).expect("the name and the token are ASCII")
+    }
+}

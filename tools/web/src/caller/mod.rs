@@ -1,0 +1,18 @@
+//! Gives each request a client that has the rights of its caller, and no others.
+//!
+//! Owns the clients and the sessions of the console, and with them the callers' passwords and tokens, in memory only. Never
+//! decides whether credentials are right: the serving program checks them again for each request.
+
+mod cache;
+mod client;
+mod cookie;
+mod credentials;
+mod sessions;
+mod visitor;
+
+pub(crate) use cache::Callers;
+pub(crate) use client::Caller;
+pub(crate) use credentials::Credentials;
+pub use credentials::random_token;
+pub(crate) use sessions::Sessions;
+pub(crate) use visitor::Visitor;

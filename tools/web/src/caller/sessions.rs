@@ -1,0 +1,93 @@
+//! The sessions of the console. A session stands for credentials, so it has no rights of its own.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use axum::http::HeaderValue;
+use tokio::time::Instant;
+
+/// A further session replaces the idlest session with the same credentials, or else the idlest of all.
+const SESSIONS_MAX: usize = 1024;
+
+const IDLE_MAX: Duration = Duration::from_hours(1);
+
+/// An open page refreshes itself, so its session is never idle.
+const AGE_MAX: Duration = Duration::from_hours(12);
+
+/// By their ids.
+#[derive(Default)]
+pub(crate) struct Sessions(Mutex<HashMap<String, Session>>);
+
+struct Session {
+    authorization: HeaderValue,
+    began: Instant,
+    used: Instant,
+}
+
+impl Session {
+    fn is_valid(&self, now: Instant) -> bool {
+        now < self.used + IDLE_MAX && now < self.began + AGE_MAX
+    }
+}
+
+impl Sessions {
+    pub(super) fn begin(&self, id: String, authorization: HeaderValue, now: Instant) {
+        let mut sessions = self.sessions();
+        if sessions.len() >= SESSIONS_MAX {
+            let rank = |session: &Session| (session.authorization != authorization, session.used);
+            let evicted = sessions.iter().min_by_key(|(_, it)| rank(it)).map(|(id, _)| id.clone());
+            sessions.remove(&evicted.unwrap_or_default());
+        }
+        sessions.insert(id, Session { authorization, began: now, used: now });
+    }
+
+    /// The credentials of a session, as the header `Authorization` has them.
+    pub(super) fn resume(&self, id: &str, now: Instant) -> Option<HeaderValue> {
+        let mut sessions = self.sessions();
+        let session = sessions.get_mut(id).filter(|session| session.is_valid(now))?;
+        session.used = now;
+        Some(session.authorization.clone())
+    }
+
+    pub(super) fn end(&self, id: &str) {
+        self.sessions().remove(id);
+    }
+
+    pub(crate) fn expire(&self, now: Instant) {
+        self.sessions().retain(|_, session| session.is_valid(now));
+    }
+
+    fn sessions(&self) -> MutexGuard<'_, HashMap<String, Session>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::now;
+
+    #[test]
+    fn session_ends_when_idle_or_old() {
+        let (sessions, began) = (Sessions::default(), now());
+        for id in ["idle", "busy"] {
+            sessions.begin(id.to_owned(), HeaderValue::from_static("a"), began);
+        }
+        assert!(sessions.resume("idle", began + IDLE_MAX).is_none());
+        let times = (1..100).map(|step| began + IDLE_MAX / 2 * step);
+        let ended = times.into_iter().find(|time| sessions.resume("busy", *time).is_none());
+        assert_eq!(ended, Some(began + AGE_MAX));
+    }
+
+    #[test]
+    fn many_logins_end_no_session_of_another_user() {
+        let sessions = Sessions::default();
+        sessions.begin("first".to_owned(), HeaderValue::from_static("a"), now());
+        for id in 0..SESSIONS_MAX + 10 {
+            sessions.begin(id.to_string(), HeaderValue::from_static("b"), now());
+        }
+        assert_eq!(sessions.sessions().len(), SESSIONS_MAX);
+        assert!(sessions.resume("first", now()).is_some());
+    }
+}

@@ -1,0 +1,59 @@
+//! Refuses changes where only reading is allowed, and logs the others.
+//!
+//! The brokers' audit log has a change with its user, but with the address of the client in this process. Only this log has the
+//! caller's address.
+
+use axum::extract::{FromRequestParts, Request, State};
+use axum::http::StatusCode;
+use axum::middleware::Next;
+use axum::response::Response;
+
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::extract::is_set;
+use crate::options::Connection;
+use crate::web::Web;
+
+/// The effect of a route on the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    None,
+    /// Too frequent for the log's usual level.
+    Publishes,
+    Changes,
+    /// Only if this parameter of the query is true.
+    ChangesIf(&'static str),
+}
+
+pub(crate) async fn guard_changes(
+    State((web, effect)): State<(Web, Effect)>,
+    request: Request,
+    next: Next,
+) -> Result<Response, HttpError> {
+    let is_change = match effect {
+        Effect::None => false,
+        Effect::Publishes | Effect::Changes => true,
+        Effect::ChangesIf(parameter) => {
+            is_set(request.uri().query().unwrap_or_default(), parameter)
+        }
+    };
+    if !is_change {
+        return Ok(next.run(request).await);
+    }
+    if let Some(remedy) = web.options().read_only {
+        let message = format!("changes are turned off here; {remedy}");
+        return Err(HttpError::new(StatusCode::FORBIDDEN, "read_only", message));
+    }
+    let (mut parts, body) = request.into_parts();
+    let caller = Caller::from_request_parts(&mut parts, &web).await?;
+    let address =
+        parts.extensions.get::<Connection>().map(|it| tracing::field::display(it.address));
+    // Before the change, which goes on if the caller disconnects. Without the query, which may hold a record's key.
+    let (user, method, path) = (caller.user(), parts.method.as_str(), parts.uri.path());
+    if effect == Effect::Publishes {
+        tracing::debug!(user, address, path, "records are published over HTTP");
+    } else {
+        tracing::info!(user, address, method, path, "a change is requested over HTTP");
+    }
+    Ok(next.run(Request::from_parts(parts, body)).await)
+}

@@ -1,0 +1,65 @@
+//! The one form of all errors: a status, a name for programs and a message for people.
+
+use std::borrow::Cow;
+
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_operations::Failure;
+
+/// The reason why a request has failed.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+#[schemars(rename = "Error")]
+pub struct HttpError {
+    #[serde(skip)]
+    pub(crate) status: StatusCode,
+    /// The name of the cause, such as `unknown_topic`.
+    pub(crate) error: Cow<'static, str>,
+    /// The cause and its remedy, for people.
+    pub(crate) message: String,
+    /// Whether the same request may succeed later, and cannot take effect twice.
+    pub(crate) retriable: bool,
+}
+
+impl HttpError {
+    pub fn new(status: StatusCode, error: &'static str, message: impl Into<String>) -> Self {
+        let retriable =
+            matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE);
+        Self { status, error: error.into(), message: message.into(), retriable }
+    }
+
+    pub(crate) fn invalid(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::BAD_REQUEST, "invalid_request", message)
+    }
+
+    pub(crate) fn not_found(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, "not_found", message)
+    }
+
+    pub(crate) fn unauthorized(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::UNAUTHORIZED, "authentication_failed", message)
+    }
+}
+
+impl<E: Into<Failure>> From<E> for HttpError {
+    fn from(error: E) -> Self {
+        let failure: Failure = error.into();
+        let kind = failure.kind();
+        Self {
+            status: StatusCode::from_u16(kind.status())
+                .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
+            error: kind.name().into(),
+            message: failure.into_text(),
+            retriable: kind.is_retriable(),
+        }
+    }
+}
+
+/// The response keeps the error as an extension, so that the router can turn it into a page.
+impl IntoResponse for HttpError {
+    fn into_response(self) -> Response {
+        (self.status, Extension(self.clone()), Json(self)).into_response()
+    }
+}

@@ -1,0 +1,60 @@
+//! The facts that a router needs from the program that serves it: a broker, or `thalweg console`.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::http::HeaderValue;
+use futures_util::future::BoxFuture;
+use thalweg_client::ClientBuilder;
+use thalweg_schemas::Decoder;
+use tokio_util::sync::CancellationToken;
+
+use crate::error::HttpError;
+
+pub struct Options {
+    pub access: Access,
+    /// If changes are refused, the sentence that says how to allow them.
+    pub read_only: Option<&'static str>,
+    /// Whether only this machine is served: no request may name another address or pass a proxy.
+    pub is_local: bool,
+    /// The names that the header `Host` may have, besides `localhost` and IP addresses.
+    pub hosts: Vec<String>,
+    /// The value of `--broker` in the commands that pages show.
+    pub broker_address: String,
+    pub decoder: Decoder,
+    /// Ends streams and background tasks.
+    pub stopping: CancellationToken,
+}
+
+/// The way in which a request gets its client.
+pub enum Access {
+    /// Everybody uses this client.
+    Open(ClientBuilder),
+    /// Everybody who knows the token uses this client.
+    Token { token: String, client: ClientBuilder },
+    /// [`Connection::logins`] checks the credentials of each request, and the client logs in with the same credentials.
+    Logins,
+}
+
+/// The connection of a request. The serving program adds it to each request as an extension.
+#[derive(Clone)]
+pub struct Connection {
+    pub address: IpAddr,
+    pub is_encrypted: bool,
+    /// Needed with [`Access::Logins`].
+    pub logins: Option<Arc<dyn Logins>>,
+}
+
+/// Checks credentials, and limits the failures of the connection's address.
+pub trait Logins: Send + Sync {
+    /// `authorization` is a value of the header of that name.
+    fn check(&self, authorization: Option<HeaderValue>) -> BoxFuture<'_, Result<Login, HttpError>>;
+}
+
+/// The result of a successful check.
+pub struct Login {
+    /// `None` for a caller who is admitted without credentials.
+    pub user: Option<String>,
+    /// The options of this user's client, still without the credentials.
+    pub client: ClientBuilder,
+}

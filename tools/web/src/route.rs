@@ -1,0 +1,132 @@
+//! One row of the table from which both the router and the OpenAPI document are made.
+
+use axum::handler::Handler;
+use axum::http::{Method, StatusCode};
+use axum::routing::{self, MethodRouter};
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+
+use crate::changes::Effect;
+use crate::web::Web;
+
+/// The paths of the API begin with this text. All other paths belong to the console.
+pub(crate) const API_PREFIX: &str = "/v1";
+
+const JSON: &str = "application/json";
+
+pub(crate) type SchemaOf = fn(&mut SchemaGenerator) -> Schema;
+
+pub(crate) struct Route {
+    pub(crate) method: Method,
+    /// With parameters in braces: `/v1/topics/{topic}`.
+    pub(crate) path: &'static str,
+    pub(crate) handler: MethodRouter<Web>,
+    pub(crate) effect: Effect,
+    pub(crate) operation_id: &'static str,
+    pub(crate) summary: &'static str,
+    pub(crate) query: Option<SchemaOf>,
+    pub(crate) bodies: Vec<Content>,
+    pub(crate) responses: Vec<(StatusCode, Option<Content>)>,
+}
+
+/// One form of a body.
+pub(crate) struct Content {
+    pub(crate) media_type: &'static str,
+    /// `None` for any bytes.
+    pub(crate) schema: Option<SchemaOf>,
+}
+
+impl Content {
+    fn of<T: JsonSchema>(media_type: &'static str) -> Self {
+        Self { media_type, schema: Some(SchemaGenerator::subschema_for::<T>) }
+    }
+}
+
+impl Route {
+    /// A GET must neither change nor search anything: a foreign page can cause it, though not read its response.
+    pub(crate) fn get<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
+        Self::new(Method::GET, path, routing::get(handler)).changes_nothing()
+    }
+
+    pub(crate) fn post<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
+        Self::new(Method::POST, path, routing::post(handler))
+    }
+
+    pub(crate) fn put<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
+        Self::new(Method::PUT, path, routing::put(handler))
+    }
+
+    pub(crate) fn patch<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
+        Self::new(Method::PATCH, path, routing::patch(handler))
+    }
+
+    pub(crate) fn delete<T: 'static>(path: &'static str, handler: impl Handler<T, Web>) -> Self {
+        Self::new(Method::DELETE, path, routing::delete(handler))
+    }
+
+    fn new(method: Method, path: &'static str, handler: MethodRouter<Web>) -> Self {
+        Self {
+            method,
+            path,
+            handler,
+            effect: Effect::Changes,
+            operation_id: "",
+            summary: "",
+            query: None,
+            bodies: Vec::new(),
+            responses: Vec::new(),
+        }
+    }
+
+    pub(crate) fn named(self, operation_id: &'static str, summary: &'static str) -> Self {
+        Self { operation_id, summary, ..self }
+    }
+
+    pub(crate) fn query<T: JsonSchema>(self) -> Self {
+        Self { query: Some(T::json_schema), ..self }
+    }
+
+    pub(crate) fn body<T: JsonSchema>(mut self) -> Self {
+        self.bodies.push(Content::of::<T>(JSON));
+        self
+    }
+
+    pub(crate) fn raw_body(mut self, media_type: &'static str) -> Self {
+        self.bodies.push(Content { media_type, schema: None });
+        self
+    }
+
+    pub(crate) fn response<T: JsonSchema>(self, status: StatusCode) -> Self {
+        self.responding(status, Some(Content::of::<T>(JSON)))
+    }
+
+    /// A response in which each line is a `T`.
+    pub(crate) fn lines<T: JsonSchema>(self) -> Self {
+        self.responding(StatusCode::OK, Some(Content::of::<T>("application/x-ndjson")))
+    }
+
+    pub(crate) fn raw_response(self, media_type: &'static str) -> Self {
+        self.responding(StatusCode::OK, Some(Content { media_type, schema: None }))
+    }
+
+    pub(crate) fn empty_response(self, status: StatusCode) -> Self {
+        self.responding(status, None)
+    }
+
+    fn responding(mut self, status: StatusCode, content: Option<Content>) -> Self {
+        self.responses.push((status, content));
+        self
+    }
+
+    pub(crate) fn changes_nothing(self) -> Self {
+        Self { effect: Effect::None, ..self }
+    }
+
+    /// For a route that only previews unless this parameter of the query is true.
+    pub(crate) fn changes_if(self, parameter: &'static str) -> Self {
+        Self { effect: Effect::ChangesIf(parameter), ..self }
+    }
+
+    pub(crate) fn publishes(self) -> Self {
+        Self { effect: Effect::Publishes, ..self }
+    }
+}

@@ -1,0 +1,138 @@
+//! Joins the routes of the API and the console, behind the checks that every request passes.
+
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::header::{ACCEPT, CONTENT_TYPE, SET_COOKIE, WWW_AUTHENTICATE};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Method, StatusCode, Uri};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use bytes::Bytes;
+use thalweg_operations::Failure;
+
+use crate::caller::{Credentials, Visitor};
+use crate::changes::guard_changes;
+use crate::error::HttpError;
+use crate::options::{Access, Options};
+use crate::route::{API_PREFIX, Route};
+use crate::web::Web;
+use crate::{api, link, openapi, origin, pages};
+
+const LOGIN_PATH: &str = "/login";
+
+/// The HTTP API and the console. Must be called on the runtime that serves them. Each request needs a
+/// [`Connection`](crate::Connection) as an extension.
+pub fn router(options: Options) -> Result<Router, Failure> {
+    let web = Web::start(options)?;
+    let mut routes = api::routes();
+    routes.push(document_route(&routes));
+    routes.extend(pages::routes());
+    let add = |router: Router<Web>, route: Route| {
+        let guard = from_fn_with_state((web.clone(), route.effect), guard_changes);
+        router.route(route.path, route.handler.route_layer(guard))
+    };
+    let router = routes.into_iter().fold(Router::new(), add);
+    Ok(router
+        .fallback(unknown_path)
+        .method_not_allowed_fallback(unknown_method)
+        .layer(from_fn_with_state(web.clone(), serve))
+        .with_state(web))
+}
+
+fn document_route(routes: &[Route]) -> Route {
+    let document = Bytes::from(openapi::document(routes).to_string());
+    let response = ([(CONTENT_TYPE, "application/json")], document);
+    Route::get("/v1/openapi.json", move || std::future::ready(response))
+}
+
+async fn unknown_path(uri: Uri) -> HttpError {
+    HttpError::not_found(format!(
+        "there is nothing at {}; the console is at /, and /v1/openapi.json describes the API",
+        uri.path()
+    ))
+}
+
+async fn unknown_method(method: Method, uri: Uri) -> HttpError {
+    let message =
+        format!("{} does not take {method}; the header Allow has its methods", uri.path());
+    HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", message)
+}
+
+async fn serve(State(web): State<Web>, request: Request, next: Next) -> Response {
+    let (parts, body) = request.into_parts();
+    let audience = Audience::of(&parts);
+    let response = if let Err(error) = origin::check(&parts, web.options()) {
+        error.into_response()
+    } else if let Some(token) = token_in_link(&parts, &web) {
+        trade_token(token, &parts, &web).await.into_response()
+    } else {
+        next.run(Request::from_parts(parts, body)).await
+    };
+    let mut response = audience.present(response, &web);
+    origin::protect(response.headers_mut());
+    response
+}
+
+/// The token in the link that `thalweg console` prints.
+fn token_in_link(request: &Parts, web: &Web) -> Option<String> {
+    let has_token = matches!(web.options().access, Access::Token { .. });
+    let query = request.uri.query().filter(|_| has_token && request.uri.path() == "/")?;
+    query.strip_prefix("token=").map(str::to_owned)
+}
+
+/// Moves the token from the address bar into a cookie.
+async fn trade_token(token: String, request: &Parts, web: &Web) -> Result<Response, HttpError> {
+    let cookie = Visitor::of(request, web)?.log_in(Credentials::Token(token)).await?;
+    Ok(([(SET_COOKIE, cookie)], Redirect::to("/")).into_response())
+}
+
+/// The reader of a response, who determines the form of an error.
+enum Audience {
+    Program,
+    /// A script in a browser. A challenge would make the browser ask for a password.
+    Script,
+    /// A person who has opened this page, or has sent a form if there is no page.
+    Person(Option<Uri>),
+}
+
+impl Audience {
+    fn of(request: &Parts) -> Self {
+        let accept =
+            request.headers.get(ACCEPT).and_then(|it| it.to_str().ok()).unwrap_or_default();
+        let wants_data = accept.contains("json") || accept.contains("text/event-stream");
+        if !wants_data && !request.uri.path().starts_with(API_PREFIX) {
+            Self::Person((request.method == Method::GET).then(|| request.uri.clone()))
+        } else if request.headers.contains_key("sec-fetch-site")
+            || request.headers.contains_key("referer")
+        {
+            Self::Script
+        } else {
+            Self::Program
+        }
+    }
+
+    fn present(self, mut response: Response, web: &Web) -> Response {
+        let Some(error) = response.extensions_mut().remove::<HttpError>() else { return response };
+        let needs_login = error.status == StatusCode::UNAUTHORIZED && web.has_logins();
+        match self {
+            Self::Program if needs_login => {
+                let challenge =
+                    HeaderValue::from_static(r#"Basic realm="thalweg", charset="UTF-8""#);
+                response.headers_mut().insert(WWW_AUTHENTICATE, challenge);
+                response
+            }
+            Self::Program | Self::Script => response,
+            Self::Person(page) if needs_login => {
+                let next =
+                    page.as_ref().and_then(Uri::path_and_query).map_or("/", |it| it.as_str());
+                Redirect::to(&link::with_query(LOGIN_PATH, &[("next", next)])).into_response()
+            }
+            Self::Person(_) => {
+                let (mut parts, _json) = response.into_parts();
+                parts.headers.remove(CONTENT_TYPE);
+                parts.headers.remove("content-length");
+                (parts, Html(pages::error_page(&error).into_string())).into_response()
+            }
+        }
+    }
+}

@@ -1,0 +1,115 @@
+//! The state that all handlers share.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use thalweg_operations::Failure;
+use thalweg_schemas::Decoder;
+use tokio::sync::Semaphore;
+use tokio_util::sync::CancellationToken;
+
+use crate::caller::{Caller, Callers, Sessions};
+use crate::clock;
+use crate::options::{Access, Options};
+
+/// The memory for the bodies of all requests.
+const BODIES_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The interval at which unused credentials are dropped.
+const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Web(Arc<State>);
+
+struct State {
+    options: Options,
+    anonymous: Option<Caller>,
+    callers: Callers,
+    sessions: Sessions,
+    body_budget: Arc<Semaphore>,
+}
+
+impl Web {
+    /// Must be called on a runtime.
+    pub(crate) fn start(options: Options) -> Result<Self, Failure> {
+        let anonymous = match &options.access {
+            Access::Open(client) | Access::Token { client, .. } => {
+                Some(Caller::shared(client.clone())?)
+            }
+            Access::Logins => None,
+        };
+        let web = Self(Arc::new(State {
+            options,
+            anonymous,
+            callers: Callers::default(),
+            sessions: Sessions::default(),
+            body_budget: Arc::new(Semaphore::new(BODIES_BYTES_MAX)),
+        }));
+        if web.has_logins() {
+            tokio::spawn(web.clone().expire_credentials());
+        }
+        Ok(web)
+    }
+
+    async fn expire_credentials(self) {
+        let pause = || self.stopping().run_until_cancelled(tokio::time::sleep(EXPIRY_INTERVAL));
+        while pause().await.is_some() {
+            self.sessions().expire(clock::now());
+            self.callers().expire(clock::now());
+        }
+    }
+
+    pub(crate) fn options(&self) -> &Options {
+        &self.0.options
+    }
+
+    pub(crate) fn allows_changes(&self) -> bool {
+        self.options().read_only.is_none()
+    }
+
+    pub(crate) fn has_logins(&self) -> bool {
+        matches!(self.options().access, Access::Logins)
+    }
+
+    pub(crate) fn broker_address(&self) -> &str {
+        &self.options().broker_address
+    }
+
+    pub(crate) fn decoder(&self) -> &Decoder {
+        &self.options().decoder
+    }
+
+    pub(crate) fn stopping(&self) -> &CancellationToken {
+        &self.options().stopping
+    }
+
+    /// The caller of all requests, if nobody logs in.
+    pub(crate) fn anonymous(&self) -> Option<Caller> {
+        self.0.anonymous.clone()
+    }
+
+    pub(crate) fn callers(&self) -> &Callers {
+        &self.0.callers
+    }
+
+    pub(crate) fn sessions(&self) -> &Sessions {
+        &self.0.sessions
+    }
+
+    /// Has a permit for each byte.
+    pub(crate) fn body_budget(&self) -> &Arc<Semaphore> {
+        &self.0.body_budget
+    }
+}
+
+impl FromRequestParts<Self> for Web {
+    type Rejection = Infallible;
+
+    async fn from_request_parts(_parts: &mut Parts, web: &Self) -> Result<Self, Infallible> {
+        Ok(web.clone())
+    }
+}
