@@ -8,6 +8,7 @@ pub mod broker_state;
 pub mod clock;
 pub mod failure;
 mod failure_kind;
+pub mod monitor;
 mod remedy;
 pub mod timestamp;
 pub mod values;

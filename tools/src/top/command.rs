@@ -4,9 +4,10 @@ use std::io::{IsTerminal, stdin, stdout};
 use std::time::Duration;
 
 use clap::Args;
+use thalweg_operations::monitor::poll;
 use tokio::sync::mpsc;
 
-use super::{once, poll, terminal};
+use super::{once, terminal};
 use crate::clock::Started;
 use crate::connect::Connect;
 use crate::console::Console;

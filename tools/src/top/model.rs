@@ -2,16 +2,14 @@
 //!
 //! Pure: reads no clock and sends no requests. While no broker answers, the last figures stay and are marked as old.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use thalweg_client::{DescribedBroker, DescribedGroup};
+use thalweg_operations::monitor::{Monitor, RoundResult};
 
-use super::figures::Figures;
-use super::history::History;
 use super::pages::{self, Page};
-use super::sample::{RoundResult, Sample};
-use super::unknown;
+
+/// The period over which rates are computed.
+const RATE_WINDOW: Duration = Duration::from_secs(5);
 
 /// A page of the view.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +37,7 @@ pub(super) enum Key {
 
 #[derive(Debug)]
 pub(super) struct Model {
-    pub(super) figures: Figures,
+    pub(super) monitor: Monitor,
     pub(super) route: Route,
     /// The filter: rows without this text are hidden.
     pub(super) filter: String,
@@ -49,76 +47,41 @@ pub(super) struct Model {
     /// The identity of the selected row, so that the row stays selected when new figures change the order.
     chosen: Option<String>,
     pub(super) has_quit: bool,
-    /// When the newest figures arrived.
-    pub(super) sampled_at: Option<Duration>,
-    pub(super) silence: Option<String>,
-    /// Explanations why some groups are missing.
-    pub(super) groups_unknown: Vec<String>,
     shows_internal: bool,
-    history: History,
-    brokers: BTreeMap<i32, DescribedBroker>,
-    groups: Vec<DescribedGroup>,
 }
 
 impl Model {
     pub(super) fn new() -> Self {
         Self {
-            figures: Figures::default(),
+            monitor: Monitor::new(RATE_WINDOW),
             route: Route::Topics,
             filter: String::new(),
             is_typing: false,
             sort: (2, false),
             chosen: None,
             has_quit: false,
-            sampled_at: None,
-            silence: None,
-            groups_unknown: Vec::new(),
             shows_internal: false,
-            history: History::default(),
-            brokers: BTreeMap::new(),
-            groups: Vec::new(),
         }
     }
 
     /// Applies the result of a round.
     pub(super) fn apply(&mut self, result: RoundResult) {
-        match result {
-            RoundResult::Sample(sample) => self.take(*sample),
-            RoundResult::Silence { reason } => {
-                self.silence = Some(reason);
-                self.history.clear();
-            }
-        }
-    }
-
-    fn take(&mut self, mut sample: Sample) {
-        self.history.add(&sample);
-        let brokers = sample.cluster.brokers.iter();
-        self.brokers.extend(brokers.map(|it| (it.id.get(), it.clone())));
-        self.groups_unknown = match &sample.groups {
-            Err(reason) => vec![format!("groups are not known: {reason}")],
-            Ok(_) => unknown::lines(std::mem::take(&mut sample.groups_unknown)),
-        };
-        if let Ok(groups) = &mut sample.groups {
-            self.groups = std::mem::take(groups);
-        }
-        self.figures = Figures::of(&sample, &self.groups, &self.brokers, &self.history);
-        (self.sampled_at, self.silence) = (Some(sample.at), None);
+        self.monitor.apply(result);
     }
 
     /// The tables of the current page, filtered and sorted. For an open group, the table of its members comes first.
     pub(super) fn page(&self) -> Page {
         let mut page = match &self.route {
-            Route::Topics => pages::topics(&self.figures, self.shows_internal),
-            Route::Groups => pages::groups(&self.figures),
-            Route::Slowest => pages::followed(self.figures.groups.iter()),
-            Route::Brokers => pages::brokers(&self.figures),
-            Route::Moves => pages::moves(&self.figures),
+            Route::Topics => pages::topics(&self.monitor.figures, self.shows_internal),
+            Route::Groups => pages::groups(&self.monitor.figures),
+            Route::Slowest => pages::followed(self.monitor.figures.groups.iter()),
+            Route::Brokers => pages::brokers(&self.monitor.figures),
+            Route::Moves => pages::moves(&self.monitor.figures),
             Route::Group(name) => {
-                pages::followed(self.figures.groups.iter().filter(|it| it.group == *name))
+                pages::followed(self.monitor.figures.groups.iter().filter(|it| it.group == *name))
             }
             Route::Topic(name) => {
-                let topic = self.figures.topics.iter().find(|it| it.topic == *name);
+                let topic = self.monitor.figures.topic(name);
                 topic.map_or_else(|| pages::followed(std::iter::empty()), pages::partitions)
             }
         };
@@ -135,7 +98,7 @@ impl Model {
     /// The members of the open group.
     pub(super) fn members(&self) -> Option<Page> {
         let Route::Group(name) = &self.route else { return None };
-        self.figures.groups.iter().find(|it| it.group == *name).map(pages::members)
+        self.monitor.figures.group(name).map(pages::members)
     }
 
     /// Applies a key.

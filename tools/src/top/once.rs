@@ -1,8 +1,9 @@
 //! Prints one snapshot as plain text, for scripts and if there is no terminal.
 
+use thalweg_operations::monitor::{RoundResult, Sample};
+
 use super::model::{Key, Model};
 use super::pages::Page;
-use super::sample::{RoundResult, Sample};
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::table::Table;
@@ -13,13 +14,13 @@ pub(super) fn print(samples: [Sample; 2], console: &mut Console) -> Result<(), F
     for sample in samples {
         model.apply(RoundResult::Sample(Box::new(sample)));
     }
-    for said in &model.groups_unknown {
+    for said in &model.monitor.groups_unknown {
         console.note(said);
     }
     if console.is_json() {
-        return console.json(&model.figures);
+        return console.json(&*model.monitor.figures);
     }
-    for warning in model.figures.brokers.iter().filter_map(|it| it.warning.as_ref()) {
+    for warning in model.monitor.figures.brokers.iter().filter_map(|it| it.warning.as_ref()) {
         console.line(warning)?;
     }
     for page in ['4', '1', '2', '3'] {
@@ -29,8 +30,8 @@ pub(super) fn print(samples: [Sample; 2], console: &mut Console) -> Result<(), F
             console.line("")?;
         }
     }
-    if model.figures.is_unbalanced() {
-        console.line(&format!("\n{}", model.figures.balance()))?;
+    if model.monitor.figures.is_unbalanced() {
+        console.line(&format!("\n{}", model.monitor.figures.balance()))?;
         model.press(Key::Char('5'));
         let moves = model.page();
         if !moves.rows.is_empty() {

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use thalweg_client::DescribedMove;
+use thalweg_operations::monitor::{Figures, Followed, Group, Rate, Topic, short};
 
-use super::figures::{Figures, Followed, Group, Topic};
-use super::rate::{Rate, short};
 use crate::values;
 
 /// The value by which a cell is sorted.

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers};
+use thalweg_operations::monitor::RoundResult;
 use tokio::sync::mpsc;
 use tokio::time::interval;
 
 use super::model::{Key, Model};
-use super::sample::RoundResult;
 use super::view;
 use crate::clock::Started;
 use crate::failure::Failure;
@@ -66,7 +66,7 @@ pub(super) async fn show(
 /// Panics if a test requests it: only with a real terminal can a test check that a panic restores it.
 #[cfg(feature = "defects")]
 fn break_when_told(model: &Model) {
-    if model.sampled_at.is_some() {
+    if model.monitor.sampled_at.is_some() {
         std::env::var("THALWEG_TOP_BREAKS").expect_err("a test asks for it");
     }
 }

@@ -8,11 +8,11 @@ use thalweg_client::{
     BrokerId, DescribedBroker, DescribedGroup, DescribedPartition, DescribedTopic, ErrorCode,
     GroupEpoch, GroupKind, GroupState, LeaderEpoch, MissingShard, Offset, PartitionIndex, TopicId,
 };
+use thalweg_operations::monitor::{RoundResult, Sample, unknown};
 use thalweg_protocol::native::{ApiError, BalancerState, DescribeMovesResponse, DescribedMove};
 
 use super::model::{Key, Model, Route};
-use super::sample::{RoundResult, Sample};
-use super::{unknown, view};
+use super::view;
 use thalweg_harness::testing::samples;
 
 fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {

@@ -7,10 +7,10 @@ use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Line;
 use ratatui::widgets::{Cell, Paragraph, Row, Table, TableState};
+use thalweg_operations::monitor::Rate;
 
 use super::model::{Model, Route};
 use super::pages::{Column, Page};
-use super::rate::Rate;
 use crate::values;
 
 /// The gap between two columns.
@@ -34,8 +34,9 @@ pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
         u16::try_from(page.rows.len()).unwrap_or(u16::MAX).saturating_add(2).min(8)
     });
     let mut condition = condition(model, now, frame.area().width);
-    if model.route == Route::Moves || model.figures.is_unbalanced() {
-        condition.push(Line::from(cut(&model.figures.balance(), frame.area().width.into())));
+    if model.route == Route::Moves || model.monitor.figures.is_unbalanced() {
+        condition
+            .push(Line::from(cut(&model.monitor.figures.balance(), frame.area().width.into())));
     }
     let lines = u16::try_from(condition.len()).unwrap_or(u16::MAX);
     let [head, state, tabs, top, body, help] = Layout::vertical([
@@ -64,7 +65,7 @@ pub(super) fn draw(model: &Model, now: Duration, frame: &mut Frame<'_>) {
 }
 
 fn headline(model: &Model) -> Line<'static> {
-    let it = &model.figures;
+    let it = &model.monitor.figures;
     let rate = |rate: Option<Rate>, text: fn(Rate) -> String| rate.map_or("-".to_owned(), text);
     Line::from(format!(
         "thalweg top   {}  {}  {}   {} rec/s  {}/s",
@@ -83,10 +84,10 @@ fn counted(count: usize, one: &str) -> String {
 
 /// The problems that affect the figures, one per line. They are shown above them.
 fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
-    let it = &model.figures;
+    let it = &model.monitor.figures;
     let (leaderless, under) = (it.partitions_leaderless, it.partitions_under_replicated);
     let mut wrong = Vec::new();
-    match (&model.silence, model.sampled_at) {
+    match (&model.monitor.silence, model.monitor.sampled_at) {
         (Some(reason), Some(at)) => {
             let age = values::age(now.saturating_sub(at));
             wrong.push(format!("NO ANSWER, figures are {age} old: {reason}"));
@@ -101,7 +102,7 @@ fn condition(model: &Model, now: Duration, width: u16) -> Vec<Line<'static>> {
                     "partitions: {leaderless} without a leader, {under} under-replicated"
                 ));
             }
-            wrong.extend_from_slice(&model.groups_unknown);
+            wrong.extend_from_slice(&model.monitor.groups_unknown);
         }
     }
     if wrong.is_empty() {
@@ -147,7 +148,7 @@ fn table(model: &Model, page: &Page, chosen: Option<usize>, area: Rect, frame: &
             aligned(&cell.text, is_number, room(at))
         }))
     });
-    let style = if model.silence.is_some() { Modifier::DIM } else { Modifier::empty() };
+    let style = if model.monitor.silence.is_some() { Modifier::DIM } else { Modifier::empty() };
     let table = Table::new(rows, widths)
         .header(Row::new(heads))
         .column_spacing(SPACING)

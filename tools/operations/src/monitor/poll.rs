@@ -20,34 +20,38 @@ const MOVES_MAX: Duration = Duration::from_secs(1);
 
 /// Runs until the receiver is dropped, or the brokers refuse this client. The channel is bounded, so a slow screen slows the
 /// rounds down.
-pub(super) async fn rounds(
+pub async fn rounds(
     admin: Admin,
     started: Started,
     (interval, deadline): (Duration, Duration),
     results: mpsc::Sender<RoundResult>,
 ) -> Result<(), AdminError> {
     loop {
-        let round = match timeout(deadline, sample(&admin, started)).await {
-            Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
-            Ok(Err(error))
-                if matches!(
-                    error.code(),
-                    Some(ErrorCode::AuthenticationFailed | ErrorCode::NotAuthorized)
-                ) =>
-            {
-                return Err(error);
-            }
-            Ok(Err(error)) => RoundResult::Silence { reason: error.to_string() },
-            Err(_) => RoundResult::Silence { reason: format!("no answer within {deadline:?}") },
-        };
-        if results.send(round).await.is_err() {
+        if results.send(round(&admin, started, deadline).await?).await.is_err() {
             return Ok(());
         }
         sleep(interval).await;
     }
 }
 
-pub(super) async fn sample(admin: &Admin, started: Started) -> Result<Sample, AdminError> {
+/// One round of requests. Fails only if the brokers refuse this client.
+pub async fn round(
+    admin: &Admin,
+    started: Started,
+    deadline: Duration,
+) -> Result<RoundResult, AdminError> {
+    let is_refusal = |error: &AdminError| {
+        matches!(error.code(), Some(ErrorCode::AuthenticationFailed | ErrorCode::NotAuthorized))
+    };
+    Ok(match timeout(deadline, sample(admin, started)).await {
+        Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
+        Ok(Err(error)) if is_refusal(&error) => return Err(error),
+        Ok(Err(error)) => RoundResult::Silence { reason: error.to_string() },
+        Err(_) => RoundResult::Silence { reason: format!("no answer within {deadline:?}") },
+    })
+}
+
+async fn sample(admin: &Admin, started: Started) -> Result<Sample, AdminError> {
     let ClusterSurvey { cluster, silent, admin, .. } = admin.survey().await?;
     let is_in_trouble =
         !silent.is_empty() || cluster.brokers.iter().any(|it| it.sickness.is_some());
@@ -93,7 +97,7 @@ async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Vec<Unknown>), Ad
 }
 
 /// Requests two samples, from which rates can be computed. Any error is final.
-pub(super) async fn twice(admin: &Admin, interval: Duration) -> Result<[Sample; 2], Failure> {
+pub async fn twice(admin: &Admin, interval: Duration) -> Result<[Sample; 2], Failure> {
     let started = Started::now();
     let first = sample(admin, started).await?;
     sleep(interval).await;

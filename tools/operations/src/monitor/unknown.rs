@@ -17,7 +17,7 @@ enum Part {
 
 /// The shards and groups that are missing for the same cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Unknown {
+pub struct Unknown {
     part: Part,
     count: usize,
     /// The first error message. The others differ only in their numbers.
@@ -37,7 +37,7 @@ impl Unknown {
 
 /// Groups everything that is missing from a round by its cause. Groups that were deleted after they were listed are not
 /// missing.
-pub(super) fn by_cause(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<Unknown> {
+pub fn by_cause(shards: &[MissingShard], groups: &[DescribedGroup]) -> Vec<Unknown> {
     let shards = shards.iter().map(|it| (Part::Shard, &it.error));
     let groups = groups.iter().filter_map(|it| Some((Part::Group, it.error.as_ref()?)));
     let mut causes: BTreeMap<(Part, String), Unknown> = BTreeMap::new();

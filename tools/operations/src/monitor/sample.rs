@@ -8,24 +8,24 @@ use super::unknown::Unknown;
 
 /// The responses of one round of requests.
 #[derive(Clone, Debug)]
-pub(super) struct Sample {
-    /// When the responses arrived, as time since the command started.
-    pub(super) at: Duration,
-    pub(super) cluster: ClusterDescription,
+pub struct Sample {
+    /// When the responses arrived, as time since the first round began.
+    pub at: Duration,
+    pub cluster: ClusterDescription,
     /// The brokers that have not answered.
-    pub(super) silent: Vec<BrokerId>,
-    pub(super) topics: Vec<DescribedTopic>,
+    pub silent: Vec<BrokerId>,
+    pub topics: Vec<DescribedTopic>,
     /// The groups, or the reason why none are known: a coordinator may be loading while everything else works.
-    pub(super) groups: Result<Vec<DescribedGroup>, String>,
+    pub groups: Result<Vec<DescribedGroup>, String>,
     /// The groups and shards that are missing, and why.
-    pub(super) groups_unknown: Vec<Unknown>,
+    pub groups_unknown: Vec<Unknown>,
     /// `None` if the brokers cannot describe moves, or do not do so in time.
-    pub(super) moves: Option<Moves>,
+    pub moves: Option<Moves>,
 }
 
 /// The result of one round.
 #[derive(Clone, Debug)]
-pub(super) enum RoundResult {
+pub enum RoundResult {
     Sample(Box<Sample>),
     /// No broker answered.
     Silence {

@@ -1,4 +1,4 @@
-//! The figures of one moment, computed from the newest sample and the history. `--once` prints them as JSON.
+//! The figures of one moment, computed from the newest sample and the history. `thalweg top --once` prints them as JSON.
 #![expect(clippy::struct_field_names, reason = "the names are those of the other commands' JSON")]
 
 use std::collections::BTreeMap;
@@ -14,129 +14,142 @@ use super::rate::Rate;
 use super::sample::Sample;
 use crate::broker_state::{BrokerState, ShownState};
 
-/// Everything that the screen shows.
+/// Everything that `thalweg top` and the console show.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct Figures {
-    pub(super) cluster: String,
-    pub(super) partitions_leaderless: u32,
-    pub(super) partitions_under_replicated: u32,
+pub struct Figures {
+    pub cluster: String,
+    #[serde(skip)]
+    pub controller: i32,
+    pub partitions_leaderless: u32,
+    pub partitions_under_replicated: u32,
     partitions_moving: Option<usize>,
     /// The difference between the brokers with the most and the fewest replicas.
     replica_skew: Option<u32>,
     leader_skew: Option<u32>,
     /// Programs get them from `cluster moves`.
     #[serde(skip)]
-    pub(super) moves: Option<Moves>,
-    pub(super) brokers: Vec<Broker>,
-    pub(super) topics: Vec<Topic>,
-    pub(super) groups: Vec<Group>,
+    pub moves: Option<Moves>,
+    pub brokers: Vec<Broker>,
+    pub topics: Vec<Topic>,
+    pub groups: Vec<Group>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(super) struct Broker {
-    pub(super) broker: i32,
+pub struct Broker {
+    pub broker: i32,
     /// The released name of `broker`.
-    pub(super) id: i32,
-    pub(super) address: String,
-    pub(super) version: String,
+    pub id: i32,
+    pub address: String,
+    pub version: String,
     /// The released name of `version`.
-    pub(super) release: String,
+    pub release: String,
     /// True for a broker that does not answer, or that the cluster no longer lists.
-    pub(super) is_gone: bool,
+    pub is_gone: bool,
     #[serde(flatten)]
-    health: ShownState,
+    pub health: ShownState,
     /// The state in words.
     #[serde(skip)]
-    pub(super) state: String,
+    pub state: String,
     /// A sentence about the broker if it is not well.
     #[serde(skip)]
-    pub(super) warning: Option<String>,
-    pub(super) leaders: u32,
-    pub(super) replicas: u32,
+    pub warning: Option<String>,
+    pub leaders: u32,
+    pub replicas: u32,
     /// Records per second into the partitions that it leads.
-    pub(super) records_per_second: Option<Rate>,
-    pub(super) free_bytes: u64,
-    pub(super) total_bytes: u64,
+    pub records_per_second: Option<Rate>,
+    pub free_bytes: u64,
+    pub total_bytes: u64,
     /// Open connections of clients, by protocol.
-    pub(super) native_connections: u32,
-    pub(super) kafka_connections: u32,
+    pub native_connections: u32,
+    pub kafka_connections: u32,
     /// The first log directory that is not online, and the reason.
-    pub(super) trouble: Option<String>,
+    pub trouble: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Topic {
-    pub(super) topic: String,
-    pub(super) internal: bool,
-    pub(super) records: i64,
-    pub(super) log_bytes: i64,
+pub struct Topic {
+    pub topic: String,
+    pub internal: bool,
+    pub records: i64,
+    pub log_bytes: i64,
     /// The released name of `log_bytes`.
-    pub(super) bytes: i64,
-    pub(super) records_per_second: Option<Rate>,
-    pub(super) bytes_per_second: Option<Rate>,
-    pub(super) partitions: Vec<Partition>,
+    pub bytes: i64,
+    pub records_per_second: Option<Rate>,
+    pub bytes_per_second: Option<Rate>,
+    pub partitions: Vec<Partition>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Partition {
-    pub(super) partition: i32,
-    pub(super) leader: i32,
-    pub(super) leader_epoch: i32,
-    pub(super) isr: Vec<i32>,
+pub struct Partition {
+    pub partition: i32,
+    pub leader: i32,
+    pub leader_epoch: i32,
+    pub isr: Vec<i32>,
     /// The number of in-sync replicas.
-    pub(super) in_sync: usize,
-    pub(super) replicas: usize,
-    pub(super) log_start: i64,
-    pub(super) high_watermark: i64,
-    pub(super) log_bytes: i64,
+    pub in_sync: usize,
+    pub replicas: usize,
+    pub log_start: i64,
+    pub high_watermark: i64,
+    pub log_bytes: i64,
     /// The released name of `log_bytes`.
-    pub(super) bytes: i64,
-    pub(super) records_per_second: Option<Rate>,
-    pub(super) bytes_per_second: Option<Rate>,
-    pub(super) error: Option<String>,
+    pub bytes: i64,
+    pub records_per_second: Option<Rate>,
+    pub bytes_per_second: Option<Rate>,
+    pub error: Option<String>,
     /// The released name of `error`.
-    pub(super) trouble: Option<String>,
+    pub trouble: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Group {
-    pub(super) group: String,
-    pub(super) state: &'static str,
-    pub(super) lag_records: Option<i64>,
+pub struct Group {
+    pub group: String,
+    pub state: &'static str,
+    pub lag_records: Option<i64>,
     /// The age of the next unread record in the partition with the largest lag.
-    pub(super) lag_ms: Option<i64>,
+    pub lag_ms: Option<i64>,
     /// Growth of the lag in records per second.
-    pub(super) lag_trend: Option<Rate>,
-    pub(super) commits_per_minute: u64,
-    pub(super) rebalances: u64,
-    pub(super) members: Vec<Member>,
-    pub(super) partitions: Vec<Followed>,
+    pub lag_trend: Option<Rate>,
+    #[serde(skip)]
+    pub written_per_second: Option<Rate>,
+    #[serde(skip)]
+    pub read_per_second: Option<Rate>,
+    pub commits_per_minute: u64,
+    pub rebalances: u64,
+    pub members: Vec<Member>,
+    pub partitions: Vec<Followed>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct Member {
-    pub(super) member: String,
-    pub(super) client: String,
-    pub(super) host: String,
-    pub(super) epoch: i32,
-    pub(super) heartbeat_age_ms: u64,
-    pub(super) partitions_owned: usize,
+pub struct Member {
+    pub member: String,
+    pub client: String,
+    pub host: String,
+    pub epoch: i32,
+    pub heartbeat_age_ms: u64,
+    pub partitions_owned: usize,
     /// Partitions that it will own once other members have released them.
-    pub(super) partitions_target: usize,
+    pub partitions_target: usize,
 }
 
 /// A partition as one group reads it.
 #[derive(Debug, Serialize)]
-pub(super) struct Followed {
-    pub(super) topic: String,
-    pub(super) partition: i32,
-    pub(super) committed: Option<i64>,
-    pub(super) high_watermark: Option<i64>,
-    pub(super) lag_records: Option<i64>,
-    pub(super) lag_ms: Option<i64>,
-    pub(super) lag_trend: Option<Rate>,
+pub struct Followed {
+    pub topic: String,
+    pub partition: i32,
+    pub committed: Option<i64>,
+    pub high_watermark: Option<i64>,
+    pub lag_records: Option<i64>,
+    pub lag_ms: Option<i64>,
+    pub lag_trend: Option<Rate>,
+    #[serde(skip)]
+    pub written_per_second: Option<Rate>,
+    #[serde(skip)]
+    pub read_per_second: Option<Rate>,
+    /// The time for which the partition has had an owner, unread records and the same committed offset.
+    #[serde(skip)]
+    pub stalled_ms: Option<i64>,
     /// The instance name of the member, or else its id.
-    pub(super) owner: Option<String>,
+    pub owner: Option<String>,
 }
 
 impl Figures {
@@ -151,6 +164,7 @@ impl Figures {
         let balancer = sample.moves.as_ref().and_then(|moves| moves.balancer.as_ref());
         Self {
             cluster: sample.cluster.cluster.to_string(),
+            controller: sample.cluster.controller.get(),
             partitions_leaderless: sample.cluster.partitions_leaderless,
             partitions_under_replicated: sample.cluster.partitions_under_replicated,
             partitions_moving: sample.moves.as_ref().map(|it| it.moves.len()),
@@ -163,13 +177,21 @@ impl Figures {
         }
     }
 
+    pub fn topic(&self, name: &str) -> Option<&Topic> {
+        self.topics.iter().find(|it| it.topic == name)
+    }
+
+    pub fn group(&self, name: &str) -> Option<&Group> {
+        self.groups.iter().find(|it| it.group == name)
+    }
+
     /// Whether partitions move, or the brokers differ by more than one replica or leader.
-    pub(super) fn is_unbalanced(&self) -> bool {
+    pub fn is_unbalanced(&self) -> bool {
         self.partitions_moving > Some(0) || self.replica_skew.max(self.leader_skew) > Some(1)
     }
 
     /// The skew and the balancer's activity in one line.
-    pub(super) fn balance(&self) -> String {
+    pub fn balance(&self) -> String {
         match &self.moves {
             Some(Moves { balance: Some(balance), balancer: Some(it), .. }) => format!(
                 "skew: replicas {}, leaders {}   balance={balance}: {}",
@@ -181,12 +203,12 @@ impl Figures {
     }
 
     /// Records per second into all topics together.
-    pub(super) fn records_per_second(&self) -> Option<Rate> {
+    pub fn records_per_second(&self) -> Option<Rate> {
         sum(self.topics.iter().map(|it| it.records_per_second))
     }
 
     /// Bytes per second into all topics together.
-    pub(super) fn bytes_per_second(&self) -> Option<Rate> {
+    pub fn bytes_per_second(&self) -> Option<Rate> {
         sum(self.topics.iter().map(|it| it.bytes_per_second))
     }
 }
@@ -278,6 +300,8 @@ fn group(it: &DescribedGroup, history: &History) -> Group {
         lag_records: records.map(|lags| lags.iter().sum()),
         lag_ms: partitions.iter().filter_map(|it| it.lag_ms).max(),
         lag_trend: sum(partitions.iter().map(|it| it.lag_trend)),
+        written_per_second: sum(partitions.iter().map(|it| it.written_per_second)),
+        read_per_second: sum(partitions.iter().map(|it| it.read_per_second)),
         commits_per_minute: it.commits_per_minute,
         rebalances: it.rebalances,
         members: it.members.iter().map(member).collect(),
@@ -313,6 +337,7 @@ fn followed(
 ) -> Followed {
     let known = |number: i64| (number >= 0).then_some(number);
     let owner = group.members.iter().find(|member| member.member == it.owner).map(name);
+    let progress = history.progress(group, topic, it.partition);
     Followed {
         topic: topic_name.to_owned(),
         partition: it.partition.get(),
@@ -320,7 +345,10 @@ fn followed(
         high_watermark: known(it.high_watermark.get()),
         lag_records: known(it.lag_records),
         lag_ms: known(it.lag_ms),
-        lag_trend: history.lag(group, topic, it.partition),
+        lag_trend: progress.map(|it| it.lag),
+        written_per_second: progress.map(|it| it.written),
+        read_per_second: progress.map(|it| it.read),
+        stalled_ms: history.stalled_ms(group, topic, it.partition),
         owner: owner.or_else(|| known_name(&it.owner)),
     }
 }

@@ -9,11 +9,11 @@ use crate::values;
 /// Events per second, stored in tenths, so that a topic with one record every five seconds is not shown as idle. Negative for
 /// a falling count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Rate(i64);
+pub struct Rate(i64);
 
 impl Rate {
     /// The rate of `count` events during `time`.
-    pub(super) fn of(count: i64, time: Duration) -> Self {
+    pub fn of(count: i64, time: Duration) -> Self {
         let ms = i128::try_from(time.as_millis()).unwrap_or(i128::MAX).max(1);
         let scaled = i128::from(count) * 10_000;
         // Round to the nearest tenth, halves away from zero.
@@ -21,13 +21,17 @@ impl Rate {
         Self(i64::try_from((scaled + half) / ms).unwrap_or(i64::MAX))
     }
 
+    pub const fn from_tenths(tenths: i64) -> Self {
+        Self(tenths)
+    }
+
     /// The rate in tenths, for sorting.
-    pub(super) const fn tenths(self) -> i64 {
+    pub const fn tenths(self) -> i64 {
         self.0
     }
 
     /// Formats the rate, such as `0.2`, `12.4`, `1,234` or `1.23M`.
-    pub(super) fn records(self) -> String {
+    pub fn records(self) -> String {
         match self.0 {
             0 => "0".to_owned(),
             tenths if tenths.abs() < 1_000 => {
@@ -39,13 +43,13 @@ impl Rate {
     }
 
     /// Formats the rate with a sign, even if it is positive.
-    pub(super) fn signed(self) -> String {
+    pub fn signed(self) -> String {
         let plus = if self.0 > 0 { "+" } else { "" };
         format!("{plus}{}", self.records())
     }
 
     /// Formats the rate as bytes with a unit.
-    pub(super) fn bytes(self) -> String {
+    pub fn bytes(self) -> String {
         values::size(u64::try_from(self.0 / 10).unwrap_or(0))
     }
 }
@@ -75,7 +79,7 @@ impl Serialize for Rate {
 }
 
 /// Formats a number in at most seven characters: all digits below 100,000, then three digits and a letter.
-pub(super) fn short(number: i64) -> String {
+pub fn short(number: i64) -> String {
     const UNITS: [&str; 6] = ["k", "M", "G", "T", "P", "E"];
     if number.unsigned_abs() < 100_000 {
         return values::grouped(number);

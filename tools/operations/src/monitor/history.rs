@@ -1,0 +1,163 @@
+//! Keeps the counters of the last seconds, to compute rates.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use thalweg_client::{DescribedGroup, DescribedTopic, PartitionIndex, TopicId};
+
+use super::rate::Rate;
+use super::sample::Sample;
+
+/// Maximum number of samples that are kept, even with a very short interval.
+const SNAPSHOTS_MAX: usize = 16;
+
+/// Identifies a partition. A topic that was deleted and created again has another id.
+type PartitionKey = (TopicId, PartitionIndex);
+
+#[derive(Debug, Default)]
+struct CounterSnapshot {
+    at: Duration,
+    /// The high watermark and the size in bytes.
+    logs: BTreeMap<PartitionKey, (i64, i64)>,
+    /// By group and partition, if the lag is known.
+    positions: BTreeMap<String, BTreeMap<PartitionKey, Position>>,
+}
+
+impl CounterSnapshot {
+    fn position(&self, group: &DescribedGroup, key: PartitionKey) -> Option<Position> {
+        self.positions.get(&group.group)?.get(&key).copied()
+    }
+}
+
+/// The position of a group in a partition.
+#[derive(Clone, Copy, Debug)]
+struct Position {
+    committed: i64,
+    high_watermark: i64,
+    lag_records: i64,
+    /// The first of the consecutive samples with an owner, unread records and this committed offset.
+    stalled_since: Option<Duration>,
+}
+
+/// The samples within the window, oldest first.
+#[derive(Debug)]
+pub(super) struct History {
+    /// The period over which rates are computed.
+    window: Duration,
+    snapshots: VecDeque<CounterSnapshot>,
+}
+
+impl History {
+    pub(super) const fn new(window: Duration) -> Self {
+        Self { window, snapshots: VecDeque::new() }
+    }
+
+    /// Adds a sample and drops those older than the window.
+    pub(super) fn add(&mut self, sample: &Sample) {
+        let mut snapshot = CounterSnapshot { at: sample.at, ..CounterSnapshot::default() };
+        for topic in &sample.topics {
+            for it in topic.partitions.iter().filter(|it| it.error.is_none()) {
+                let counters = (it.high_watermark.get(), it.log_bytes);
+                snapshot.logs.insert((topic.id, it.partition), counters);
+            }
+        }
+        for group in sample.groups.iter().flatten() {
+            snapshot.positions.insert(group.group.clone(), self.positions(group, sample.at));
+        }
+        self.snapshots.push_back(snapshot);
+        // Keep the oldest sample until the next one is old enough to cover the window.
+        let is_old = |next: &CounterSnapshot| sample.at.saturating_sub(next.at) >= self.window;
+        while self.snapshots.len() > SNAPSHOTS_MAX || self.snapshots.get(1).is_some_and(is_old) {
+            self.snapshots.pop_front();
+        }
+    }
+
+    fn positions(&self, group: &DescribedGroup, at: Duration) -> BTreeMap<PartitionKey, Position> {
+        let former = self.snapshots.back().and_then(|it| it.positions.get(&group.group));
+        let mut positions = BTreeMap::new();
+        for topic in &group.offsets {
+            for it in topic.partitions.iter().filter(|it| it.lag_records >= 0) {
+                let (key, committed) = ((topic.topic, it.partition), it.committed.get());
+                let unmoved =
+                    former.and_then(|it| it.get(&key)).filter(|it| it.committed == committed);
+                let since = unmoved.and_then(|it| it.stalled_since).unwrap_or(at);
+                let position = Position {
+                    committed,
+                    high_watermark: it.high_watermark.get(),
+                    lag_records: it.lag_records,
+                    stalled_since: (it.lag_records > 0 && !it.owner.is_empty()).then_some(since),
+                };
+                positions.insert(key, position);
+            }
+        }
+        positions
+    }
+
+    /// Drops all samples after an outage: a rate across it would not describe the present.
+    pub(super) fn clear(&mut self) {
+        self.snapshots.clear();
+    }
+
+    /// Records and bytes per second into a partition; `None` before the second sample.
+    pub(super) fn log(&self, topic: &DescribedTopic, partition: PartitionIndex) -> Option<Growth> {
+        let key = (topic.id, partition);
+        let (time, before, now) = self.ends(|snapshot| snapshot.logs.get(&key).copied())?;
+        Some(Growth {
+            records: Rate::of(now.0 - before.0, time),
+            // Retention may have deleted bytes in the meantime. Then the rate is too low, but never negative.
+            bytes: Rate::of((now.1 - before.1).max(0), time),
+        })
+    }
+
+    /// The rates of a group in a partition; `None` before the second sample.
+    pub(super) fn progress(
+        &self,
+        group: &DescribedGroup,
+        topic: TopicId,
+        partition: PartitionIndex,
+    ) -> Option<Progress> {
+        let (time, before, now) = self.ends(|it| it.position(group, (topic, partition)))?;
+        let written = now.high_watermark - before.high_watermark;
+        let growth = now.lag_records - before.lag_records;
+        Some(Progress {
+            written: Rate::of(written.max(0), time),
+            // A reset to earlier offsets is no reading.
+            read: Rate::of((written - growth).max(0), time),
+            lag: Rate::of(growth, time),
+        })
+    }
+
+    pub(super) fn stalled_ms(
+        &self,
+        group: &DescribedGroup,
+        topic: TopicId,
+        partition: PartitionIndex,
+    ) -> Option<i64> {
+        let newest = self.snapshots.back()?;
+        let since = newest.position(group, (topic, partition))?.stalled_since?;
+        i64::try_from(newest.at.saturating_sub(since).as_millis()).ok()
+    }
+
+    /// The first and the newest value of a counter within the window, and the time between them.
+    fn ends<T>(&self, value: impl Fn(&CounterSnapshot) -> Option<T>) -> Option<(Duration, T, T)> {
+        let newest = self.snapshots.back()?;
+        let now = value(newest)?;
+        let (at, before) = self.snapshots.iter().find_map(|it| Some((it.at, value(it)?)))?;
+        (at < newest.at).then(|| (newest.at.saturating_sub(at), before, now))
+    }
+}
+
+/// Records and bytes per second into a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Growth {
+    pub(super) records: Rate,
+    pub(super) bytes: Rate,
+}
+
+/// Records per second that a partition gains, that a group reads there, and by which its lag grows.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Progress {
+    pub(super) written: Rate,
+    pub(super) read: Rate,
+    pub(super) lag: Rate,
+}

@@ -1,0 +1,71 @@
+//! Turns the results of rounds into figures.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_client::{DescribedBroker, DescribedGroup};
+
+use super::figures::Figures;
+use super::history::History;
+use super::sample::{RoundResult, Sample};
+use super::unknown;
+
+/// The newest figures. While no broker answers, the last figures stay, and `silence` marks them as old.
+#[derive(Debug)]
+pub struct Monitor {
+    pub figures: Arc<Figures>,
+    /// When the newest figures arrived.
+    pub sampled_at: Option<Duration>,
+    /// The reason why the last round has failed.
+    pub silence: Option<String>,
+    /// Explanations why some groups are missing.
+    pub groups_unknown: Vec<String>,
+    /// Whether the groups are those of an earlier round, because no coordinator has answered.
+    pub has_old_groups: bool,
+    history: History,
+    brokers: BTreeMap<i32, DescribedBroker>,
+    groups: Vec<DescribedGroup>,
+}
+
+impl Monitor {
+    /// Rates are computed over `window`, which should be long enough to be steady and short enough to follow changes.
+    pub fn new(window: Duration) -> Self {
+        Self {
+            figures: Arc::default(),
+            sampled_at: None,
+            silence: None,
+            groups_unknown: Vec::new(),
+            has_old_groups: false,
+            history: History::new(window),
+            brokers: BTreeMap::new(),
+            groups: Vec::new(),
+        }
+    }
+
+    pub fn apply(&mut self, result: RoundResult) {
+        match result {
+            RoundResult::Sample(sample) => self.take(*sample),
+            RoundResult::Silence { reason } => {
+                self.silence = Some(reason);
+                self.history.clear();
+            }
+        }
+    }
+
+    fn take(&mut self, mut sample: Sample) {
+        self.history.add(&sample);
+        let brokers = sample.cluster.brokers.iter();
+        self.brokers.extend(brokers.map(|it| (it.id.get(), it.clone())));
+        self.groups_unknown = match &sample.groups {
+            Err(reason) => vec![format!("groups are not known: {reason}")],
+            Ok(_) => unknown::lines(std::mem::take(&mut sample.groups_unknown)),
+        };
+        self.has_old_groups = sample.groups.is_err();
+        if let Ok(groups) = &mut sample.groups {
+            self.groups = std::mem::take(groups);
+        }
+        self.figures = Arc::new(Figures::of(&sample, &self.groups, &self.brokers, &self.history));
+        (self.sampled_at, self.silence) = (Some(sample.at), None);
+    }
+}
