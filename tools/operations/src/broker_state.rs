@@ -120,7 +120,7 @@ fn cause_of_sickness(broker: &DescribedBroker) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use thalweg_client::{DescribedDirectory, DirectoryId, Finding};
-    use thalweg_harness::testing::samples::broker;
+    use thalweg_harness::samples::broker;
 
     use super::*;
 

@@ -45,6 +45,13 @@ impl Failure {
         Self::failed(error.to_string())
     }
 
+    /// The error for a partition that is not among the `count` partitions of a topic.
+    pub fn no_partition(topic: &str, partition: impl Display, count: usize) -> Self {
+        let last = count.saturating_sub(1);
+        let text = format!("topic {topic} has no partition {partition}, only 0 to {last}");
+        Self::new(FailureKind::Refused(ErrorCode::UnknownPartition), text)
+    }
+
     /// The cause.
     pub const fn kind(&self) -> FailureKind {
         match self {

@@ -3,15 +3,22 @@
 //! An operation takes a client and returns data or a [`Failure`]. It prints nothing, and has only the rights of the
 //! client's user.
 
+pub mod access;
 pub mod advertised;
 pub mod broker_state;
 pub mod clock;
+pub mod cluster;
 pub mod failure;
 mod failure_kind;
+pub mod groups;
 pub mod monitor;
 mod remedy;
+mod results;
 pub mod timestamp;
+pub mod topics;
+pub mod transactions;
 pub mod values;
 
 pub use failure::Failure;
 pub use failure_kind::FailureKind;
+pub use results::{Listing, Warned};

@@ -4,10 +4,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use clap::{Args, Subcommand};
-use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, ResourceKind, WILDCARD};
+use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, WILDCARD};
+use thalweg_operations::access::{pattern, shown};
 
-use super::change::{additions, alter, print_acls, removals, shown};
-use super::resources::{self, Resources, pattern, typed};
+use super::change::{additions, alter, print_acls, removals};
+use super::resources::{self, Resources};
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
@@ -161,14 +162,10 @@ impl ListArgs {
         }
         let mut table =
             Table::new(&["user", "permission", "operation", "resource", "name", "host"]);
-        for Acl { user, host, pattern, operation, permission } in &acls {
-            let name = if pattern.resource == ResourceKind::Cluster {
-                String::new()
-            } else {
-                typed(pattern)
-            };
+        for it in shown(&acls) {
+            let name = it.typed_name();
             let cells: [&str; 6] =
-                [user, permission.name(), operation.name(), pattern.resource.name(), &name, host];
+                [&it.user, it.permission, it.operation, it.resource, &name, &it.host];
             table.row(cells.map(values::printable));
         }
         Ok(console.table(&table)?)

@@ -6,8 +6,8 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::access::{Operation, Pattern, ResourceKind};
+use thalweg_operations::access::ShownAcl;
 
-use super::change::ShownAcl;
 use super::resources::{self, Resources};
 use crate::complete;
 use crate::connect::Connect;
@@ -37,10 +37,10 @@ pub(crate) struct CanArgs {
 
 /// The decision in JSON.
 #[derive(Serialize)]
-struct Decision<'a> {
+struct Decision {
     allowed: bool,
     super_user: bool,
-    acl: Option<ShownAcl<'a>>,
+    acl: Option<ShownAcl>,
 }
 
 impl CanArgs {

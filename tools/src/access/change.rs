@@ -3,46 +3,17 @@
 use serde::Serialize;
 use thalweg_client::access::{Acl, AclFilter};
 use thalweg_client::{AccessChange, Admin};
+use thalweg_operations::access::{ShownAcl, shown};
 
 use crate::console::Console;
 use crate::failure::Failure;
-
-/// An ACL in JSON.
-#[derive(Serialize)]
-pub(super) struct ShownAcl<'a> {
-    user: &'a str,
-    permission: &'static str,
-    operation: &'static str,
-    resource: &'static str,
-    pattern: &'static str,
-    name: &'a str,
-    host: &'a str,
-}
-
-impl<'a> From<&'a Acl> for ShownAcl<'a> {
-    fn from(acl: &'a Acl) -> Self {
-        Self {
-            user: &acl.user,
-            permission: acl.permission.name(),
-            operation: acl.operation.name(),
-            resource: acl.pattern.resource.name(),
-            pattern: acl.pattern.kind.name(),
-            name: &acl.pattern.name,
-            host: &acl.host,
-        }
-    }
-}
-
-pub(super) fn shown(acls: &[Acl]) -> Vec<ShownAcl<'_>> {
-    acls.iter().map(ShownAcl::from).collect()
-}
 
 /// The result of a change of ACLs in JSON.
 #[derive(Serialize)]
 struct Changed<'a> {
     user: &'a str,
     done: &'a str,
-    acls: Vec<ShownAcl<'a>>,
+    acls: Vec<ShownAcl>,
 }
 
 pub(super) fn additions(acls: &[Acl]) -> Vec<AccessChange> {

@@ -1,6 +1,6 @@
 //! `thalweg user`, `acl` and `quota`: users, their rights and their limits.
 //!
-//! Owns the roles, which exist only here: the brokers store the plain ACLs that roles expand to.
+//! Owns the options and the output of these commands.
 
 mod acl;
 mod can;

@@ -6,8 +6,8 @@ use clap::Args;
 use serde::Serialize;
 use thalweg_client::Addresses;
 use thalweg_client::access::{Acl, Operation, PatternKind, Permission, ResourceKind, WILDCARD};
+use thalweg_operations::access::{ShownAcl, shown};
 
-use super::change::{ShownAcl, shown};
 use crate::client_settings::ClientSettings;
 use crate::console::Console;
 use crate::context::{Context, read_password};
@@ -29,7 +29,7 @@ pub(super) struct PasswordArgs {
 struct WithPassword<'a> {
     user: &'a str,
     password: Option<&'a str>,
-    acls: Vec<ShownAcl<'a>>,
+    acls: Vec<ShownAcl>,
     files: Vec<String>,
 }
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::access::{Operation, Pattern, PatternKind, ResourceKind, WILDCARD};
+use thalweg_client::access::{Operation, Pattern, ResourceKind, WILDCARD};
 
 use crate::complete;
 
@@ -39,22 +39,6 @@ impl Resources {
     }
 }
 
-/// The pattern that a name stands for. Only a final `*` is special.
-pub(super) fn pattern(resource: ResourceKind, name: &str) -> Pattern {
-    match name.strip_suffix(WILDCARD) {
-        Some(prefix) if !prefix.is_empty() => Pattern::prefixed(resource, prefix),
-        _ => Pattern::literal(resource, name),
-    }
-}
-
-/// The inverse of [`pattern`].
-pub(super) fn typed(pattern: &Pattern) -> String {
-    match pattern.kind {
-        PatternKind::Literal => pattern.name.clone(),
-        PatternKind::Prefixed => format!("{}{WILDCARD}", pattern.name),
-    }
-}
-
 /// Parses a user's name, with or without the prefix that Kafka's tools need.
 pub(super) fn user(text: &str) -> Result<String, String> {
     match text.strip_prefix("User:").unwrap_or(text) {
@@ -81,19 +65,10 @@ pub(super) fn operation(text: &str) -> Result<Operation, String> {
 
 #[cfg(test)]
 mod tests {
-    use super::ResourceKind::Topic;
     use super::*;
 
     #[test]
-    fn only_a_final_star_is_special() {
-        for (name, expected) in [
-            ("orders", Pattern::literal(Topic, "orders")),
-            ("*", Pattern::literal(Topic, "*")),
-            ("payments.*", Pattern::prefixed(Topic, "payments.")),
-            ("a*b", Pattern::literal(Topic, "a*b")),
-        ] {
-            assert_eq!((pattern(Topic, name), typed(&expected).as_str()), (expected.clone(), name));
-        }
+    fn mistyped_patterns_are_refused() {
         for name in ["", "a*b", "*.events", "a,b", "a b"] {
             assert!(topics(name).is_err(), "{name}");
         }

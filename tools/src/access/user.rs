@@ -3,11 +3,12 @@
 use clap::{Args, Subcommand};
 use thalweg_client::access::{ADMIN, ANONYMOUS, Acl, AclFilter, check_user_name};
 use thalweg_client::{AccessChange, Admin};
+use thalweg_operations::access::{blocking, is_own_prefix};
 
 use super::can::CanArgs;
 use super::change::{additions, alter, print_acls, removals};
 use super::password::PasswordArgs;
-use super::roles::{Roles, blocking, is_own_prefix};
+use super::roles::RoleOptions;
 use super::{resources, user_list};
 use crate::confirm::confirm;
 use crate::connect::Connect;
@@ -58,7 +59,7 @@ pub(crate) struct Subject {
 #[derive(Debug, Args)]
 pub(crate) struct AddArgs {
     #[command(flatten)]
-    roles: Roles,
+    roles: RoleOptions,
     #[command(flatten)]
     password: PasswordArgs,
     #[command(flatten)]
@@ -69,7 +70,7 @@ pub(crate) struct AddArgs {
 #[derive(Debug, Args)]
 pub(crate) struct RoleArgs {
     #[command(flatten)]
-    roles: Roles,
+    roles: RoleOptions,
     #[command(flatten)]
     subject: Subject,
 }
@@ -129,7 +130,7 @@ impl Subject {
 async fn add(args: AddArgs, console: &mut Console) -> Result<(), Failure> {
     let (name, password) = (&args.subject.name, args.password.new_password()?);
     let (admin, connection) = (args.subject.admin()?, args.subject.connect.in_use()?);
-    let acls = args.roles.granted(name);
+    let acls = args.roles.named().granted(name);
     check_overlap(&admin, name, &acls).await?;
     let mut changes = additions(&acls);
     changes.insert(
@@ -167,7 +168,7 @@ async fn check_overlap(admin: &Admin, name: &str, granted: &[Acl]) -> Result<(),
 
 async fn grant(args: RoleArgs, console: &mut Console) -> Result<(), Failure> {
     let name = &args.subject.name;
-    let acls = args.roles.granted(name);
+    let acls = args.roles.named().granted(name);
     if acls.is_empty() {
         return Err(Failure::usage(NO_ROLE));
     }
@@ -186,12 +187,12 @@ async fn grant(args: RoleArgs, console: &mut Console) -> Result<(), Failure> {
 
 async fn revoke(args: RoleArgs, console: &mut Console) -> Result<(), Failure> {
     let name = &args.subject.name;
-    if args.roles.granted(name).is_empty() {
+    if args.roles.named().granted(name).is_empty() {
         return Err(Failure::usage(NO_ROLE));
     }
     let admin = args.subject.admin()?;
     let has = admin.list_acls(AclFilter::of_user(name)).await?;
-    let acls = args.roles.revoked(name, &has).map_err(|missing| {
+    let acls = args.roles.named().revoked(name, &has).map_err(|missing| {
         Failure::failed(format!(
             "there is no ACL to {missing}, so nothing was changed\n  hint: `thalweg user list` shows the roles; \
              `thalweg acl add --deny` makes an exception from a wider one"

@@ -2,18 +2,15 @@
 //! voters, drains and removes brokers, changes the cluster's settings, recovers the controller.
 
 mod check;
-mod clocks;
 mod command;
 mod elect;
 mod moves;
-mod progress;
 mod rebuild;
 mod recover;
 mod remove;
 mod set;
 mod status;
 mod stray;
-mod trouble;
 mod upgrade;
 mod voters;
 

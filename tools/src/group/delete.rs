@@ -2,10 +2,8 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use serde::Serialize;
+use thalweg_operations::groups::{self, OffsetDeletion, TopicScope};
 
-use super::describe::committed;
-use super::scope::TopicScope;
 use crate::complete;
 use crate::confirm::confirm;
 use crate::connect::Connect;
@@ -42,26 +40,18 @@ pub(crate) struct DeleteOffsetsArgs {
     connect: Connect,
 }
 
-/// The result as JSON.
-#[derive(Serialize)]
-struct Outcome<'a> {
-    group: &'a str,
-    done: &'a str,
-    offsets: usize,
-}
-
 impl DeleteArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        // Report a misspelt name before asking for confirmation.
-        let offsets = committed(&admin.describe_group(&self.group).await?).len();
         if !self.yes {
+            // Report a misspelt name before asking for confirmation.
+            let offsets = admin.group_offsets(&self.group).await?.len();
             let what = format!("group {} with its {}", self.group, count(offsets, "offset"));
             confirm(console, &what, "group", &self.group)?;
         }
-        admin.delete_group(&self.group).await?;
+        let done = groups::delete(&admin, &self.group).await?;
         if console.is_json() {
-            return console.json(&Outcome { group: &self.group, done: "deleted", offsets });
+            return console.json(&done);
         }
         Ok(console.line(&format!("deleted group {}", self.group))?)
     }
@@ -70,28 +60,15 @@ impl DeleteArgs {
 impl DeleteOffsetsArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        let known = committed(&admin.describe_group(&self.group).await?);
-        let mut wanted = Vec::new();
-        for scope in &self.topics {
-            let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;
-            wanted.push((scope.topic.clone(), partitions));
-        }
-        let each = wanted.iter().flat_map(|(topic, partitions)| {
-            partitions.iter().map(|partition| (topic.clone(), *partition))
-        });
-        let offsets = each.filter(|at| known.contains_key(at)).count();
+        let deletion = OffsetDeletion::plan(&admin, &self.group, &self.topics).await?;
+        let what = format!("{} of group {}", count(deletion.offsets, "offset"), self.group);
         if !self.yes {
-            let what = format!("{} of group {}", count(offsets, "offset"), self.group);
             confirm(console, &what, "group", &self.group)?;
         }
-        for (topic, partitions) in wanted {
-            let partitions = partitions.into_iter().map(thalweg_client::PartitionIndex::get);
-            admin.delete_group_offsets(&self.group, &topic, partitions).await?;
-        }
+        let done = deletion.execute(&admin).await?;
         if console.is_json() {
-            return console.json(&Outcome { group: &self.group, done: "deleted offsets", offsets });
+            return console.json(&done);
         }
-        let deleted = count(offsets, "offset");
-        Ok(console.line(&format!("deleted {deleted} of group {}", self.group))?)
+        Ok(console.line(&format!("deleted {what}"))?)
     }
 }

@@ -10,7 +10,5 @@ mod describe;
 mod file;
 mod list;
 mod reset;
-mod scope;
-mod show;
 
 pub(crate) use command::GroupCommand;

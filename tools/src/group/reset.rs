@@ -1,28 +1,19 @@
 //! `thalweg group reset`: shows the new offsets of a group; with `--execute` it commits them.
 
-use std::cmp::Ordering;
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
-use serde::Serialize;
-use thalweg_client::{
-    Admin, AdminError, CommitOffset, DescribedGroup, ErrorCode, Offset, PartitionIndex,
-    PlannedReset, ResetTo, StartAt, TimestampMs,
-};
+use thalweg_client::{Offset, ResetTo, StartAt, TimestampMs};
+use thalweg_operations::groups::{self, ResetPlan, ResetTarget, TopicScope, moment, offset, shift};
 
-use super::describe::committed;
 use super::file;
-use super::scope::TopicScope;
-use super::show;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::table::Table;
-use crate::timestamp;
 use crate::values::{self, grouped};
 
 /// Options of `thalweg group reset`.
@@ -85,29 +76,6 @@ struct To {
     from_file: Option<PathBuf>,
 }
 
-fn offset(text: &str) -> Result<Offset, String> {
-    match text.parse() {
-        Ok(number @ 0..) => Ok(Offset::new(number)),
-        _ => Err("expected a non-negative offset; use --to-earliest or --to-latest for the ends"
-            .to_owned()),
-    }
-}
-
-fn shift(text: &str) -> Result<i64, String> {
-    let good = text.parse().ok().filter(|number| *number != 0);
-    good.ok_or_else(|| "expected a number such as 100 (forward) or -100 (back)".to_owned())
-}
-
-fn moment(text: &str) -> Result<TimestampMs, String> {
-    let number = text.strip_prefix('@').map(timestamp::parse_number);
-    let moment = number.unwrap_or_else(|| timestamp::parse(text));
-    moment.ok_or_else(|| {
-        "expected a moment such as 2018-02-01T12:30:00Z or 2018-02-01 (UTC), or @1517443200000 \
-         (milliseconds or seconds)"
-            .to_owned()
-    })
-}
-
 impl To {
     /// The position that applies to all partitions; `None` if a file specifies one for each.
     fn everywhere(&self) -> Option<ResetTo> {
@@ -125,251 +93,78 @@ impl To {
     }
 }
 
-/// The result as JSON.
-#[derive(Serialize)]
-struct Shown<'a> {
-    group: &'a str,
-    executed: bool,
-    partitions: Vec<ShownPartition>,
-}
-
-#[derive(Serialize)]
-struct ShownPartition {
-    topic: String,
-    partition: i32,
-    before: Option<i64>,
-    after: i64,
-    log_start: i64,
-    high_watermark: i64,
-    /// The released name of `high_watermark`.
-    log_end: i64,
-    note: Option<String>,
-}
-
-/// The new position of each partition.
-type Wanted = BTreeMap<(String, PartitionIndex), ResetTo>;
-
 impl ResetArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        // For an unknown group, the reset commits its first offsets.
-        let group = match admin.describe_group(&self.group).await {
-            Ok(group) => Some(group),
-            Err(AdminError::Refused { code: ErrorCode::UnknownGroup, .. }) => None,
-            Err(error) => return Err(error.into()),
-        };
-        let wanted = self.wanted(&admin, group.as_ref()).await?;
-        let planned = self.plan(&admin, wanted, console).await?;
-        let members = group.as_ref().map(|group| group.members.as_slice()).unwrap_or_default();
-        if self.execute && !members.is_empty() {
-            return Err(Failure::failed(format!(
-                "group {} has active members: {}; end them first, then reset: nothing was changed",
-                self.group,
-                show::listed(members)
-            )));
+        let planned = groups::plan_reset(&admin, &self.group, &self.topics, self.target()?).await?;
+        for warning in &planned.warnings {
+            console.note(warning);
         }
-        self.export(group.as_ref(), console)?;
+        let mut plan = planned.result;
         if self.execute {
-            let offsets = planned.iter().map(|(one, _)| CommitOffset::from(one));
-            admin.commit_group_offsets(&self.group, offsets).await?;
+            plan.check_idle()?;
         }
-        self.show(&planned, console)?;
+        if let Some(path) = &self.export {
+            file::export(path, &plan.former, console)?;
+        }
+        if self.execute {
+            plan.execute(&admin).await?;
+        }
+        if console.is_json() {
+            console.json(&plan)?;
+        } else {
+            console.table(&table(&plan))?;
+        }
         if !self.execute {
             // Print the table first, since the note refers to it.
             console.flush()?;
             console.note("nothing was changed: add --execute to set these offsets");
-            if !members.is_empty() {
+            if !plan.members.is_empty() {
                 console.note(&format!(
                     "but not while the group has members, as it has now: {}",
-                    show::listed(members)
+                    groups::listed(&plan.members)
                 ));
             }
         }
         Ok(())
     }
 
-    async fn plan(
-        &self,
-        admin: &Admin,
-        wanted: Wanted,
-        console: &Console,
-    ) -> Result<Vec<(PlannedReset, ResetTo)>, Failure> {
-        let (mut planned, mut deleted) = (Vec::new(), BTreeSet::new());
-        for ((topic, partition), to) in wanted {
-            if deleted.contains(&topic) {
-                continue;
-            }
-            match admin.plan_group_reset(&self.group, &topic, Some(&[partition]), to).await {
-                Ok(one) => planned.extend(one.into_iter().map(|one| (one, to))),
-                // The topic may have been deleted since the file was written. Reset the others.
-                Err(AdminError::Refused { code: ErrorCode::UnknownTopic, .. })
-                    if self.to.from_file.is_some() =>
-                {
-                    console.note(&format!(
-                        "warning: topic {topic} does not exist: the file's offsets for it are left out"
-                    ));
-                    deleted.insert(topic);
-                }
-                Err(error) => return Err(error.into()),
-            }
+    fn target(&self) -> Result<ResetTarget, Failure> {
+        if let Some(to) = self.to.everywhere() {
+            return Ok(ResetTarget::Everywhere(to));
         }
-        if planned.is_empty() {
-            return Err(Failure::failed("no topic of the file exists: nothing was changed"));
-        }
-        Ok(planned)
-    }
-
-    async fn wanted(
-        &self,
-        admin: &Admin,
-        group: Option<&DescribedGroup>,
-    ) -> Result<Wanted, Failure> {
-        let Some(to) = self.to.everywhere() else {
-            return self.lines_of_file();
-        };
-        let mut wanted = Wanted::new();
-        for scope in &self.topics {
-            let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;
-            wanted.extend(partitions.into_iter().map(|it| ((scope.topic.clone(), it), to)));
-        }
-        if self.topics.is_empty() {
-            let known = group.into_iter().flat_map(|group| &group.offsets);
-            // A topic without a name is being deleted.
-            for topic in known.filter(|topic| !topic.name.is_empty()) {
-                let partitions = topic.partitions.iter();
-                wanted.extend(partitions.map(|it| ((topic.name.clone(), it.partition), to)));
-            }
-        }
-        if wanted.is_empty() {
-            let what = if group.is_some() { "has committed nothing yet" } else { "is not known" };
-            return Err(Failure::failed(format!(
-                "group {} {what}: say with --topic where its offsets shall be set\n  \
-                 hint: `thalweg group list` shows which groups there are",
-                self.group
-            )));
-        }
-        Ok(wanted)
-    }
-
-    /// The lines of the file for the partitions in `--topic`.
-    fn lines_of_file(&self) -> Result<Wanted, Failure> {
         let path = self.to.from_file.clone().unwrap_or_default();
-        let mut wanted = Wanted::new();
-        for ((topic, partition), offset) in file::read(&path)? {
-            let is_meant = |scope: &TopicScope| {
-                scope.topic == topic
-                    && scope.partitions.as_ref().is_none_or(|some| some.contains(&partition))
-            };
-            if self.topics.is_empty() || self.topics.iter().any(is_meant) {
-                wanted.insert((topic, partition), ResetTo::At(StartAt::Offset(offset)));
-            }
-        }
-        if wanted.is_empty() {
+        let offsets = file::read(&path)?;
+        let has_line = |scope: &TopicScope| {
+            offsets.keys().any(|(topic, partition)| scope.contains(topic, *partition))
+        };
+        if !self.topics.is_empty() && !self.topics.iter().any(has_line) {
             let path = path.display();
             return Err(Failure::failed(format!("{path} has no line for what --topic names")));
         }
-        Ok(wanted)
-    }
-
-    fn export(&self, group: Option<&DescribedGroup>, console: &Console) -> Result<(), Failure> {
-        let Some(path) = &self.export else { return Ok(()) };
-        let offsets = group.map(committed).unwrap_or_default();
-        file::write(path, &offsets)?;
-        let count = values::count(offsets.len(), "offset");
-        console.note(&format!("wrote {count} to {}", path.display()));
-        Ok(())
-    }
-
-    fn show(
-        &self,
-        planned: &[(PlannedReset, ResetTo)],
-        console: &mut Console,
-    ) -> Result<(), Failure> {
-        if console.is_json() {
-            let partitions = planned.iter().map(|(one, to)| ShownPartition {
-                topic: one.topic.to_string(),
-                partition: one.partition.get(),
-                before: one.before.map(Offset::get),
-                after: one.after.get(),
-                log_start: one.log_start.get(),
-                high_watermark: one.log_end.get(),
-                log_end: one.log_end.get(),
-                note: note(one, *to),
-            });
-            let (group, executed) = (&self.group, self.execute);
-            return console.json(&Shown { group, executed, partitions: partitions.collect() });
-        }
-        let heads = [
-            "topic",
-            "#partition",
-            "#before",
-            "#after",
-            "#change",
-            "#log start",
-            "#log end",
-            "~note",
-        ];
-        let mut table = Table::new(&heads);
-        for (one, to) in planned {
-            let before = one.before.map_or_else(|| "-".to_owned(), |offset| offset.to_string());
-            let change = one.before.map_or_else(
-                || "-".to_owned(),
-                |offset| {
-                    let change = one.after.since(offset);
-                    format!("{}{}", if change > 0 { "+" } else { "" }, grouped(change))
-                },
-            );
-            table.row([
-                one.topic.to_string(),
-                one.partition.to_string(),
-                before,
-                one.after.to_string(),
-                change,
-                one.log_start.to_string(),
-                one.log_end.to_string(),
-                note(one, *to).unwrap_or_default(),
-            ]);
-        }
-        Ok(console.table(&table)?)
+        Ok(ResetTarget::Offsets(offsets))
     }
 }
 
-/// A note if the requested offset is not in the log.
-fn note(planned: &PlannedReset, to: ResetTo) -> Option<String> {
-    let wanted = match to {
-        ResetTo::At(StartAt::Offset(offset)) => offset.get(),
-        ResetTo::By(shift) => {
-            planned.before.unwrap_or(planned.log_start).get().saturating_add(shift)
-        }
-        ResetTo::At(_) => return None,
-    };
-    match wanted.cmp(&planned.after.get()) {
-        Ordering::Greater => Some(format!("{wanted} is beyond the log end")),
-        Ordering::Less => Some(format!("{wanted} is before the log start")),
-        Ordering::Equal => None,
+fn table(plan: &ResetPlan) -> Table {
+    let heads =
+        ["topic", "#partition", "#before", "#after", "#change", "#log start", "#log end", "~note"];
+    let mut table = Table::new(&heads);
+    for it in &plan.partitions {
+        let change = |before: i64| {
+            let change = it.after - before;
+            format!("{}{}", if change > 0 { "+" } else { "" }, grouped(change))
+        };
+        table.row([
+            it.topic.clone(),
+            it.partition.to_string(),
+            it.before.map_or_else(|| "-".to_owned(), |before| before.to_string()),
+            it.after.to_string(),
+            it.before.map_or_else(|| "-".to_owned(), change),
+            it.log_start.to_string(),
+            it.log_end.to_string(),
+            it.note.clone().unwrap_or_default(),
+        ]);
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn values_that_make_no_sense_say_what_is_possible() {
-        assert_eq!(offset("12"), Ok(Offset::new(12)));
-        assert_eq!((shift("-3"), shift("+3")), (Ok(-3), Ok(3)));
-        assert_eq!(moment("2018-02-01"), Ok(TimestampMs::new(1_517_443_200_000)));
-        assert_eq!(moment("@1517443200000"), Ok(TimestampMs::new(1_517_443_200_000)));
-        for error in [
-            offset("-1").unwrap_err(),
-            offset("end").unwrap_err(),
-            shift("0").unwrap_err(),
-            shift("far").unwrap_err(),
-            moment("soon").unwrap_err(),
-            moment("@").unwrap_err(),
-            moment("@5").unwrap_err(),
-        ] {
-            assert!(error.starts_with("expected a "), "{error}");
-        }
-    }
+    table
 }

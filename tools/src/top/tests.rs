@@ -13,7 +13,7 @@ use thalweg_protocol::native::{ApiError, BalancerState, DescribeMovesResponse, D
 
 use super::model::{Key, Model, Route};
 use super::view;
-use thalweg_harness::testing::samples;
+use thalweg_harness::samples;
 
 fn topic(id: TopicId, name: &str, end: i64) -> DescribedTopic {
     let partition = DescribedPartition {

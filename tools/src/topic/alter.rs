@@ -2,11 +2,9 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use serde::Serialize;
-use thalweg_client::{Admin, AdminError, AlterTopic, DescribedTopic, ErrorCode};
+use thalweg_client::{Admin, DescribedTopic};
+use thalweg_operations::topics::{self, Factor, TopicChange, TopicDone, insync_replicas_min};
 
-use super::describe::{MINIMUM, insync_replicas_min, note_minimum};
-use super::seconds::note_seconds;
 use crate::complete;
 use crate::confirm::{ask, can_ask};
 use crate::connect::Connect;
@@ -24,7 +22,7 @@ pub(crate) struct AlterArgs {
     #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..), allow_negative_numbers = true)]
     partitions: Option<i32>,
     /// The new number of replicas of each partition; new ones are copied in the background. With auto, it grows with the cluster
-    #[arg(short, long, value_name = "COUNT", value_parser = factor, allow_negative_numbers = true)]
+    #[arg(short, long, value_name = "COUNT", allow_negative_numbers = true)]
     replication_factor: Option<Factor>,
     /// A setting to change, such as retention.ms=86400000
     #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = values::pair)]
@@ -42,71 +40,41 @@ pub(crate) struct AlterArgs {
     connect: Connect,
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Factor {
-    Fixed(i16),
-    Automatic,
-}
-
-fn factor(text: &str) -> Result<Factor, String> {
-    match text.parse::<i16>() {
-        Ok(count @ 1..) => Ok(Factor::Fixed(count)),
-        _ if text == "auto" => Ok(Factor::Automatic),
-        _ => Err(format!("expected a number from 1 to {}, or auto", i16::MAX)),
-    }
-}
-
 impl AlterArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
-        let has_counts = self.partitions.is_some() || self.replication_factor.is_some();
-        if !has_counts && self.configs.is_empty() && self.resets.is_empty() {
+        let change = self.change();
+        if change.is_empty() {
             return Err(Failure::usage(
                 "nothing to change: give --partitions COUNT, --replication-factor COUNT, --config KEY=VALUE or --reset KEY",
             ));
         }
-        note_seconds(self.configs.iter().map(|(key, value)| (key, value)), console);
-        let sets_minimum = self.configs.iter().any(|(key, _)| key == MINIMUM);
         let admin = self.connect.client()?.admin();
-        let altered = if self.validate {
-            admin.validate_alter(self.change()).await
-        } else {
+        if !self.validate {
             self.confirm_lower_factor(&admin, console).await?;
-            admin.alter_topic(self.change()).await
-        };
-        altered.map_err(|error| self.failure(error))?;
-        if self.partitions.is_some() {
-            note_moved_keys(&self.name, console);
         }
-        if self.validate {
-            return done(console, &self.name, "could alter");
+        let altered = topics::alter(&admin, &self.name, &change).await?;
+        for warning in &altered.warnings {
+            console.note(warning);
         }
-        done(console, &self.name, "altered")?;
-        if !sets_minimum && self.replication_factor.is_none() {
-            return Ok(());
-        }
-        // The change is complete, so ignore errors and leave out details that are not available.
-        let described = admin.describe_topic(&self.name).await.ok();
-        if let Some(topic) = &described {
-            note_minimum(topic, console);
-        }
-        if let Some(factor) = self.replication_factor.filter(|_| !console.is_json()) {
+        done(console, &altered.result)?;
+        if let Some(factor) =
+            self.replication_factor.filter(|_| !self.validate && !console.is_json())
+        {
+            // The change is complete, so ignore errors and leave out details that are not available.
+            let described = admin.describe_topic(&self.name).await.ok();
             console.line(&new_factor(&self.name, factor, described.as_ref()))?;
         }
         Ok(())
     }
 
-    fn change(&self) -> AlterTopic {
-        let mut change = AlterTopic::new(&self.name);
-        if let Some(count) = self.partitions {
-            change = change.partitions(count);
+    fn change(&self) -> TopicChange {
+        TopicChange {
+            partitions: self.partitions,
+            replication_factor: self.replication_factor,
+            configs: self.configs.clone(),
+            resets: self.resets.clone(),
+            validate: self.validate,
         }
-        change = match self.replication_factor {
-            Some(Factor::Fixed(count)) => change.replication_factor(count),
-            Some(Factor::Automatic) => change.automatic_replication_factor(),
-            None => change,
-        };
-        change = self.configs.iter().fold(change, |change, (key, value)| change.set(key, value));
-        self.resets.iter().fold(change, AlterTopic::reset)
     }
 
     /// Asks people before copies are deleted. Scripts go on, and need no right to describe the topic.
@@ -119,32 +87,13 @@ impl AlterArgs {
         if usize::from(count.unsigned_abs()) >= former {
             return Ok(());
         }
-        admin.validate_alter(self.change()).await?;
+        topics::alter(admin, &self.name, &TopicChange { validate: true, ..self.change() }).await?;
         let question = format!(
             "Lower the replication factor of topic {} from {former} to {count}? This deletes copies of its records.",
             self.name
         );
         ask(console, &question)
     }
-
-    /// A broker of an earlier release takes an automatic factor for a wrong number.
-    fn failure(&self, error: AdminError) -> Failure {
-        match (self.replication_factor, error.code()) {
-            (Some(Factor::Automatic), Some(ErrorCode::InvalidReplicationFactor)) => {
-                Failure::failed(
-                    "the broker runs a release without automatic replication factors; upgrade the cluster, or name a number",
-                )
-            }
-            _ => error.into(),
-        }
-    }
-}
-
-/// Warns that the order and the compaction of a key's records hold only within a partition.
-pub(super) fn note_moved_keys(topic: &str, console: &Console) {
-    console.note(&format!(
-        "note: with more partitions, new records of a key in topic {topic} may go to another partition than its older ones"
-    ));
 }
 
 fn new_factor(name: &str, factor: Factor, topic: Option<&DescribedTopic>) -> String {
@@ -174,19 +123,12 @@ fn copies(topic: &str, factor: i16, is_moving: bool, needed: Option<usize>) -> S
     )
 }
 
-/// The result as JSON.
-#[derive(Serialize)]
-struct Done<'a> {
-    topic: &'a str,
-    done: &'a str,
-}
-
 /// Confirms the change.
-pub(super) fn done(console: &mut Console, topic: &str, done: &str) -> Result<(), Failure> {
+pub(super) fn done(console: &mut Console, result: &TopicDone) -> Result<(), Failure> {
     if console.is_json() {
-        return console.json(&Done { topic, done });
+        return console.json(result);
     }
-    Ok(console.line(&format!("{done} topic {topic}"))?)
+    Ok(console.line(&format!("{} topic {}", result.done, result.topic))?)
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, ValueHint};
 use serde::Serialize;
 use thalweg_client::Admin;
+use thalweg_operations::topics::moved_keys_note;
 
-use super::alter::note_moved_keys;
 use super::difference::{Change, Difference};
 use super::seconds::note_seconds;
 use super::wanted::{self, WantedTopic};
@@ -71,7 +71,7 @@ impl ApplyArgs {
             show(&differences, console)?;
         }
         for it in changed.iter().filter(|it| it.adds_partitions()) {
-            note_moved_keys(&it.topic, console);
+            console.note(&moved_keys_note(&it.topic));
         }
         let is_applied = !self.dry_run && !changed.is_empty();
         if is_applied {

@@ -2,8 +2,8 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
-use serde::Serialize;
-use thalweg_client::{Admin, Offset, OffsetQuery};
+use thalweg_client::Offset;
+use thalweg_operations::topics;
 
 use super::alter::done;
 use crate::complete;
@@ -34,7 +34,7 @@ pub(crate) struct DeleteRecordsArgs {
     #[arg(add = ArgValueCandidates::new(complete::topics))]
     name: String,
     /// The offset of the first record to keep, or "end" to delete all records
-    #[arg(long, value_name = "OFFSET", value_parser = before, allow_negative_numbers = true)]
+    #[arg(long, value_name = "OFFSET", value_parser = topics::before, allow_negative_numbers = true)]
     before: Offset,
     /// The partition (default: all of them)
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(i32).range(0..), allow_negative_numbers = true)]
@@ -44,16 +44,6 @@ pub(crate) struct DeleteRecordsArgs {
     yes: bool,
     #[command(flatten)]
     connect: Connect,
-}
-
-fn before(text: &str) -> Result<Offset, String> {
-    match text {
-        "end" => Ok(Offset::NONE),
-        _ => match text.parse::<i64>() {
-            Ok(offset @ 0..) => Ok(Offset::new(offset)),
-            _ => Err("expected an offset such as 4711, or \"end\"".to_owned()),
-        },
-    }
 }
 
 impl DeleteArgs {
@@ -67,37 +57,20 @@ impl DeleteArgs {
             let what = format!("topic {} with its {}", self.name, values::count(records, "record"));
             confirm(console, &what, "topic", &self.name)?;
         }
-        admin.delete_topic(&self.name).await?;
-        done(console, &self.name, "deleted")
+        done(console, &topics::delete(&admin, &self.name).await?)
     }
-}
-
-/// The new log start of a partition.
-#[derive(Serialize)]
-struct NewStart {
-    partition: i32,
-    log_start: i64,
 }
 
 impl DeleteRecordsArgs {
     pub(super) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
-        // Report a misspelt name at once.
-        drop(admin.describe_topic(&self.name).await?);
-        let partitions = match self.partition {
-            Some(partition) => vec![(partition, self.before)],
-            None => self.everywhere(&admin).await?,
-        };
+        let plan = topics::plan_deletion(&admin, &self.name, self.partition, self.before).await?;
         // Only "end" needs a confirmation; an explicit offset is deliberate.
         if self.before == Offset::NONE && !self.yes {
             let what = format!("all records of topic {}", self.name);
             confirm(console, &what, "topic", &self.name)?;
         }
-        let mut starts = Vec::new();
-        for (partition, before) in partitions {
-            let log_start = admin.delete_records(&self.name, partition, before).await?.get();
-            starts.push(NewStart { partition, log_start });
-        }
+        let starts = topics::delete_records(&admin, &self.name, plan).await?;
         if console.is_json() {
             return console.json(&starts);
         }
@@ -106,19 +79,5 @@ impl DeleteRecordsArgs {
             table.row([start.partition.to_string(), start.log_start.to_string()]);
         }
         Ok(console.table(&table)?)
-    }
-
-    /// The new start of each partition: its end if it is shorter than `before`. An offset that no partition has is a mistake,
-    /// which must not delete everything. `Offset::NONE`, for the ends, stays as it is.
-    async fn everywhere(&self, admin: &Admin) -> Result<Vec<(i32, Offset)>, Failure> {
-        let (topic, before) = (&self.name, self.before);
-        let ends = admin.list_offsets(topic, OffsetQuery::Latest).await?;
-        let last = ends.iter().map(|it| it.offset).max().unwrap_or(Offset::ZERO);
-        if before > last {
-            return Err(Failure::failed(format!(
-                "topic {topic} has no offset {before}: its longest partition ends at {last}; nothing was deleted"
-            )));
-        }
-        Ok(ends.iter().map(|it| (it.partition.get(), before.min(it.offset))).collect())
     }
 }

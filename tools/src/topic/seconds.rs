@@ -1,6 +1,6 @@
-//! Detects settings in milliseconds whose values look like seconds. The broker must accept them, as Kafka does.
+//! Warns of settings in milliseconds whose values look like seconds.
 
-use thalweg_broker::config::LikelySeconds;
+use thalweg_operations::topics::seconds_warnings;
 
 use crate::console::Console;
 
@@ -9,9 +9,7 @@ pub(crate) fn note_seconds<'a>(
     configs: impl IntoIterator<Item = (&'a String, &'a String)>,
     console: &Console,
 ) {
-    for (key, value) in configs {
-        if let Some(likely) = LikelySeconds::find(key, value) {
-            console.note(&format!("warning: {likely}"));
-        }
+    for warning in seconds_warnings(configs) {
+        console.note(&warning);
     }
 }

@@ -4,8 +4,8 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::TransactionState;
+use thalweg_operations::transactions::ShownTransaction;
 
-use super::shown::ShownTransaction;
 use crate::clock::wall_clock;
 use crate::complete;
 use crate::confirm::ask;

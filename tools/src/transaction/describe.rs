@@ -6,8 +6,8 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use futures_util::future::join_all;
 use thalweg_client::{Admin, Offset, OffsetQuery, TimestampMs};
+use thalweg_operations::transactions::{Ends, ShownTransaction, TransactionPartition};
 
-use super::shown::{Ends, ShownPartition, ShownTransaction};
 use crate::clock::wall_clock;
 use crate::connect::Connect;
 use crate::console::Console;
@@ -39,7 +39,7 @@ impl DescribeArgs {
 }
 
 /// A partition without a leader may be the reason why the transaction does not end, so it does not fail the command.
-async fn ends(admin: &Admin, at: &ShownPartition) -> Ends {
+async fn ends(admin: &Admin, at: &TransactionPartition) -> Ends {
     let Ok(stable) = admin.last_stable_offset(&at.topic, at.partition).await else {
         return Ends::default();
     };

@@ -6,6 +6,5 @@ mod abort;
 mod command;
 mod describe;
 mod list;
-mod shown;
 
 pub(crate) use command::TransactionCommand;

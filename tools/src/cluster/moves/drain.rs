@@ -3,9 +3,9 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
-use thalweg_client::{Admin, BalancerState, BrokerId, DescribedDrain, Moves};
+use thalweg_client::{Admin, BalancerState, BrokerId, Moves};
+use thalweg_operations::cluster::{describe_obstacle, drained};
 
-use super::balancer::describe_obstacle;
 use super::watch::{Remaining, WaitLimit};
 use crate::connect::Connect;
 use crate::console::Console;
@@ -113,27 +113,9 @@ pub(super) fn remaining(
     }))
 }
 
-/// One line about the state of a drain.
-pub(in crate::cluster) fn describe_drain(drain: &DescribedDrain) -> String {
-    let DescribedDrain { broker, replicas, log_bytes, is_voter } = *drain;
-    let left = match (replicas, log_bytes) {
-        (0, _) if !is_voter => return drained(broker),
-        (0, _) => "only its vote".to_owned(),
-        (_, Some(bytes)) => {
-            format!("{}, {}", values::count(replicas, "replica"), values::size(bytes))
-        }
-        (_, None) => values::count(replicas, "replica"),
-    };
-    format!("broker {broker} is draining: {left} left")
-}
-
-fn drained(broker: BrokerId) -> String {
-    format!("broker {broker} is drained; `thalweg cluster remove {broker}` retires it")
-}
-
 #[cfg(test)]
 mod tests {
-    use thalweg_client::{DescribedMove, PartitionIndex};
+    use thalweg_client::{DescribedDrain, DescribedMove, PartitionIndex};
 
     use super::*;
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
-use serde::Serialize;
-use thalweg_client::{BalancerState, DescribedDrain, DescribedMove, Moves};
+use thalweg_client::{BalancerState, DescribedMove, Moves};
+use thalweg_operations::cluster::{
+    self, MoveList, balancer_summary, describe_drain, obstacle_lines,
+};
 
-use super::balancer::{ShownBalancer, balancer_summary, obstacle_lines};
-use super::drain::describe_drain;
 use super::watch::{Remaining, WaitLimit};
 use crate::connect::Connect;
 use crate::console::Console;
@@ -28,45 +28,15 @@ pub(crate) struct MovesArgs {
     connect: Connect,
 }
 
-#[derive(Serialize)]
-struct Shown<'a> {
-    balance: Option<&'a str>,
-    moves: Vec<ShownMove<'a>>,
-    drains: Vec<ShownDrain>,
-    balancer: Option<ShownBalancer<'a>>,
-}
-
-#[derive(Serialize)]
-struct ShownMove<'a> {
-    topic: &'a str,
-    partition: i32,
-    from: Vec<i32>,
-    to: Vec<i32>,
-    reason: &'a str,
-    total_bytes: u64,
-    remaining_bytes: u64,
-    bytes_per_second: u64,
-    remaining_ms: Option<u64>,
-    waits_for: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-struct ShownDrain {
-    broker: i32,
-    replicas: u32,
-    log_bytes: Option<u64>,
-    voter: bool,
-}
-
 impl MovesArgs {
     pub(in crate::cluster) async fn run(self, console: &mut Console) -> Result<(), Failure> {
         let admin = self.connect.client()?.admin();
         let moves = if self.wait {
             self.limit.watch(&admin, console, |moves, state| Ok(remaining(moves, state))).await?
         } else {
-            admin.survey().await?.admin.describe_moves().await?
+            cluster::moves(&admin).await?
         };
-        if console.is_json() { console.json(&shown(&moves)) } else { show(&moves, console) }
+        if console.is_json() { console.json(&MoveList::of(&moves)) } else { show(&moves, console) }
     }
 }
 
@@ -78,36 +48,6 @@ fn remaining(moves: &Moves, balancer: &BalancerState) -> Option<Remaining> {
     remaining.replicas += u64::from(balancer.queued);
     remaining.hindrance = remaining.hindrance.or_else(|| balancer.pause.clone());
     Some(remaining)
-}
-
-fn shown(moves: &Moves) -> Shown<'_> {
-    let drain = |drain: &DescribedDrain| ShownDrain {
-        broker: drain.broker.get(),
-        replicas: drain.replicas,
-        log_bytes: drain.log_bytes,
-        voter: drain.is_voter,
-    };
-    Shown {
-        balance: moves.balance.as_deref(),
-        moves: moves.moves.iter().map(shown_move).collect(),
-        drains: moves.drains.iter().map(drain).collect(),
-        balancer: moves.balancer.as_ref().map(ShownBalancer::of),
-    }
-}
-
-fn shown_move(moving: &DescribedMove) -> ShownMove<'_> {
-    ShownMove {
-        topic: &moving.topic,
-        partition: moving.partition.get(),
-        from: values::broker_numbers(&moving.from),
-        to: values::broker_numbers(&moving.to),
-        reason: &moving.reason,
-        total_bytes: moving.total_bytes,
-        remaining_bytes: moving.remaining_bytes,
-        bytes_per_second: moving.bytes_per_second,
-        remaining_ms: moving.remaining_ms,
-        waits_for: moving.waits_for.as_deref(),
-    }
 }
 
 fn show(moves: &Moves, console: &mut Console) -> Result<(), Failure> {

@@ -3,7 +3,6 @@
 //! Owns the options and the output of these commands. Only the controller decides which moves are valid, and carries them out:
 //! interrupting a command ends no move.
 
-mod balancer;
 mod drain;
 mod list;
 mod plan_file;
@@ -11,8 +10,7 @@ mod retire;
 mod start;
 mod watch;
 
-pub(super) use balancer::{ShownBalancer, balancer_summary, obstacle_lines};
-pub(super) use drain::{DrainArgs, describe_drain};
+pub(super) use drain::DrainArgs;
 pub(super) use list::MovesArgs;
 pub(super) use retire::RetireArgs;
 pub(super) use start::MoveArgs;

@@ -1,43 +1,44 @@
 //! The state of the balancer, as `cluster status` and `cluster moves` show it.
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{BalancerState, Moves, Obstacle};
 
-/// The state in JSON.
-#[derive(Serialize)]
-pub(in crate::cluster) struct ShownBalancer<'a> {
-    activity: &'a str,
-    settled: bool,
-    queued: u32,
-    pause: Option<&'a str>,
-    replica_skew: u32,
-    leader_skew: u32,
-    obstacles: Vec<ShownObstacle<'a>>,
+/// The activity of the balancer, and the things that it cannot do.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ShownBalancer {
+    pub activity: String,
+    pub settled: bool,
+    pub queued: u32,
+    pub pause: Option<String>,
+    pub replica_skew: u32,
+    pub leader_skew: u32,
+    pub obstacles: Vec<ShownObstacle>,
 }
 
-#[derive(Serialize)]
-struct ShownObstacle<'a> {
-    reason: &'a str,
-    partitions: u32,
-    urgent: bool,
-    message: &'a str,
-    example: Option<&'a str>,
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ShownObstacle {
+    pub reason: String,
+    pub partitions: u32,
+    pub urgent: bool,
+    pub message: String,
+    pub example: Option<String>,
 }
 
-impl<'a> ShownBalancer<'a> {
-    pub(in crate::cluster) fn of(state: &'a BalancerState) -> Self {
-        let obstacle = |obstacle: &'a Obstacle| ShownObstacle {
-            reason: &obstacle.reason,
+impl ShownBalancer {
+    pub fn of(state: &BalancerState) -> Self {
+        let obstacle = |obstacle: &Obstacle| ShownObstacle {
+            reason: obstacle.reason.clone(),
             partitions: obstacle.partitions,
             urgent: obstacle.is_urgent,
-            message: &obstacle.message,
-            example: obstacle.example.as_deref(),
+            message: obstacle.message.clone(),
+            example: obstacle.example.clone(),
         };
         Self {
-            activity: &state.activity,
+            activity: state.activity.clone(),
             settled: state.is_settled,
             queued: state.queued,
-            pause: state.pause.as_deref(),
+            pause: state.pause.clone(),
             replica_skew: state.replica_skew,
             leader_skew: state.leader_skew,
             obstacles: state.obstacles.iter().map(obstacle).collect(),
@@ -46,7 +47,7 @@ impl<'a> ShownBalancer<'a> {
 }
 
 /// One line about the balancer's activity; `None` if the metadata version has no balancer.
-pub(in crate::cluster) fn balancer_summary(moves: &Moves) -> Option<String> {
+pub fn balancer_summary(moves: &Moves) -> Option<String> {
     let balance = moves.balance.as_ref()?;
     let activity = moves.balancer.as_ref().map(|state| state.activity.as_str());
     let activity = activity.unwrap_or("unknown, because the controller does not answer");
@@ -54,14 +55,14 @@ pub(in crate::cluster) fn balancer_summary(moves: &Moves) -> Option<String> {
 }
 
 /// One line for each thing that the balancer cannot do.
-pub(in crate::cluster) fn obstacle_lines(moves: &Moves) -> impl Iterator<Item = String> {
+pub fn obstacle_lines(moves: &Moves) -> impl Iterator<Item = String> {
     moves.balancer.iter().flat_map(|state| &state.obstacles).map(|obstacle| {
         let kind = if obstacle.is_urgent { "warning" } else { "note" };
         format!("{kind}: {}", describe_obstacle(obstacle))
     })
 }
 
-pub(super) fn describe_obstacle(obstacle: &Obstacle) -> String {
+pub fn describe_obstacle(obstacle: &Obstacle) -> String {
     match &obstacle.example {
         Some(example) => format!("{} (example: {example})", obstacle.message),
         None => obstacle.message.clone(),

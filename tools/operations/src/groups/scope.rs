@@ -1,4 +1,4 @@
-//! Selects partitions of a group: `--topic T`, `--topic T:0,3`, or without the option all of them.
+//! Selects partitions of a group: `T` for all partitions of a topic, `T:0,3` for some.
 
 use std::collections::BTreeSet;
 use std::str::FromStr;
@@ -7,11 +7,11 @@ use thalweg_client::{DescribedTopic, PartitionIndex};
 
 use crate::failure::Failure;
 
-/// A topic and its selected partitions; an empty list selects all.
+/// A topic and its selected partitions; `None` selects all.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct TopicScope {
-    pub(super) topic: String,
-    pub(super) partitions: Option<Vec<PartitionIndex>>,
+pub struct TopicScope {
+    pub topic: String,
+    pub partitions: Option<Vec<PartitionIndex>>,
 }
 
 const EXPECTED: &str = "expected a topic such as events, or some of its partitions: events:0,3";
@@ -40,22 +40,19 @@ impl FromStr for TopicScope {
 }
 
 impl TopicScope {
+    pub fn contains(&self, topic: &str, partition: PartitionIndex) -> bool {
+        self.topic == topic && self.partitions.as_ref().is_none_or(|some| some.contains(&partition))
+    }
+
     /// The selected partitions by number; an error if the topic lacks one of them.
-    pub(super) fn partitions_of(
-        &self,
-        topic: &DescribedTopic,
-    ) -> Result<Vec<PartitionIndex>, Failure> {
+    pub fn partitions_of(&self, topic: &DescribedTopic) -> Result<Vec<PartitionIndex>, Failure> {
         let all: Vec<PartitionIndex> = topic.partitions.iter().map(|it| it.partition).collect();
         let Some(wanted) = &self.partitions else {
             return Ok(all);
         };
         match wanted.iter().find(|partition| !all.contains(partition)) {
             None => Ok(wanted.clone()),
-            Some(missing) => Err(Failure::failed(format!(
-                "topic {} has no partition {missing}, only 0 to {}",
-                self.topic,
-                all.len().saturating_sub(1)
-            ))),
+            Some(missing) => Err(Failure::no_partition(&self.topic, missing, all.len())),
         }
     }
 }

@@ -3,21 +3,22 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{BrokerId, OfflineReplica, PartitionIndex, ReplicatedTopic, TopicId};
 
 /// The lagging replicas of one broker.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-pub(super) struct CatchUp {
-    pub(super) broker: i32,
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct CatchUp {
+    pub broker: i32,
     /// The number of replicas that are not in sync.
-    pub(super) replicas: usize,
+    pub replicas: usize,
     /// How many of them are offline, because their disk, folder or log is missing or unusable.
-    pub(super) offline_replicas: usize,
+    pub offline_replicas: usize,
     /// The number of records that they lack.
-    pub(super) lag_records: u64,
+    pub lag_records: u64,
     /// The estimated time until they have caught up; `None` while the lag does not shrink.
-    pub(super) remaining_ms: Option<u64>,
+    pub remaining_ms: Option<u64>,
 }
 
 type Gaps = BTreeMap<(BrokerId, TopicId, PartitionIndex), u64>;

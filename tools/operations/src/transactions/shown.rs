@@ -1,46 +1,47 @@
-//! A transactional id as the commands print it.
+//! A transactional id for people and programs.
 
 use std::time::Duration;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{DescribedTransaction, TimestampMs};
 
 use crate::values;
 
-#[derive(Debug, Serialize)]
-pub(super) struct ShownTransaction {
-    pub(super) transactional_id: String,
-    pub(super) state: &'static str,
-    pub(super) producer: i64,
-    pub(super) producer_epoch: i16,
-    pub(super) timeout_ms: u32,
-    /// `None` if no transaction is open or ending.
-    pub(super) started_at: Option<i64>,
-    pub(super) age_ms: Option<u64>,
-    pub(super) partitions: Vec<ShownPartition>,
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ShownTransaction {
+    pub transactional_id: String,
+    pub state: &'static str,
+    pub producer: i64,
+    pub producer_epoch: i16,
+    pub timeout_ms: u32,
+    /// Null if no transaction is open or ending.
+    pub started_at: Option<i64>,
+    pub age_ms: Option<u64>,
+    pub partitions: Vec<TransactionPartition>,
 }
 
-#[derive(Debug, Serialize)]
-pub(super) struct ShownPartition {
-    pub(super) topic: String,
-    pub(super) partition: i32,
-    /// Only `describe` asks the leaders.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TransactionPartition {
+    pub topic: String,
+    pub partition: i32,
+    /// Only `thalweg transaction describe` asks the leaders.
     #[serde(flatten)]
-    pub(super) ends: Option<Ends>,
+    pub ends: Option<Ends>,
 }
 
-/// How far a partition can be read; `None` if its leader does not answer.
-#[derive(Clone, Copy, Debug, Default, Serialize)]
-pub(super) struct Ends {
-    pub(super) last_stable_offset: Option<i64>,
-    pub(super) high_watermark: Option<i64>,
+/// How far a partition can be read; null if its leader does not answer.
+#[derive(Clone, Copy, Debug, Default, Serialize, JsonSchema)]
+pub struct Ends {
+    pub last_stable_offset: Option<i64>,
+    pub high_watermark: Option<i64>,
 }
 
 impl ShownTransaction {
-    pub(super) fn new(described: DescribedTransaction, now: TimestampMs) -> Self {
+    pub fn new(described: DescribedTransaction, now: TimestampMs) -> Self {
         let mut partitions = Vec::new();
         for topic in &described.topics {
-            partitions.extend(topic.partitions.iter().map(|partition| ShownPartition {
+            partitions.extend(topic.partitions.iter().map(|partition| TransactionPartition {
                 topic: topic.name.clone(),
                 partition: partition.get(),
                 ends: None,
@@ -62,19 +63,19 @@ impl ShownTransaction {
     }
 
     /// The id, safe for a terminal.
-    pub(super) fn id(&self) -> String {
+    pub fn id(&self) -> String {
         values::printable(&self.transactional_id)
     }
 
-    pub(super) fn age(&self) -> String {
+    pub fn age(&self) -> String {
         self.age_ms.map_or_else(|| "-".to_owned(), |ms| values::age(Duration::from_millis(ms)))
     }
 
-    pub(super) fn timeout(&self) -> String {
+    pub fn timeout(&self) -> String {
         values::age(Duration::from_millis(self.timeout_ms.into()))
     }
 
-    pub(super) fn partition_names(&self) -> String {
+    pub fn partition_names(&self) -> String {
         if self.partitions.is_empty() {
             return "-".to_owned();
         }

@@ -15,8 +15,8 @@ use crate::values;
 const NAMED_MAX: usize = 10;
 
 /// Details of problems that the cluster's description does not contain.
-#[derive(Debug, Default)]
-pub(super) struct Trouble {
+#[derive(Clone, Debug, Default)]
+pub struct Trouble {
     /// Brokers that did not answer.
     silent: Vec<BrokerId>,
     voters: VoterAttendance,
@@ -33,7 +33,7 @@ pub(super) struct Trouble {
 
 impl Trouble {
     /// Requests details only for problems that exist. Details that no broker returns are left out.
-    pub(super) async fn find(
+    pub async fn find(
         survey: &ClusterSurvey,
         voters: VoterAttendance,
         offline: Vec<OfflineReplica>,
@@ -48,23 +48,29 @@ impl Trouble {
             let has_one = |it: &TopicListing| it.replication_factor == 1 && !it.internal;
             single = topics.into_iter().filter(has_one).map(|it| it.name).collect();
         }
-        let mut strays = (0, 0);
-        // Brokers read their disks for this, and a disk of a sick broker may hang.
+        let (silent, clocks) = (silent.clone(), clocks.clone());
+        Self { silent, voters, clocks, offline, leaderless, single, strays: (0, 0) }
+    }
+
+    /// Adds the stray folders, for which every broker lists its log directories.
+    #[must_use]
+    pub async fn with_strays(mut self, survey: &ClusterSurvey) -> Self {
+        let ClusterSurvey { admin, cluster, .. } = survey;
+        // A disk of a sick broker may hang.
         if cluster.brokers.iter().all(|it| BrokerState::of(it, true).warning(it).is_none()) {
             let found = admin.stray_replicas().await.unwrap_or_default();
             let found: Vec<_> = found.into_iter().filter_map(|(_, it)| it).flatten().collect();
-            strays = (found.len(), found.iter().map(|it| it.bytes).sum());
+            self.strays = (found.len(), found.iter().map(|it| it.bytes).sum());
         }
-        let (silent, clocks) = (silent.clone(), clocks.clone());
-        Self { silent, voters, clocks, offline, leaderless, single, strays }
+        self
     }
 
-    pub(super) fn state(&self, broker: &DescribedBroker) -> BrokerState {
+    pub fn state(&self, broker: &DescribedBroker) -> BrokerState {
         BrokerState::of(broker, !self.silent.contains(&broker.id))
     }
 
     /// The warning to show first: without a majority or a controller the metadata cannot change, so the states shown are old.
-    pub(super) fn headline(&self, cluster: &ClusterDescription) -> Option<String> {
+    pub fn headline(&self, cluster: &ClusterDescription) -> Option<String> {
         self.lost_majority(cluster)
             .or_else(|| self.controller(cluster))
             .or_else(|| unconfirmed(cluster))
@@ -107,7 +113,7 @@ impl Trouble {
     }
 
     /// One line for each partition without a leader.
-    pub(super) fn leaderless(&self) -> Vec<String> {
+    pub fn leaderless(&self) -> Vec<String> {
         let named = self.leaderless.iter().take(NAMED_MAX);
         let mut lines: Vec<String> = named.map(|it| format!("  without a leader: {it}")).collect();
         if let Some(more @ 1..) = self.leaderless.len().checked_sub(NAMED_MAX) {
@@ -117,11 +123,7 @@ impl Trouble {
     }
 
     /// The reason why the replicas of a broker do not catch up.
-    pub(super) fn why_no_progress(
-        &self,
-        cluster: &ClusterDescription,
-        behind: &CatchUp,
-    ) -> &'static str {
+    pub fn why_no_progress(&self, cluster: &ClusterDescription, behind: &CatchUp) -> &'static str {
         let broker = cluster.brokers.iter().find(|it| it.id.get() == behind.broker);
         match broker.map(|it| self.state(it)) {
             Some(BrokerState::Down(_)) => "broker is down",
@@ -134,8 +136,8 @@ impl Trouble {
         }
     }
 
-    /// All problems on which an operator should act, or of which he should know.
-    pub(super) fn warnings(&self, cluster: &ClusterDescription) -> Vec<String> {
+    /// All problems that an operator should solve or know of.
+    pub fn warnings(&self, cluster: &ClusterDescription) -> Vec<String> {
         let restoring = cluster.brokers.iter().filter(|it| it.state == "restoring").map(|it| {
             format!(
                 "broker {} came back with an older copy of a disk (a restored snapshot or a cloned machine): \
@@ -231,7 +233,7 @@ mod tests {
     use thalweg_client::PartitionIndex;
 
     use super::*;
-    use thalweg_harness::testing::samples;
+    use thalweg_harness::samples;
 
     /// Three brokers in these states; the first one is the controller.
     fn cluster(states: [&str; 3]) -> ClusterDescription {

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use thalweg_client::{DescribedGroup, DescribedMember, GroupKind, GroupState};
+use thalweg_client::{
+    AssignedTopic, DescribedGroup, DescribedMember, GroupKind, GroupState, GroupSubscription,
+};
 
-pub(super) const fn state(state: GroupState) -> &'static str {
+pub const fn state(state: GroupState) -> &'static str {
     match state {
         GroupState::Empty => "empty",
         GroupState::Assigning => "assigning",
@@ -13,7 +15,7 @@ pub(super) const fn state(state: GroupState) -> &'static str {
     }
 }
 
-pub(super) const fn kind(kind: GroupKind) -> &'static str {
+pub const fn kind(kind: GroupKind) -> &'static str {
     match kind {
         GroupKind::Consumer => "consumer",
         GroupKind::Classic => "classic",
@@ -24,20 +26,20 @@ pub(super) const fn kind(kind: GroupKind) -> &'static str {
 const SHORT_CHARS: usize = 8;
 
 /// The names of members in tables.
-pub(super) struct Names {
+pub struct Names {
     are_short: bool,
 }
 
 impl Names {
     /// Chooses the names; shortens ids if they stay unique.
-    pub(super) fn of(group: &DescribedGroup) -> Self {
+    pub fn of(group: &DescribedGroup) -> Self {
         let ids = || group.members.iter().map(|member| member.member.as_str());
         let cut: BTreeSet<&str> = ids().map(short).collect();
         Self { are_short: cut.len() == ids().count() }
     }
 
     /// The name for a member id; `-` for none.
-    pub(super) fn name<'a>(&self, id: &'a str) -> &'a str {
+    pub fn name<'a>(&self, id: &'a str) -> &'a str {
         match id {
             "" => "-",
             id if self.are_short => short(id),
@@ -51,7 +53,7 @@ fn short(id: &str) -> &str {
 }
 
 /// Lists members in a sentence, with client and host.
-pub(super) fn listed(members: &[DescribedMember]) -> String {
+pub fn listed(members: &[DescribedMember]) -> String {
     const MEMBERS_MAX: usize = 6;
     let more = members.len().saturating_sub(MEMBERS_MAX);
     let each = members.iter().take(MEMBERS_MAX).map(|member| {
@@ -60,4 +62,25 @@ pub(super) fn listed(members: &[DescribedMember]) -> String {
     });
     let text = each.collect::<Vec<_>>().join(", ");
     if more > 0 { format!("{text} and {more} more") } else { text }
+}
+
+/// The topics and the pattern of a subscription.
+pub fn subscribed(subscription: &GroupSubscription) -> String {
+    let pattern = subscription.pattern.iter().map(|pattern| format!("/{pattern}/"));
+    let all: Vec<String> = subscription.names.iter().cloned().chain(pattern).collect();
+    all.join(",")
+}
+
+/// The partitions that a member owns, and those that it will own if they differ.
+pub fn owns(member: &DescribedMember) -> String {
+    let listed = |topics: &[AssignedTopic]| {
+        let each = topics.iter().filter(|topic| !topic.partitions.is_empty()).map(|topic| {
+            let numbers: Vec<String> = topic.partitions.iter().map(ToString::to_string).collect();
+            format!("{}:{}", topic.name, numbers.join(","))
+        });
+        let all = each.collect::<Vec<_>>().join(" ");
+        if all.is_empty() { "-".to_owned() } else { all }
+    };
+    let (owned, target) = (listed(&member.owned), listed(&member.target));
+    if owned == target { owned } else { format!("{owned} -> {target}") }
 }

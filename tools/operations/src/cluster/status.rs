@@ -1,0 +1,144 @@
+//! The state of a cluster in JSON.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_client::{ClusterSurvey, DescribedBroker};
+
+use super::balancer::ShownBalancer;
+use super::clocks;
+use super::inspection::Inspection;
+use super::progress::CatchUp;
+use super::versions::Versions;
+use crate::broker_state::ShownState;
+
+/// A cluster with its brokers.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ClusterStatus {
+    pub cluster: String,
+    pub controller: i32,
+    pub controller_answers: bool,
+    pub voters: usize,
+    pub voters_answering: usize,
+    /// If false, elections and changes of topics wait.
+    pub majority_answers: bool,
+    pub topics: u32,
+    pub partitions: u32,
+    pub partitions_leaderless: u32,
+    pub partitions_under_replicated: u32,
+    /// The number of partitions that refuse writes with `acks=all`.
+    pub partitions_below_min_isr: u32,
+    pub topics_with_one_replica: u32,
+    pub metadata_version: Option<u16>,
+    pub can_downgrade: Option<bool>,
+    pub balance: Option<String>,
+    pub partitions_moving: Option<usize>,
+    pub balancer: Option<ShownBalancer>,
+    pub brokers: Vec<BrokerStatus>,
+    /// The brokers with replicas that are not in sync.
+    pub behind: Vec<CatchUp>,
+}
+
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct BrokerStatus {
+    pub broker: i32,
+    /// The released name of `broker`.
+    pub id: i32,
+    pub epoch: i64,
+    pub host: String,
+    pub port: u16,
+    pub rack: Option<String>,
+    pub version: String,
+    pub state: String,
+    #[serde(flatten)]
+    pub health: ShownState,
+    pub answers: bool,
+    pub draining: Option<bool>,
+    /// The difference from the middle one of all brokers' clocks.
+    pub clock_ahead_ms: Option<i64>,
+    pub leaders: u32,
+    pub replicas: u32,
+    pub directories: Vec<DirectoryStatus>,
+}
+
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct DirectoryStatus {
+    pub id: String,
+    pub path: String,
+    pub state: String,
+    pub reason: String,
+    pub total_bytes: u64,
+    pub free_bytes: u64,
+    pub replicas: u32,
+    /// Whether a write or a sync does not return.
+    pub hangs: bool,
+    /// Whether its replicas lead only if no other replica can.
+    pub troubled: bool,
+}
+
+impl ClusterStatus {
+    pub fn of(inspection: &Inspection) -> Self {
+        let Inspection { survey, behind, voters, moves, .. } = inspection;
+        let moves = moves.as_ref();
+        let ClusterSurvey { cluster, silent, .. } = survey;
+        Self {
+            cluster: cluster.cluster.to_string(),
+            controller: cluster.controller.get(),
+            controller_answers: !silent.contains(&cluster.controller),
+            voters: voters.voters(),
+            voters_answering: voters.answering.len(),
+            majority_answers: voters.has_majority(),
+            topics: cluster.topics,
+            partitions: cluster.partitions,
+            partitions_leaderless: cluster.partitions_leaderless,
+            partitions_under_replicated: cluster.partitions_under_replicated,
+            partitions_below_min_isr: cluster.partitions_below_min_isr,
+            topics_with_one_replica: cluster.topics_with_one_replica,
+            metadata_version: Versions::of(cluster).map(|it| it.cluster),
+            can_downgrade: Versions::of(cluster).map(Versions::can_downgrade),
+            balance: moves.and_then(|it| it.balance.clone()),
+            partitions_moving: moves.map(|it| it.moves.len()),
+            balancer: moves.and_then(|it| it.balancer.as_ref()).map(ShownBalancer::of),
+            brokers: cluster.brokers.iter().map(|it| broker(it, inspection)).collect(),
+            behind: behind.clone(),
+        }
+    }
+}
+
+fn broker(it: &DescribedBroker, inspection: &Inspection) -> BrokerStatus {
+    let survey = &inspection.survey;
+    let answers = !survey.silent.contains(&it.id);
+    let clock = survey.clocks.iter().find(|clock| clock.broker == it.id);
+    let clocks = clock.zip(clocks::reference(&survey.clocks, survey.cluster.controller));
+    BrokerStatus {
+        broker: it.id.get(),
+        id: it.id.get(),
+        epoch: it.epoch.get(),
+        host: it.host.clone(),
+        port: it.port,
+        rack: it.rack.clone(),
+        version: it.version.clone(),
+        state: it.state.clone(),
+        health: ShownState::of(it, answers),
+        answers,
+        draining: inspection.is_draining(it.id),
+        clock_ahead_ms: clocks
+            .map(|(own, reference)| own.ahead_ms.saturating_sub(reference.ahead_ms)),
+        leaders: it.leaders,
+        replicas: it.replicas,
+        directories: it
+            .directories
+            .iter()
+            .map(|one| DirectoryStatus {
+                id: one.id.to_string(),
+                path: one.path.clone(),
+                state: one.state.clone(),
+                reason: one.reason.clone(),
+                total_bytes: one.total_bytes,
+                free_bytes: one.free_bytes,
+                replicas: one.replicas,
+                hangs: one.hangs,
+                troubled: it.troubled.contains(&one.id),
+            })
+            .collect(),
+    }
+}

@@ -1,0 +1,69 @@
+//! Commits and deletes offsets, and deletes groups.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_client::{Admin, CommitOffset, PartitionIndex};
+
+use super::offsets::{Offsets, committed};
+use super::scope::TopicScope;
+use crate::failure::Failure;
+
+/// The confirmation of a change to a group.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct GroupDone {
+    pub group: String,
+    /// `committed`, `deleted` or `deleted offsets`.
+    pub done: &'static str,
+    /// The number of offsets that were committed or deleted.
+    pub offsets: usize,
+}
+
+/// Commits exactly these offsets. The coordinator refuses that while the group has members.
+pub async fn commit(admin: &Admin, group: &str, offsets: &Offsets) -> Result<GroupDone, Failure> {
+    let mut commits = Vec::new();
+    for ((topic, partition), offset) in offsets {
+        commits.push(CommitOffset::new(topic, *partition, *offset));
+    }
+    admin.commit_group_offsets(group, commits).await?;
+    Ok(GroupDone { group: group.to_owned(), done: "committed", offsets: offsets.len() })
+}
+
+/// Deletes a group without members, and all its offsets.
+pub async fn delete(admin: &Admin, group: &str) -> Result<GroupDone, Failure> {
+    let offsets = admin.group_offsets(group).await?.len();
+    admin.delete_group(group).await?;
+    Ok(GroupDone { group: group.to_owned(), done: "deleted", offsets })
+}
+
+/// A planned deletion of some offsets of a group.
+#[derive(Debug)]
+pub struct OffsetDeletion {
+    group: String,
+    topics: Vec<(String, Vec<PartitionIndex>)>,
+    /// The number of selected partitions that have an offset.
+    pub offsets: usize,
+}
+
+impl OffsetDeletion {
+    /// Checks that the group, the topics and their partitions exist.
+    pub async fn plan(admin: &Admin, group: &str, scopes: &[TopicScope]) -> Result<Self, Failure> {
+        let known = committed(&admin.describe_group(group).await?);
+        let mut topics = Vec::new();
+        for scope in scopes {
+            let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;
+            topics.push((scope.topic.clone(), partitions));
+        }
+        let selected = known
+            .keys()
+            .filter(|(topic, partition)| scopes.iter().any(|it| it.contains(topic, *partition)));
+        Ok(Self { group: group.to_owned(), topics, offsets: selected.count() })
+    }
+
+    /// The coordinator refuses a topic to which a member is subscribed.
+    pub async fn execute(self, admin: &Admin) -> Result<GroupDone, Failure> {
+        for (topic, partitions) in self.topics {
+            admin.delete_group_offsets(&self.group, &topic, partitions).await?;
+        }
+        Ok(GroupDone { group: self.group, done: "deleted offsets", offsets: self.offsets })
+    }
+}

@@ -1,0 +1,106 @@
+//! Sums up the lag of a group.
+
+use std::fmt;
+use std::time::Duration;
+
+use thalweg_client::DescribedGroup;
+
+use super::offsets::topics;
+use crate::values::{self, grouped};
+
+/// The lag of a group in all partitions that it reads.
+#[derive(Clone, Copy, Debug)]
+pub struct Lag {
+    /// The sum over the partitions with a known lag.
+    pub records: i64,
+    /// The number of partitions.
+    pub partitions: usize,
+    /// The number of partitions with an unknown lag.
+    pub unknown: usize,
+    /// The age of the oldest unread record, if it is known for all partitions.
+    pub ms: Option<i64>,
+}
+
+impl Lag {
+    pub fn of(group: &DescribedGroup) -> Self {
+        let all: Vec<_> = topics(group).flat_map(|topic| &topic.partitions).collect();
+        let ages = all.iter().map(|it| Some(it.lag_ms).filter(|ms| *ms >= 0));
+        let ages: Option<Vec<i64>> = ages.collect();
+        Self {
+            records: all.iter().map(|it| it.lag_records.max(0)).sum(),
+            partitions: all.len(),
+            unknown: all.iter().filter(|it| it.lag_records < 0).count(),
+            ms: ages.map(|ages| ages.into_iter().max().unwrap_or(0)),
+        }
+    }
+}
+
+impl fmt::Display for Lag {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let records = grouped(self.records);
+        if self.unknown > 0 {
+            let (unknown, all) = (self.unknown, values::count(self.partitions, "partition"));
+            return write!(out, "lag at least {records} records; not known for {unknown} of {all}");
+        }
+        write!(out, "lag {records} records")?;
+        self.ms.map_or(Ok(()), |ms| write!(out, ", {} behind", behind(ms)))
+    }
+}
+
+/// Formats the age of the next unread record.
+pub fn behind(ms: i64) -> String {
+    u64::try_from(ms).map_or_else(|_| "-".to_owned(), |ms| values::age(Duration::from_millis(ms)))
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_client::{
+        DescribedOffset, DescribedTopicOffsets, GroupEpoch, GroupKind, GroupState, LeaderEpoch,
+        Offset, PartitionIndex, TimestampMs, TopicId,
+    };
+
+    use super::*;
+
+    /// The summary for these partitions, each given as its committed offset, its lag in records and its lag in milliseconds.
+    fn said(partitions: &[(i64, i64, i64)]) -> String {
+        let offset = |&(committed, lag_records, lag_ms): &(i64, i64, i64)| DescribedOffset {
+            partition: PartitionIndex::new(0),
+            committed: Offset::new(committed),
+            leader_epoch: LeaderEpoch::FIRST,
+            log_start: Offset::ZERO,
+            high_watermark: Offset::ZERO,
+            lag_records,
+            lag_ms,
+            owner: String::new(),
+            metadata: String::new(),
+            commit_time: TimestampMs::NONE,
+        };
+        let partitions = partitions.iter().map(offset).collect();
+        let group = DescribedGroup {
+            error: None,
+            group: "alerts".to_owned(),
+            kind: GroupKind::Consumer,
+            state: GroupState::Empty,
+            epoch: GroupEpoch::new(1),
+            assignor: String::new(),
+            members: Vec::new(),
+            offsets: vec![DescribedTopicOffsets {
+                topic: TopicId::NONE,
+                name: "events".to_owned(),
+                partitions,
+            }],
+            rebalances: 0,
+            stall_ms: 0,
+            commits_per_minute: 0,
+        };
+        Lag::of(&group).to_string()
+    }
+
+    #[test]
+    fn unknown_lag_is_never_zero() {
+        assert_eq!(said(&[(5, 0, 0), (-1, 3, 2000)]), "lag 3 records, 2.0 s behind");
+        assert_eq!(said(&[(5, 0, 0), (7, 3, -1)]), "lag 3 records");
+        let unknown = said(&[(5, 2, 10), (7, -1, -1)]);
+        assert_eq!(unknown, "lag at least 2 records; not known for 1 of 2 partitions");
+    }
+}

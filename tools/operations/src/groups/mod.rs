@@ -1,0 +1,23 @@
+//! Lists, describes and deletes consumer groups, and resets, commits and deletes their offsets.
+
+mod change;
+mod csv;
+mod describe;
+mod lag;
+mod list;
+mod offsets;
+mod position;
+mod reset;
+mod scope;
+mod show;
+
+pub use change::{GroupDone, OffsetDeletion, commit, delete};
+pub use csv::{parse_offsets, print_offsets};
+pub use describe::{GroupDescription, GroupMember, GroupPartition, TopicPartitions};
+pub use lag::{Lag, behind};
+pub use list::{GroupSummary, list, parse_state};
+pub use offsets::{Offsets, committed, offsets};
+pub use position::{moment, offset, shift};
+pub use reset::{ResetPartition, ResetPlan, ResetTarget, plan_reset};
+pub use scope::TopicScope;
+pub use show::{Names, kind, listed, owns, state, subscribed};

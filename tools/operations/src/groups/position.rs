@@ -1,0 +1,55 @@
+//! Parses the positions to which a group can be reset.
+
+use thalweg_client::{Offset, TimestampMs};
+
+use crate::timestamp;
+
+/// Parses an offset to reset to.
+pub fn offset(text: &str) -> Result<Offset, String> {
+    match text.parse() {
+        Ok(number @ 0..) => Ok(Offset::new(number)),
+        _ => Err("expected a non-negative offset; use --to-earliest or --to-latest for the ends"
+            .to_owned()),
+    }
+}
+
+/// Parses a number of records to move by.
+pub fn shift(text: &str) -> Result<i64, String> {
+    let good = text.parse().ok().filter(|number| *number != 0);
+    good.ok_or_else(|| "expected a number such as 100 (forward) or -100 (back)".to_owned())
+}
+
+/// Parses a time to reset to.
+pub fn moment(text: &str) -> Result<TimestampMs, String> {
+    let number = text.strip_prefix('@').map(timestamp::parse_number);
+    let moment = number.unwrap_or_else(|| timestamp::parse(text));
+    moment.ok_or_else(|| {
+        "expected a moment such as 2018-02-01T12:30:00Z or 2018-02-01 (UTC), or @1517443200000 \
+         (milliseconds or seconds)"
+            .to_owned()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_that_make_no_sense_say_what_is_possible() {
+        assert_eq!(offset("12"), Ok(Offset::new(12)));
+        assert_eq!((shift("-3"), shift("+3")), (Ok(-3), Ok(3)));
+        assert_eq!(moment("2018-02-01"), Ok(TimestampMs::new(1_517_443_200_000)));
+        assert_eq!(moment("@1517443200000"), Ok(TimestampMs::new(1_517_443_200_000)));
+        for error in [
+            offset("-1").unwrap_err(),
+            offset("end").unwrap_err(),
+            shift("0").unwrap_err(),
+            shift("far").unwrap_err(),
+            moment("soon").unwrap_err(),
+            moment("@").unwrap_err(),
+            moment("@5").unwrap_err(),
+        ] {
+            assert!(error.starts_with("expected a "), "{error}");
+        }
+    }
+}

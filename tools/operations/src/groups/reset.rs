@@ -1,0 +1,230 @@
+//! Plans the new offsets of a group, and commits exactly the planned offsets.
+
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_client::{
+    Admin, AdminError, DescribedGroup, DescribedMember, ErrorCode, Offset, PartitionIndex,
+    PlannedReset, ResetTo, StartAt,
+};
+
+use super::change::commit;
+use super::offsets::{Offsets, committed, topics};
+use super::scope::TopicScope;
+use super::show;
+use crate::failure::Failure;
+use crate::failure_kind::FailureKind;
+use crate::results::Warned;
+
+/// The number of partitions whose offsets are looked up at a time.
+const PLANNED_AT_ONCE: usize = 32;
+
+/// The new position of a group.
+#[derive(Clone, Debug)]
+pub enum ResetTarget {
+    /// The same position in each selected partition.
+    Everywhere(ResetTo),
+    /// The offsets of a file. Topics that have been deleted since are left out, with a warning.
+    Offsets(Offsets),
+}
+
+/// The offsets of a group before and after a reset.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ResetPlan {
+    pub group: String,
+    /// Whether the offsets were changed.
+    pub executed: bool,
+    pub partitions: Vec<ResetPartition>,
+    /// While the group has members, the plan cannot be executed.
+    #[serde(skip)]
+    pub members: Vec<DescribedMember>,
+    /// All offsets of the group, also in the partitions that are not reset.
+    #[serde(skip)]
+    pub former: Offsets,
+}
+
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ResetPartition {
+    pub topic: String,
+    pub partition: i32,
+    /// The committed offset until now.
+    pub before: Option<i64>,
+    pub after: i64,
+    pub log_start: i64,
+    pub high_watermark: i64,
+    /// The released name of `high_watermark`.
+    pub log_end: i64,
+    /// The reason why `after` is not the offset that was asked for.
+    pub note: Option<String>,
+}
+
+impl ResetPlan {
+    /// The new offsets.
+    pub fn offsets(&self) -> Offsets {
+        let each = self.partitions.iter().map(|it| {
+            ((it.topic.clone(), PartitionIndex::new(it.partition)), Offset::new(it.after))
+        });
+        each.collect()
+    }
+
+    /// Fails if the group has members.
+    pub fn check_idle(&self) -> Result<(), Failure> {
+        if self.members.is_empty() {
+            return Ok(());
+        }
+        let (group, members) = (&self.group, show::listed(&self.members));
+        Err(Failure::new(
+            FailureKind::Refused(ErrorCode::GroupNotEmpty),
+            format!(
+                "group {group} has active members: {members}; end them first, then reset: nothing was changed"
+            ),
+        ))
+    }
+
+    /// Commits the new offsets.
+    pub async fn execute(&mut self, admin: &Admin) -> Result<(), Failure> {
+        self.check_idle()?;
+        commit(admin, &self.group, &self.offsets()).await?;
+        self.executed = true;
+        Ok(())
+    }
+}
+
+impl ResetPartition {
+    fn of(planned: &PlannedReset, to: ResetTo) -> Self {
+        Self {
+            topic: planned.topic.to_string(),
+            partition: planned.partition.get(),
+            before: planned.before.map(Offset::get),
+            after: planned.after.get(),
+            log_start: planned.log_start.get(),
+            high_watermark: planned.log_end.get(),
+            log_end: planned.log_end.get(),
+            note: note(planned, to),
+        }
+    }
+}
+
+/// Plans a reset of the partitions in `scopes`. Without a scope, these are all partitions of the target or of the group.
+pub async fn plan_reset(
+    admin: &Admin,
+    group: &str,
+    scopes: &[TopicScope],
+    target: ResetTarget,
+) -> Result<Warned<ResetPlan>, Failure> {
+    // For an unknown group, the reset commits its first offsets.
+    let described = match admin.describe_group(group).await {
+        Err(AdminError::Refused { code: ErrorCode::UnknownGroup, .. }) => None,
+        described => Some(described?),
+    };
+    let is_file = matches!(target, ResetTarget::Offsets(_));
+    let wanted = match target {
+        ResetTarget::Everywhere(to) => {
+            let selected = selected(admin, group, described.as_ref(), scopes).await?;
+            selected.into_iter().map(|at| (at, to)).collect()
+        }
+        ResetTarget::Offsets(offsets) => within(offsets, scopes),
+    };
+    let (mut partitions, mut deleted) = (Vec::new(), BTreeSet::new());
+    for (topic, indexes, to) in batches(wanted) {
+        if deleted.contains(&topic) {
+            continue;
+        }
+        match admin.plan_group_reset(group, &topic, Some(&indexes), to).await {
+            Err(AdminError::Refused { code: ErrorCode::UnknownTopic, .. }) if is_file => {
+                deleted.insert(topic);
+            }
+            planned => partitions.extend(planned?.iter().map(|it| ResetPartition::of(it, to))),
+        }
+    }
+    if partitions.is_empty() {
+        let names = Vec::from_iter(deleted).join(", ");
+        let text =
+            format!("no topic of the file exists: nothing was changed; the file names {names}");
+        return Err(Failure::new(FailureKind::Refused(ErrorCode::UnknownTopic), text));
+    }
+    let warnings = deleted.iter().map(|topic| {
+        format!("warning: topic {topic} does not exist: the file's offsets for it are left out")
+    });
+    let former = described.as_ref().map(committed).unwrap_or_default();
+    let members = described.map(|it| it.members).unwrap_or_default();
+    let result =
+        ResetPlan { group: group.to_owned(), executed: false, partitions, members, former };
+    Ok(Warned { result, warnings: warnings.collect() })
+}
+
+/// The new position of each partition.
+type Wanted = BTreeMap<(String, PartitionIndex), ResetTo>;
+
+async fn selected(
+    admin: &Admin,
+    group: &str,
+    described: Option<&DescribedGroup>,
+    scopes: &[TopicScope],
+) -> Result<Vec<(String, PartitionIndex)>, Failure> {
+    let mut selected = Vec::new();
+    for scope in scopes {
+        let partitions = scope.partitions_of(&admin.describe_topic(&scope.topic).await?)?;
+        selected.extend(partitions.into_iter().map(|it| (scope.topic.clone(), it)));
+    }
+    if scopes.is_empty() {
+        for topic in described.into_iter().flat_map(topics) {
+            selected.extend(topic.partitions.iter().map(|it| (topic.name.clone(), it.partition)));
+        }
+    }
+    if selected.is_empty() {
+        let (kind, state) = match described {
+            Some(_) => (FailureKind::Conflict, "has committed nothing yet"),
+            None => (FailureKind::Refused(ErrorCode::UnknownGroup), "is not known"),
+        };
+        return Err(Failure::new(
+            kind,
+            format!(
+                "group {group} {state}: say with --topic where its offsets shall be set\n  \
+             hint: `thalweg group list` shows which groups there are"
+            ),
+        ));
+    }
+    Ok(selected)
+}
+
+fn within(offsets: Offsets, scopes: &[TopicScope]) -> Wanted {
+    let selected = offsets.into_iter().filter(|((topic, partition), _)| {
+        scopes.is_empty() || scopes.iter().any(|scope| scope.contains(topic, *partition))
+    });
+    selected.map(|(at, offset)| (at, ResetTo::At(StartAt::Offset(offset)))).collect()
+}
+
+/// Joins neighbouring partitions of a topic that move to the same position.
+fn batches(wanted: Wanted) -> Vec<(String, Vec<PartitionIndex>, ResetTo)> {
+    let mut batches: Vec<(String, Vec<PartitionIndex>, ResetTo)> = Vec::new();
+    for ((topic, partition), to) in wanted {
+        match batches.last_mut() {
+            Some((name, partitions, same))
+                if *name == topic && *same == to && partitions.len() < PLANNED_AT_ONCE =>
+            {
+                partitions.push(partition);
+            }
+            _ => batches.push((topic, vec![partition], to)),
+        }
+    }
+    batches
+}
+
+/// A note if the requested offset is not in the log.
+fn note(planned: &PlannedReset, to: ResetTo) -> Option<String> {
+    let wanted = match to {
+        ResetTo::At(StartAt::Offset(offset)) => offset.get(),
+        ResetTo::By(shift) => {
+            planned.before.unwrap_or(planned.log_start).get().saturating_add(shift)
+        }
+        ResetTo::At(_) => return None,
+    };
+    match wanted.cmp(&planned.after.get()) {
+        Ordering::Greater => Some(format!("{wanted} is beyond the log end")),
+        Ordering::Less => Some(format!("{wanted} is before the log start")),
+        Ordering::Equal => None,
+    }
+}

@@ -1,0 +1,151 @@
+//! Changes the settings of a topic, its number of partitions and its number of replicas.
+
+use std::borrow::Cow;
+use std::str::FromStr;
+
+use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use thalweg_client::{Admin, AdminError, AlterTopic, ErrorCode};
+
+use super::settings::{self, MINIMUM, Settings, minimum_warning, seconds_warnings};
+use crate::failure::Failure;
+use crate::failure_kind::FailureKind;
+use crate::results::Warned;
+
+/// Changes to a topic.
+#[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct TopicChange {
+    /// The new number of partitions. It can only grow, and many keys then belong to other partitions.
+    #[schemars(range(min = 1))]
+    pub partitions: Option<i32>,
+    /// The new number of replicas of each partition. With `auto`, it grows with the cluster.
+    pub replication_factor: Option<Factor>,
+    /// Settings to change, such as `retention.ms`.
+    #[serde(default, deserialize_with = "settings::pairs")]
+    #[schemars(with = "Settings", default = "serde_json::Map::new")]
+    pub configs: Vec<(String, String)>,
+    /// Settings to reset to their defaults.
+    #[serde(default)]
+    pub resets: Vec<String>,
+    /// Only check whether the change is possible.
+    #[serde(default)]
+    pub validate: bool,
+}
+
+/// A replication factor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "Value")]
+pub enum Factor {
+    Fixed(i16),
+    Automatic,
+}
+
+impl FromStr for Factor {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.parse::<i16>() {
+            Ok(count @ 1..) => Ok(Self::Fixed(count)),
+            _ if text == "auto" => Ok(Self::Automatic),
+            _ => Err(format!("expected a number from 1 to {}, or auto", i16::MAX)),
+        }
+    }
+}
+
+impl TryFrom<Value> for Factor {
+    type Error = String;
+
+    fn try_from(value: Value) -> Result<Self, String> {
+        let parsed = value.as_str().map_or_else(|| value.to_string().parse(), str::parse);
+        parsed.map_err(|problem| format!("replication_factor: {problem}"))
+    }
+}
+
+impl JsonSchema for Factor {
+    fn schema_name() -> Cow<'static, str> {
+        "Factor".into()
+    }
+
+    fn json_schema(_: &mut SchemaGenerator) -> Schema {
+        json_schema!({
+            "anyOf": [{ "type": "integer", "minimum": 1, "maximum": i16::MAX }, { "const": "auto" }]
+        })
+    }
+}
+
+/// The confirmation of a change to a topic.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TopicDone {
+    pub topic: String,
+    /// `altered`, `could alter` or `deleted`.
+    pub done: &'static str,
+}
+
+impl TopicChange {
+    pub const fn is_empty(&self) -> bool {
+        let has_counts = self.partitions.is_some() || self.replication_factor.is_some();
+        !has_counts && self.configs.is_empty() && self.resets.is_empty()
+    }
+
+    fn request(&self, topic: &str) -> AlterTopic {
+        let mut change = AlterTopic::new(topic);
+        if let Some(count) = self.partitions {
+            change = change.partitions(count);
+        }
+        change = match self.replication_factor {
+            Some(Factor::Fixed(count)) => change.replication_factor(count),
+            Some(Factor::Automatic) => change.automatic_replication_factor(),
+            None => change,
+        };
+        change = self.configs.iter().fold(change, |change, (key, value)| change.set(key, value));
+        self.resets.iter().fold(change, AlterTopic::reset)
+    }
+
+    /// A broker of an earlier release takes an automatic factor for a wrong number.
+    fn failure(&self, error: AdminError) -> Failure {
+        match (self.replication_factor, error.code()) {
+            (Some(Factor::Automatic), Some(ErrorCode::InvalidReplicationFactor)) => Failure::new(
+                FailureKind::Refused(ErrorCode::UnsupportedVersion),
+                "the broker runs a release without automatic replication factors; upgrade the cluster, or name a number",
+            ),
+            _ => error.into(),
+        }
+    }
+}
+
+pub async fn alter(
+    admin: &Admin,
+    topic: &str,
+    change: &TopicChange,
+) -> Result<Warned<TopicDone>, Failure> {
+    if change.is_empty() {
+        return Err(Failure::usage(
+            "nothing to change: give partitions, replication_factor, configs or resets",
+        ));
+    }
+    settings::check_counts(change.partitions, None)?;
+    let (altered, done) = if change.validate {
+        (admin.validate_alter(change.request(topic)).await, "could alter")
+    } else {
+        (admin.alter_topic(change.request(topic)).await, "altered")
+    };
+    altered.map_err(|error| change.failure(error))?;
+    let mut warnings = seconds_warnings(change.configs.iter().map(|(key, value)| (key, value)));
+    warnings.extend(change.partitions.map(|_| moved_keys_note(topic)));
+    let sets_minimum = change.configs.iter().any(|(key, _)| key == MINIMUM);
+    if !change.validate && (sets_minimum || change.replication_factor.is_some()) {
+        // The change is complete, so ignore errors.
+        let described = admin.describe_topic(topic).await.ok();
+        warnings.extend(described.as_ref().and_then(minimum_warning));
+    }
+    Ok(Warned { result: TopicDone { topic: topic.to_owned(), done }, warnings })
+}
+
+/// The order and the compaction of a key's records hold only within a partition.
+pub fn moved_keys_note(topic: &str) -> String {
+    format!(
+        "note: with more partitions, new records of a key in topic {topic} may go to another partition than its older ones"
+    )
+}

@@ -1,0 +1,75 @@
+//! Deletes a topic, or its records below an offset.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_client::{Admin, ErrorCode, Offset, OffsetQuery};
+
+use super::alter::TopicDone;
+use crate::failure::Failure;
+use crate::failure_kind::FailureKind;
+
+/// The new log start of a partition.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct NewStart {
+    pub partition: i32,
+    pub log_start: i64,
+}
+
+pub async fn delete(admin: &Admin, topic: &str) -> Result<TopicDone, Failure> {
+    admin.delete_topic(topic).await?;
+    Ok(TopicDone { topic: topic.to_owned(), done: "deleted" })
+}
+
+/// Parses the first offset to keep. `end` is `Offset::NONE`.
+pub fn before(text: &str) -> Result<Offset, String> {
+    match text {
+        "end" => Ok(Offset::NONE),
+        _ => match text.parse::<i64>() {
+            Ok(offset @ 0..) => Ok(Offset::new(offset)),
+            _ => Err("expected an offset such as 4711, or \"end\"".to_owned()),
+        },
+    }
+}
+
+/// The new start of one partition, or of each partition: its end if it is shorter than `before`. An offset that no partition
+/// has is a mistake, which must not delete everything. `Offset::NONE`, for the ends, stays as it is.
+pub async fn plan_deletion(
+    admin: &Admin,
+    topic: &str,
+    partition: Option<i32>,
+    before: Offset,
+) -> Result<Vec<(i32, Offset)>, Failure> {
+    // Report a misspelt name or number at once.
+    let count = admin.describe_topic(topic).await?.partitions.len();
+    if let Some(partition) = partition {
+        if usize::try_from(partition).is_ok_and(|partition| partition < count) {
+            return Ok(vec![(partition, before)]);
+        }
+        return Err(Failure::no_partition(topic, partition, count));
+    }
+    let ends = admin.list_offsets(topic, OffsetQuery::Latest).await?;
+    let last = ends.iter().map(|it| it.offset).max().unwrap_or(Offset::ZERO);
+    if before > last {
+        return Err(Failure::new(
+            FailureKind::Refused(ErrorCode::OffsetOutOfRange),
+            format!(
+                "topic {topic} has no offset {before}: its longest partition ends at {last}; nothing was deleted"
+            ),
+        ));
+    }
+    Ok(ends.iter().map(|it| (it.partition.get(), before.min(it.offset))).collect())
+}
+
+/// Carries out the result of [`plan_deletion`].
+pub async fn delete_records(
+    admin: &Admin,
+    topic: &str,
+    plan: Vec<(i32, Offset)>,
+) -> Result<Vec<NewStart>, Failure> {
+    let mut starts = Vec::new();
+    for (partition, before) in plan {
+        let log_start = admin.delete_records(topic, partition, before).await?.get();
+        starts.push(NewStart { partition, log_start });
+    }
+    Ok(starts)
+}

@@ -1,0 +1,96 @@
+//! The description of a topic in JSON.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_client::{ConfigSource, DescribedPartition, DescribedTopic};
+
+use super::list::TopicNames;
+use crate::values;
+
+/// A topic with its partitions and all its settings.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TopicDescription {
+    #[serde(flatten)]
+    pub names: TopicNames,
+    pub internal: bool,
+    pub replication_factor: usize,
+    /// Whether the replication factor grows with the cluster.
+    pub automatic_factor: bool,
+    pub partitions: Vec<PartitionDescription>,
+    pub configs: Vec<TopicSetting>,
+}
+
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct PartitionDescription {
+    pub partition: i32,
+    /// -1 if the partition has no leader.
+    pub leader: i32,
+    pub leader_epoch: i32,
+    pub replicas: Vec<i32>,
+    pub isr: Vec<i32>,
+    /// Replicas that are not in sync, but have every committed record.
+    pub eligible: Vec<i32>,
+    /// The brokers after the move that is under way.
+    pub moving_to: Option<Vec<i32>>,
+    /// Whether an operator has placed the replicas.
+    pub pinned: bool,
+    pub log_start: i64,
+    pub high_watermark: i64,
+    pub log_end: i64,
+    pub log_bytes: i64,
+    /// The reason why the offsets and the size are -1.
+    pub error: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TopicSetting {
+    pub key: String,
+    pub value: String,
+    /// `default`, `topic` or `broker`.
+    pub source: &'static str,
+    pub doc: String,
+}
+
+impl TopicDescription {
+    pub fn of(topic: DescribedTopic) -> Self {
+        let partition = |it: DescribedPartition| PartitionDescription {
+            partition: it.partition.get(),
+            leader: it.leader.get(),
+            leader_epoch: it.leader_epoch.get(),
+            replicas: values::broker_numbers(&it.replicas),
+            isr: values::broker_numbers(&it.isr),
+            eligible: values::broker_numbers(&it.eligible),
+            moving_to: it.moving.map(|moving| values::broker_numbers(&moving.to)),
+            pinned: it.is_pinned,
+            log_start: it.log_start.get(),
+            high_watermark: it.high_watermark.get(),
+            log_end: it.log_end.get(),
+            log_bytes: it.log_bytes,
+            error: it.error.map(|error| error.to_string()),
+        };
+        let replication_factor = topic.replication_factor();
+        let configs = topic.configs.into_iter().map(|config| TopicSetting {
+            key: config.key,
+            value: config.value,
+            source: source(config.source),
+            doc: config.doc,
+        });
+        Self {
+            names: TopicNames::new(topic.name, topic.id),
+            internal: topic.internal,
+            replication_factor,
+            automatic_factor: topic.factor.is_some_and(|factor| factor.is_automatic),
+            partitions: topic.partitions.into_iter().map(partition).collect(),
+            configs: configs.collect(),
+        }
+    }
+}
+
+/// The word for the origin of a setting's value.
+pub const fn source(source: ConfigSource) -> &'static str {
+    match source {
+        ConfigSource::Default => "default",
+        ConfigSource::Topic => "topic",
+        ConfigSource::Broker => "broker",
+    }
+}

@@ -1,0 +1,65 @@
+//! Lists topics.
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use thalweg_client::{Admin, TopicId};
+
+use crate::failure::Failure;
+
+/// The name and the dimensions of a topic.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TopicSummary {
+    #[serde(flatten)]
+    pub names: TopicNames,
+    pub partitions: i64,
+    pub replication_factor: i64,
+}
+
+/// A topic in a list.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct ListedTopic {
+    #[serde(flatten)]
+    pub summary: TopicSummary,
+    /// Whether only brokers may write to the topic.
+    pub internal: bool,
+}
+
+/// The JSON fields for a topic's name and id: those that all commands share, and those that were released first.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct TopicNames {
+    pub topic: String,
+    pub topic_id: String,
+    /// The released name of `topic`.
+    pub name: String,
+    /// The released name of `topic_id`.
+    pub id: String,
+}
+
+impl TopicNames {
+    pub(super) fn new(topic: String, id: TopicId) -> Self {
+        let topic_id = id.to_string();
+        Self { name: topic.clone(), id: topic_id.clone(), topic, topic_id }
+    }
+}
+
+impl TopicSummary {
+    pub(super) fn new(
+        name: String,
+        id: TopicId,
+        partitions: impl TryInto<i64>,
+        replication_factor: impl TryInto<i64>,
+    ) -> Self {
+        let partitions = partitions.try_into().unwrap_or(i64::MAX);
+        let replication_factor = replication_factor.try_into().unwrap_or(i64::MAX);
+        Self { names: TopicNames::new(name, id), partitions, replication_factor }
+    }
+}
+
+/// The topics that the user may see, by name.
+pub async fn list(admin: &Admin) -> Result<Vec<ListedTopic>, Failure> {
+    let topics = admin.list_topics().await?.into_iter().map(|it| ListedTopic {
+        summary: TopicSummary::new(it.name, it.id, it.partitions, it.replication_factor),
+        internal: it.internal,
+    });
+    Ok(topics.collect())
+}

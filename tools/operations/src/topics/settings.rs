@@ -1,0 +1,76 @@
+//! The settings of topics: their form in requests, and warnings about values that are probably not meant.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Deserializer};
+use thalweg_base::config::LikelySeconds;
+use thalweg_client::DescribedTopic;
+
+use crate::failure::Failure;
+
+pub const MINIMUM: &str = "min.insync.replicas";
+
+/// Settings in a request, by name.
+pub(super) type Settings = BTreeMap<String, SettingValue>;
+
+/// The value of a setting.
+#[derive(Deserialize, JsonSchema)]
+#[serde(untagged, expecting = "the value of a setting must be a text, a number or a boolean")]
+pub(super) enum SettingValue {
+    Text(String),
+    Number(serde_json::Number),
+    Flag(bool),
+}
+
+/// Reads [`Settings`] as the pairs of texts that the broker takes.
+pub(super) fn pairs<'de, D: Deserializer<'de>>(json: D) -> Result<Vec<(String, String)>, D::Error> {
+    let text = |value| match value {
+        SettingValue::Text(text) => text,
+        SettingValue::Number(number) => number.to_string(),
+        SettingValue::Flag(flag) => flag.to_string(),
+    };
+    Ok(Settings::deserialize(json)?.into_iter().map(|(key, value)| (key, text(value))).collect())
+}
+
+/// Refuses numbers below 1, of which the protocol takes some for "unchanged" or "the default".
+pub(super) fn check_counts(partitions: Option<i32>, replicas: Option<i16>) -> Result<(), Failure> {
+    for (name, count) in
+        [("partitions", partitions), ("replication_factor", replicas.map(i32::from))]
+    {
+        if let Some(count @ ..=0) = count {
+            return Err(Failure::usage(format!("{name} is {count}; expected at least 1")));
+        }
+    }
+    Ok(())
+}
+
+/// A warning for each setting in milliseconds whose value looks like seconds. The broker must accept it, as Kafka does.
+pub fn seconds_warnings<'a>(
+    configs: impl IntoIterator<Item = (&'a String, &'a String)>,
+) -> Vec<String> {
+    let likely = configs.into_iter().filter_map(|(key, value)| LikelySeconds::find(key, value));
+    likely.map(|likely| format!("warning: {likely}")).collect()
+}
+
+/// The number of replicas that must be in sync for writes with `acks=all`.
+pub fn insync_replicas_min(topic: &DescribedTopic) -> usize {
+    configured_minimum(topic).min(topic.replication_factor())
+}
+
+/// A warning if `min.insync.replicas` asks for more copies than the topic can have.
+pub(super) fn minimum_warning(topic: &DescribedTopic) -> Option<String> {
+    let (name, minimum, replicas) =
+        (&topic.name, configured_minimum(topic), topic.replication_factor());
+    (minimum > replicas).then(|| {
+        format!(
+            "warning: {MINIMUM}={minimum} counts as {replicas}, the number of replicas of topic {name}; \
+             `thalweg topic alter {name} --replication-factor {minimum}` adds more"
+        )
+    })
+}
+
+fn configured_minimum(topic: &DescribedTopic) -> usize {
+    let minimum = topic.configs.iter().find(|config| config.key == MINIMUM);
+    minimum.and_then(|config| config.value.parse().ok()).unwrap_or(1)
+}
