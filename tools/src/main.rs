@@ -37,7 +37,6 @@ mod signals;
 mod stderr;
 mod system;
 mod table;
-mod text;
 mod top;
 mod topic;
 mod transaction;
@@ -47,7 +46,7 @@ mod wrap;
 use std::process::ExitCode;
 
 use clap::Parser;
-use thalweg_operations::{advertised, broker_state, clock, failure, timestamp, values};
+use thalweg_operations::{advertised, broker_state, clock, failure, text, timestamp, values};
 
 use crate::cli::Cli;
 use crate::console::Console;

@@ -1,25 +1,14 @@
 //! The formats in which `consume` prints a record: its value, a JSON object, or fields in a pattern.
 
-use std::borrow::Cow;
 use std::io::{self, Write};
 use std::str::FromStr;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde::Serialize;
 use thalweg_client::ConsumedRecord;
+use thalweg_operations::read::{Encoding, JsonRecord};
 
 use crate::timestamp;
-use crate::values::exact;
-
-/// The conversion of the bytes of keys, values and headers to text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum Encoding {
-    /// As text; in JSON, bytes that are not UTF-8 become U+FFFD
-    Text,
-    /// In Base64, which keeps every byte
-    Base64,
-}
 
 /// The output format of each record.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,59 +125,6 @@ fn field(char: Option<char>) -> Result<Option<Piece>, String> {
     }))
 }
 
-/// One record in JSON.
-#[derive(Serialize)]
-pub(crate) struct JsonRecord<'a> {
-    topic: &'a str,
-    partition: i32,
-    offset: i64,
-    timestamp: i64,
-    key: Option<Cow<'a, str>>,
-    value: Option<Cow<'a, str>>,
-    headers: Vec<JsonHeader<'a>>,
-    /// The encoding of key, value and headers; `None` for text.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    encoding: Option<&'static str>,
-    /// The exact bytes in Base64, if the field without this suffix is not valid UTF-8 and so contains U+FFFD.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    key_base64: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value_base64: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    headers_base64: Option<Vec<JsonHeader<'a>>>,
-}
-
-/// Name and value of a header.
-type JsonHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
-
-impl<'a> JsonRecord<'a> {
-    /// The record in the form for JSON, which `produce --format json` can read.
-    pub(crate) fn new(record: &'a ConsumedRecord, encoding: Encoding) -> Self {
-        let is_text = encoding == Encoding::Text;
-        let show =
-            |bytes: &'a [u8]| if is_text { String::from_utf8_lossy(bytes) } else { base64(bytes) };
-        let exact = |bytes: Option<&[u8]>| exact(bytes.filter(|_| is_text));
-        let headers = |show: &dyn Fn(&'a [u8]) -> Cow<'a, str>| -> Vec<JsonHeader<'a>> {
-            let headers = record.headers.iter();
-            headers.map(|header| (header.key_text(), header.value.map(show))).collect()
-        };
-        let has_exact_headers = record.headers.iter().any(|header| exact(header.value).is_some());
-        Self {
-            topic: record.topic.as_str(),
-            partition: record.partition.get(),
-            offset: record.offset.get(),
-            timestamp: record.timestamp.get(),
-            key: record.key.as_deref().map(show),
-            value: record.value.as_deref().map(show),
-            headers: headers(&show),
-            encoding: (!is_text).then_some("base64"),
-            key_base64: exact(record.key.as_deref()),
-            value_base64: exact(record.value.as_deref()),
-            headers_base64: has_exact_headers.then(|| headers(&|bytes| base64(bytes))),
-        }
-    }
-}
-
 /// Prints records.
 #[derive(Debug)]
 pub(crate) struct Printer {
@@ -246,10 +182,6 @@ impl Printer {
             Encoding::Base64 => out.write_all(STANDARD.encode(bytes).as_bytes()),
         }
     }
-}
-
-fn base64(bytes: &[u8]) -> Cow<'static, str> {
-    STANDARD.encode(bytes).into()
 }
 
 #[cfg(test)]

@@ -89,7 +89,7 @@ pub(super) async fn read(
 }
 
 async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consumer, ConsumeError> {
-    let builder = args.builder(client).group(group);
+    let builder = args.request().builder(client).group(group);
     let builder = match args.subject() {
         Subject::Topic(topic) => builder.subscribe([topic]),
         Subject::Pattern(pattern) => builder.subscribe_pattern(pattern),
@@ -106,7 +106,7 @@ async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consum
     if let Some(assignor) = args.assignor {
         builder = builder.assignor(assignor.name());
     }
-    args.ending(builder).build().await
+    builder.build().await
 }
 
 /// Completes when a signal asks the command to end, such as the closing of the terminal. The member then leaves at once.

@@ -6,13 +6,18 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Client, ConsumerBuilder, Isolation};
+use thalweg_client::Isolation;
+use thalweg_operations::read::{
+    Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
+};
 
-use super::format::{Encoding, Format};
-use super::start::{EndBefore, StartFrom};
+use super::format::Format;
 use crate::complete;
 use crate::connect::Connect;
 use crate::values;
+
+/// The memory for the records of `--last`.
+const NEWEST_BYTES_MAX: usize = 512 * 1024 * 1024;
 
 /// Options of `thalweg consume`.
 #[derive(Debug, Args)]
@@ -99,26 +104,6 @@ pub(crate) struct ConsumeArgs {
     pub(super) connect: Connect,
 }
 
-/// Isolation levels, with the names that Kafka's tools have for them.
-#[derive(Clone, Copy, Debug, clap::ValueEnum)]
-pub(crate) enum IsolationName {
-    /// No aborted records; the log ends where its oldest open transaction begins
-    #[value(name = "read_committed", aliases = ["committed", "read-committed"])]
-    Committed,
-    /// All records, also those of open and aborted transactions
-    #[value(name = "read_uncommitted", aliases = ["uncommitted", "read-uncommitted"])]
-    Uncommitted,
-}
-
-impl From<IsolationName> for Isolation {
-    fn from(name: IsolationName) -> Self {
-        match name {
-            IsolationName::Committed => Self::ReadCommitted,
-            IsolationName::Uncommitted => Self::ReadUncommitted,
-        }
-    }
-}
-
 /// Assignors of a consumer group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum Assignor {
@@ -166,26 +151,26 @@ impl ConsumeArgs {
         self.isolation.into()
     }
 
-    /// The builder of a consumer with the requested isolation and rack.
-    pub(super) fn builder(&self, client: &Client) -> ConsumerBuilder {
-        let builder = client.consumer().isolation(self.isolation());
-        match &self.rack {
-            Some(rack) => builder.rack(rack),
-            None => builder,
+    /// The records that the options ask for, apart from the group. The topic is empty with `--pattern`.
+    pub(super) fn request(&self) -> ReadRequest {
+        ReadRequest {
+            topic: self.topic.clone().unwrap_or_default(),
+            partition: self.partition,
+            start: self.last.map_or(Start::At(self.from.0), Start::Last),
+            end: match self.until {
+                Some(EndBefore(place)) => End::Before(place),
+                None if self.ends() => End::Now,
+                None => End::Never,
+            },
+            isolation: self.isolation(),
+            rack: self.rack.clone(),
+            prefetch_bytes_max: None,
+            newest_bytes_max: NEWEST_BYTES_MAX,
         }
     }
 
     /// Whether reading stops at or before the log end of the time when the command started.
     pub(super) const fn ends(&self) -> bool {
         !self.follow && (self.count.is_none() || self.until.is_some())
-    }
-
-    /// Sets the requested end of reading.
-    pub(super) fn ending(&self, builder: ConsumerBuilder) -> ConsumerBuilder {
-        match self.until {
-            Some(EndBefore(place)) => builder.stop_before(place),
-            None if self.ends() => builder.stop_at_end(),
-            None => builder,
-        }
     }
 }

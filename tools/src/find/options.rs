@@ -1,14 +1,14 @@
 //! The options of `thalweg find`.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use clap::{ArgGroup, Args};
 use clap_complete::ArgValueCandidates;
-use thalweg_client::{Client, RecordFilter, SearchBuilder, SearchCursor};
+use thalweg_client::SearchCursor;
+use thalweg_operations::find::{self, FindRequest};
+use thalweg_operations::read::{Encoding, EndBefore, IsolationName, StartFrom};
 
 use crate::connect::Connect;
-use crate::consume::{Encoding, EndBefore, Format, IsolationName, StartFrom};
+use crate::consume::Format;
 use crate::{complete, values};
 
 /// Options of `thalweg find`.
@@ -16,7 +16,7 @@ use crate::{complete, values};
 #[command(
     group = ArgGroup::new("condition").required(true).multiple(true),
     after_help = "A record must meet all conditions. A key is looked up in an index; without a key the brokers read the whole \
-    range. The exit code is 1 if a part of the topic is damaged or unavailable.\n\n\
+    range. The exit code is 1 if a part of the topic is damaged or unavailable. Ctrl-C prints the cursor for --resume.\n\n\
     Examples:\n  \
     thalweg find orders --key order-17\n  \
     thalweg find orders --header trace=4bf92f35 --from 1h\n  \
@@ -32,7 +32,7 @@ pub(crate) struct FindArgs {
     key: Option<String>,
 
     /// The same for a binary key, in Base64
-    #[arg(long, value_name = "BASE64", group = "condition", conflicts_with = "key", value_parser = base64)]
+    #[arg(long, value_name = "BASE64", group = "condition", conflicts_with = "key", value_parser = find::key_base64)]
     key_base64: Option<Bytes>,
 
     /// The record has this header; may be repeated
@@ -64,7 +64,7 @@ pub(crate) struct FindArgs {
     pub(super) count: u64,
 
     /// Stop when the brokers have read about this much
-    #[arg(long, value_name = "SIZE", default_value = "10GiB", value_parser = size)]
+    #[arg(long, value_name = "SIZE", default_value = "10GiB", value_parser = find::bytes_max)]
     bytes_max: u64,
 
     /// Continue a search with the same options at the cursor that it has printed
@@ -77,7 +77,7 @@ pub(crate) struct FindArgs {
 
     /// Do not look up which groups have passed the hits
     #[arg(long)]
-    pub(super) no_groups: bool,
+    no_groups: bool,
 
     /// Print only the records, as `thalweg consume` does: value, json, or a pattern such as '%p %o %v'
     #[arg(long, value_name = "FORMAT")]
@@ -93,45 +93,21 @@ pub(crate) struct FindArgs {
 
 impl FindArgs {
     /// The search that the options describe.
-    pub(super) fn search(&self, client: &Client) -> SearchBuilder {
-        let mut search = client
-            .search(&self.topic, self.filter())
-            .start_at(self.from.0)
-            .stop_before(self.until.0)
-            .isolation(self.isolation.into())
-            .hits_max(self.count)
-            .bytes_max(self.bytes_max);
-        if let Some(partition) = self.partition {
-            search = search.partitions([partition]);
+    pub(super) fn request(&self) -> FindRequest {
+        FindRequest {
+            topic: self.topic.clone(),
+            key: self.key.clone().map(Bytes::from).or_else(|| self.key_base64.clone()),
+            headers: self.header.clone(),
+            fields: self.field.clone(),
+            contains: self.contains.clone(),
+            from: self.from.0,
+            until: self.until.0,
+            partition: self.partition,
+            hits_max: self.count,
+            bytes_max: self.bytes_max,
+            resume: self.resume.clone(),
+            isolation: self.isolation.into(),
+            with_groups: !self.no_groups && self.format.is_none(),
         }
-        if let Some(cursor) = &self.resume {
-            search = search.resume(cursor.clone());
-        }
-        search
-    }
-
-    fn filter(&self) -> RecordFilter {
-        let mut filter = RecordFilter::new();
-        filter.key = self.key.clone().map(Bytes::from).or_else(|| self.key_base64.clone());
-        filter.texts.clone_from(&self.contains);
-        for (name, value) in &self.header {
-            filter = filter.header(name, value.clone());
-        }
-        for (path, value) in &self.field {
-            filter = filter.field(path, value);
-        }
-        filter
-    }
-}
-
-fn base64(text: &str) -> Result<Bytes, String> {
-    let expected = "expected Base64 with padding, as `thalweg consume --encoding base64` prints it";
-    STANDARD.decode(text).map(Bytes::from).map_err(|_| expected.to_owned())
-}
-
-fn size(text: &str) -> Result<u64, String> {
-    match values::bytes(text)? {
-        0 => Err("expected a size above 0, such as 500MiB".to_owned()),
-        bytes => Ok(bytes as u64),
     }
 }

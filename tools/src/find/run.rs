@@ -1,23 +1,25 @@
 //! Runs `thalweg find`: prints hits as they arrive, the progress, and the summary.
 
-use std::time::Duration;
-
 use indicatif::ProgressBar;
-use thalweg_client::{ConfigError, TopicName};
+use thalweg_operations::find::{Finder, Hit, Line, PROGRESS_INTERVAL, Summary};
+use thalweg_operations::read::JsonRecord;
 
-use super::finder::{Finder, Hit};
 use super::options::FindArgs;
-use super::report::{Line, Summary};
 use super::text;
 use crate::clock::Started;
 use crate::console::{Console, Paint};
-use crate::consume::{JsonRecord, Printer};
+use crate::consume::Printer;
 use crate::failure::Failure;
 use crate::runtime::runtime;
+use crate::signals::EndSignals;
 use crate::values::printable;
 
-/// The shortest time between two lines of progress in JSON.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
+/// The end of a search.
+struct Ending {
+    summary: Summary,
+    /// The signal that has stopped the search.
+    signal: Option<&'static str>,
+}
 
 impl FindArgs {
     /// Runs the command.
@@ -25,46 +27,53 @@ impl FindArgs {
         let runtime = runtime()?;
         let is_watched = console.errors_are_terminal() && !self.prints_json(console);
         let spinner = if is_watched { ProgressBar::new_spinner() } else { ProgressBar::hidden() };
-        let summary = runtime.block_on(self.print_hits(console, &spinner));
+        let ending = runtime.block_on(self.search(console, &spinner));
         runtime.shutdown_background();
         spinner.finish_and_clear();
-        self.print_summary(console, &summary?)
+        self.print_summary(console, &ending?)
     }
 
     fn prints_json(&self, console: &Console) -> bool {
         console.is_json() && self.format.is_none()
     }
 
-    async fn print_hits(
+    async fn search(
         &self,
         console: &mut Console,
         spinner: &ProgressBar,
-    ) -> Result<Summary, Failure> {
-        let topic = TopicName::new(&self.topic).map_err(ConfigError::from)?;
-        let client = self.connect.client()?;
-        let admin = (!self.no_groups && self.format.is_none()).then(|| client.admin());
-        let mut finder = Finder::new(topic, self.search(&client).start().await?, admin);
-        let printer = self.format.clone().map(|format| Printer::new(format, self.encoding));
+    ) -> Result<Ending, Failure> {
+        let mut finder = Finder::start(&self.connect.client()?, &self.request()).await?;
+        let mut signals = EndSignals::watch()?;
         let mut reported: Option<Started> = None;
-        while let Some(hits) = finder.next().await? {
-            spinner.suspend(|| {
-                for hit in &hits {
-                    match &printer {
-                        Some(printer) => printer.write(console.out(), &hit.record)?,
-                        None => self.print_hit(console, hit)?,
-                    }
-                }
-                console.flush().map_err(Failure::from)
-            })?;
-            spinner.set_message(text::progress(finder.progress()));
+        let signal = loop {
+            let hits = tokio::select! {
+                biased;
+                signal = signals.next() => break Some(signal),
+                hits = finder.next() => hits?,
+            };
+            let Some(hits) = hits else { break None };
+            spinner.suspend(|| self.print_hits(console, &hits))?;
+            spinner.set_message(finder.progress().to_string());
             let is_due = reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL);
             if is_due && self.prints_json(console) {
                 console.json(&Line::Progress(finder.progress()))?;
                 console.flush()?;
                 reported = Some(Started::now());
             }
+        };
+        spinner.suspend(|| self.print_hits(console, &finder.take_held()))?;
+        Ok(Ending { summary: finder.summary(), signal })
+    }
+
+    fn print_hits(&self, console: &mut Console, hits: &[Hit]) -> Result<(), Failure> {
+        let printer = self.format.clone().map(|format| Printer::new(format, self.encoding));
+        for hit in hits {
+            match &printer {
+                Some(printer) => printer.write(console.out(), &hit.record)?,
+                None => self.print_hit(console, hit)?,
+            }
         }
-        Ok(finder.summary())
+        Ok(console.flush()?)
     }
 
     fn print_hit(&self, console: &mut Console, hit: &Hit) -> Result<(), Failure> {
@@ -80,7 +89,8 @@ impl FindArgs {
         Ok(())
     }
 
-    fn print_summary(&self, console: &mut Console, summary: &Summary) -> Result<(), Failure> {
+    fn print_summary(&self, console: &mut Console, ending: &Ending) -> Result<(), Failure> {
+        let Ending { summary, signal } = ending;
         if self.prints_json(console) {
             console.json(&Line::End(summary))?;
             console.flush()?;
@@ -88,8 +98,10 @@ impl FindArgs {
             if let Some(error) = &summary.groups_error {
                 console.note(&format!("warning: groups may be missing: {}", printable(error)));
             }
-            console.note(&text::summary(summary, self.count));
+            console.note(&text::summary(summary, self.count, signal.is_some()));
         }
-        text::failures(&self.topic, &summary.gaps).map_or(Ok(()), |text| Err(Failure::failed(text)))
+        let failures = text::failures(&self.topic, &summary.gaps);
+        let interruption = signal.map(|signal| format!("ended by {signal}"));
+        failures.or(interruption).map_or(Ok(()), |text| Err(Failure::failed(text)))
     }
 }

@@ -2,13 +2,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use thalweg_operations::find::{Gap, GroupPosition, Hit, Reason, Summary};
+use thalweg_operations::read::Encoding;
 
-use super::finder::Hit;
-use super::groups::GroupPosition;
-use super::report::{Gap, Progress, Reason, Summary};
-use crate::consume::Encoding;
 use crate::timestamp;
-use crate::values::{count, grouped, printable, size};
+use crate::values::{grouped, printable};
 
 /// The most gaps that an error names.
 const GAPS_NAMED_MAX: usize = 10;
@@ -47,22 +45,11 @@ fn position(position: &GroupPosition) -> String {
     format!("{} {verb} (committed {committed})", printable(&position.group))
 }
 
-pub(super) fn progress(progress: Progress) -> String {
-    format!(
-        "{} in {}, {} of {} done, {} read",
-        count(progress.hits, "hit"),
-        count(progress.offsets_searched, "offset"),
-        grouped(progress.partitions_done),
-        count(progress.partitions, "partition"),
-        size(progress.read_bytes),
-    )
-}
-
 /// Says whether the search is complete, and how to continue it.
-pub(super) fn summary(summary: &Summary, hits_max: u64) -> String {
+pub(super) fn summary(summary: &Summary, hits_max: u64, is_interrupted: bool) -> String {
     let verdict = if summary.complete { "complete" } else { "incomplete" };
-    let mut lines = vec![format!("{verdict}: {}", progress(summary.progress))];
-    if summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) {
+    let mut lines = vec![format!("{verdict}: {}", summary.progress)];
+    if !is_interrupted && summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) {
         let option = if summary.progress.hits < hits_max { "--bytes-max" } else { "--count" };
         lines.push(format!("note: the search has stopped at the limit of {option}"));
     }
@@ -74,31 +61,11 @@ pub(super) fn summary(summary: &Summary, hits_max: u64) -> String {
 
 /// Names the gaps that no limit has caused; `None` if there are none.
 pub(super) fn failures(topic: &str, gaps: &[Gap]) -> Option<String> {
-    let mut failures = gaps.iter().filter_map(|gap| Some((gap, cause(gap)?)));
-    let named = failures.by_ref().take(GAPS_NAMED_MAX);
-    let mut lines: Vec<String> = named
-        .map(|(gap, cause)| format!("{topic}:{}{}: {cause}", gap.partition, range(gap)))
-        .collect();
+    let mut failures = gaps.iter().filter_map(|gap| gap.describe(topic));
+    let mut lines: Vec<String> = failures.by_ref().take(GAPS_NAMED_MAX).collect();
     if let more @ 1.. = failures.count() {
         lines.push(format!("and {} more, which --output json lists", grouped(more)));
     }
     let heading = "these parts were not searched, and may hold further hits:";
     (!lines.is_empty()).then(|| format!("{heading}\n  {}", lines.join("\n  ")))
-}
-
-fn range(gap: &Gap) -> String {
-    match (gap.start, gap.end) {
-        (Some(start), Some(end)) => format!(", offsets {start} to {}", end - 1),
-        (None, Some(end)) => format!(", below offset {end}"),
-        (_, None) => String::new(),
-    }
-}
-
-fn cause(gap: &Gap) -> Option<&str> {
-    Some(match gap.reason {
-        Reason::Limit => return None,
-        Reason::Damaged => "damaged; `thalweg log verify PATH` on the leader's machine says more",
-        Reason::OlderBroker => "its leader runs a release that cannot search; upgrade that broker",
-        Reason::Unavailable => gap.error.as_deref().unwrap_or("unavailable"),
-    })
 }

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 
 use super::source::{Source, Stopped};
 use crate::failure::Failure;
-use crate::text::{STANDARD_INPUT, decoded, is_odd, name};
+use crate::text::{STANDARD_INPUT, cleaned, decoded, is_odd, lines, name};
 
 /// Maximum number of bytes of one read.
 const READ_BYTES: usize = 128 * 1024;
@@ -28,8 +28,6 @@ const PIECES_MAX: usize = 8;
 /// The hint for files that are not text.
 pub(super) const EXACT_HINT: &str =
     "\n  hint: `--format bytes` publishes the bytes between line ends as they are";
-
-const BYTE_ORDER_MARK: &[u8] = b"\xEF\xBB\xBF";
 
 /// The position of a line in the input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,10 +52,8 @@ pub(super) struct Piece {
 impl Piece {
     /// The lines without their line ends, each with its position.
     pub(super) fn lines(&self) -> impl Iterator<Item = (LinePosition, &[u8])> {
-        let whole = self.bytes.strip_suffix(b"\n").unwrap_or(&self.bytes);
-        let lines = whole.split(|byte| *byte == b'\n');
         let is_exact = self.is_exact;
-        let lines = lines.map(move |line| if is_exact { line } else { cleaned(line) });
+        let lines = lines(&self.bytes).map(move |line| if is_exact { line } else { cleaned(line) });
         let LinePosition { file, line } = self.first;
         (line..).map(move |line| LinePosition { file, line }).zip(lines)
     }
@@ -69,12 +65,6 @@ impl Piece {
         let lines = has_any.then(|| self.lines()).into_iter().flatten();
         lines.filter(|(_, line)| is_odd(line))
     }
-}
-
-fn cleaned(line: &[u8]) -> &[u8] {
-    let line = line.strip_suffix(b"\r").unwrap_or(line);
-    // Concatenated files may have a byte-order mark at the start of each.
-    line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line)
 }
 
 /// State shared by the reading thread and its user.

@@ -3,15 +3,11 @@
 //! Lines are read on a separate thread and passed to the producer as they arrive. Receipts are checked in the order of the
 //! lines, so that an error names its line. The producer's memory limits the number of records in flight.
 
-mod draft;
-mod fields;
-mod json;
 mod lines;
 mod options;
 mod progress;
 mod refusal;
 mod run;
-mod shape;
 mod sink;
 mod source;
 mod summary;

@@ -10,12 +10,11 @@ use clap_complete::ArgValueCandidates;
 use thalweg_client::{
     Acks, Admin, Client, Compression, Producer, ProducerBuilder, TransactionState,
 };
+use thalweg_operations::publish::{self, FieldPath, Format, KeySource, Shape};
 
-use super::fields::FieldPath;
 use super::lines::{Input, total_bytes};
 use super::progress::{Audience, Progress};
 use super::run::Run;
-use super::shape::{Format, KeySource, Shape};
 use super::summary::Summary;
 use crate::clock::Started;
 use crate::complete;
@@ -52,7 +51,7 @@ pub(crate) struct ProduceArgs {
     key: Option<String>,
 
     /// The text that separates key and value in each line, such as : or \t
-    #[arg(long, value_name = "TEXT", group = "key_source", value_parser = separator)]
+    #[arg(long, value_name = "TEXT", group = "key_source", value_parser = publish::separator)]
     key_separator: Option<String>,
 
     /// The field of each JSON line that becomes the record's key, such as properties.net
@@ -144,14 +143,6 @@ impl From<CompressionName> for Compression {
             CompressionName::Zstd => Self::Zstd,
         }
     }
-}
-
-/// Parses a separator. Accepts `\t`, because most shells pass it on unchanged instead of a tab.
-fn separator(text: &str) -> Result<String, String> {
-    if text.is_empty() {
-        return Err("it cannot be empty".to_owned());
-    }
-    Ok(text.replace(r"\t", "\t").replace(r"\0", "\0"))
 }
 
 impl ProduceArgs {
@@ -248,20 +239,16 @@ impl ProduceArgs {
             (_, _, Some(field)) => KeySource::Field(field.clone()),
             _ => KeySource::Line,
         };
-        let takes_fields = key != KeySource::Line || self.timestamp_field.is_some();
-        if !self.format.is_value() && takes_fields {
-            return Err(Failure::usage(
-                "--key, --key-separator, --key-field and --timestamp-field are for lines that hold values: leave out --format",
-            ));
-        }
-        Ok(Shape {
+        let shape = Shape {
             topic: self.topic.clone(),
             format: self.format,
             key,
             timestamp_field: self.timestamp_field.clone(),
             headers: self.headers.clone(),
             partition: self.partition,
-        })
+        };
+        shape.check()?;
+        Ok(shape)
     }
 }
 

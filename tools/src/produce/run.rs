@@ -4,11 +4,11 @@ use std::collections::VecDeque;
 use std::pin::pin;
 
 use thalweg_client::{Delivered, Receipt, SendError};
+use thalweg_operations::publish::Shape;
 
 use super::lines::{EXACT_HINT, Input, LinePosition, Piece};
 use super::progress::Progress;
 use super::refusal::{culprit, is_of};
-use super::shape::Shape;
 use super::sink::Sink;
 use super::summary::Counts;
 use crate::failure::{Failure, undelivered};

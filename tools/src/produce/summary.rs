@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
 use thalweg_client::ProducerStats;
+use thalweg_operations::publish::Published;
 
 use super::progress::retries;
 use crate::console::Console;
@@ -20,21 +20,6 @@ pub(super) struct Counts {
     pub(super) delivered: u64,
     /// Lines that are no UTF-8 text.
     pub(super) odd: u64,
-}
-
-/// The result as JSON.
-#[derive(Serialize)]
-struct Published<'a> {
-    topic: &'a str,
-    records: u64,
-    bytes: u64,
-    seconds: f64,
-    records_per_second: u64,
-    batches: u64,
-    /// The size of all batches as they were sent, after compression.
-    sent_bytes: u64,
-    /// The number of retries of batches.
-    retries: u64,
 }
 
 pub(super) struct Summary<'a> {
@@ -67,7 +52,7 @@ impl Summary<'_> {
         let per_second = values::rate(delivered, time);
         if console.is_json() {
             console.json(&Published {
-                topic,
+                topic: topic.to_owned(),
                 records: delivered,
                 bytes,
                 seconds: time.as_secs_f64(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::Serialize;
 use thalweg_client::{Admin, AdminError, DescribedGroup, ErrorCode, Offset, PartitionIndex};
 
@@ -9,27 +10,27 @@ use thalweg_client::{Admin, AdminError, DescribedGroup, ErrorCode, Offset, Parti
 const DESCRIBED_MAX: usize = 100;
 
 /// The position of a group relative to a record.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct GroupPosition {
-    pub(super) group: String,
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct GroupPosition {
+    pub group: String,
     /// `None` if a member owns the partition, but nothing is committed yet.
-    pub(super) committed: Option<i64>,
+    pub committed: Option<i64>,
     /// Whether the committed offset is higher than the record's. A reset causes that too.
-    pub(super) passed: bool,
+    pub passed: bool,
 }
 
 /// The groups of one topic at one moment.
 #[derive(Debug, Default)]
-pub(super) struct GroupOffsets {
+pub struct GroupOffsets {
     /// Sorted by the group's name.
     committed: BTreeMap<PartitionIndex, Vec<(String, Offset)>>,
     /// Why groups may be missing. Groups that the user may not describe are missing silently.
-    pub(super) error: Option<String>,
+    pub error: Option<String>,
 }
 
 impl GroupOffsets {
     /// Asks the coordinators. A failure is kept instead of returned, because hits are useful without their groups.
-    pub(super) async fn fetch(admin: &Admin, topic: &str) -> Self {
+    pub async fn fetch(admin: &Admin, topic: &str) -> Self {
         let mut offsets = Self::default();
         if let Err(error) = offsets.add_all(admin, topic).await {
             offsets.error = Some(error.to_string());
@@ -63,11 +64,7 @@ impl GroupOffsets {
     }
 
     /// The groups that read the partition, with their positions relative to `offset`.
-    pub(super) fn positions(
-        &self,
-        partition: PartitionIndex,
-        offset: Offset,
-    ) -> Vec<GroupPosition> {
+    pub fn positions(&self, partition: PartitionIndex, offset: Offset) -> Vec<GroupPosition> {
         let position = |(group, committed): &(String, Offset)| GroupPosition {
             group: group.clone(),
             committed: (*committed != Offset::NONE).then_some(committed.get()),

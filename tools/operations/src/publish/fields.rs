@@ -12,7 +12,7 @@ use crate::timestamp;
 
 /// The names from the outermost object to the field, such as `properties.net`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct FieldPath {
+pub struct FieldPath {
     names: Vec<String>,
 }
 

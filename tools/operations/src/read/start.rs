@@ -1,4 +1,4 @@
-//! Parses where `consume` starts and stops: a word, an offset, a time, or how long ago.
+//! Parses where reading starts and stops: a word, an offset, a time, or how long ago.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::values;
 
 /// The position at which to start reading each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct StartFrom(pub(crate) StartAt);
+pub struct StartFrom(pub StartAt);
 
 const EXPECTED: &str = "expected: beginning; end; an offset such as 4711; a moment such as \
      2018-02-01T12:30:00Z, 2018-02-01 or @1517443200000 (milliseconds or seconds); or how long ago, such as 1h or 15min";
@@ -43,7 +43,7 @@ impl FromStr for StartFrom {
 
 /// The position before which to stop reading each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct EndBefore(pub(crate) StartAt);
+pub struct EndBefore(pub StartAt);
 
 impl FromStr for EndBefore {
     type Err = String;

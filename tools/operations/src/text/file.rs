@@ -7,20 +7,20 @@ use super::decode::decoded;
 use super::encoding::{is_binary, is_odd, problem};
 use crate::failure::Failure;
 
-pub(crate) const STANDARD_INPUT: &str = "standard input";
+pub const STANDARD_INPUT: &str = "standard input";
 
 /// The name of a file in messages; `-` is standard input.
-pub(crate) fn name(path: &Path) -> String {
+pub fn name(path: &Path) -> String {
     if path == Path::new("-") { STANDARD_INPUT.to_owned() } else { path.display().to_string() }
 }
 
 /// Reads a whole file, or standard input for `-`.
-pub(crate) fn read_file(path: &Path) -> Result<String, Failure> {
+pub fn read_file(path: &Path) -> Result<String, Failure> {
     read_with(path, |bytes| bytes)
 }
 
 /// Like [`read_file`], but takes lines that are not UTF-8 for Latin-1, the encoding of Java's properties.
-pub(crate) fn read_properties(path: &Path) -> Result<String, Failure> {
+pub fn read_properties(path: &Path) -> Result<String, Failure> {
     let convert = |line: &[u8]| {
         if is_odd(line) && !is_binary(line) {
             line.iter().copied().map(char::from).collect::<String>().into_bytes()

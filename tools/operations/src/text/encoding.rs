@@ -11,7 +11,7 @@ const CHARACTERS_MIN: usize = 3;
 const IDEOGRAPHS_MIN: usize = 8;
 
 /// Describes a line that is not UTF-8 text, with what to do, to follow the words "line 3 is".
-pub(crate) fn problem(line: &[u8]) -> &'static str {
+pub fn problem(line: &[u8]) -> &'static str {
     if is_binary(line) {
         "binary data, not text"
     } else if looks_like_windows_1252(line) {
@@ -22,12 +22,12 @@ pub(crate) fn problem(line: &[u8]) -> &'static str {
 }
 
 /// Whether a line has bytes that text in no 8-bit encoding has.
-pub(crate) fn is_binary(line: &[u8]) -> bool {
+pub fn is_binary(line: &[u8]) -> bool {
     line.iter().copied().any(is_control)
 }
 
 /// Whether bytes are not what a text file in UTF-8 holds.
-pub(crate) fn is_odd(bytes: &[u8]) -> bool {
+pub fn is_odd(bytes: &[u8]) -> bool {
     bytes.contains(&0) || std::str::from_utf8(bytes).is_err()
 }
 

@@ -5,8 +5,10 @@
 mod decode;
 mod encoding;
 mod file;
+mod lines;
 mod utf16;
 
-pub(crate) use decode::decoded;
-pub(crate) use encoding::{is_binary, is_odd, problem};
-pub(crate) use file::{STANDARD_INPUT, name, read_file, read_properties};
+pub use decode::{decoded, decoded_bytes};
+pub use encoding::{is_binary, is_odd, problem};
+pub use file::{STANDARD_INPUT, name, read_file, read_properties};
+pub use lines::{cleaned, lines};

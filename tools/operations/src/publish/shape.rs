@@ -1,16 +1,21 @@
 //! Converts a line to a record with key, value, timestamp, headers and partition.
 
+use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::value::RawValue;
 use thalweg_client::Record;
 
 use super::draft::Draft;
 use super::fields::FieldPath;
 use super::json;
+use crate::Failure;
 
 /// The format of a line.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(super) enum Format {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema, clap::ValueEnum)]
+#[serde(rename_all = "snake_case")]
+pub enum Format {
     /// The value of a record
+    #[default]
     Value,
     /// The value of a record, byte for byte: nothing is decompressed, converted or removed
     Bytes,
@@ -22,7 +27,7 @@ pub(super) enum Format {
 
 /// The source of the key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum KeySource {
+pub enum KeySource {
     /// The line itself, if its format has a key.
     Line,
     /// The same key for every line.
@@ -33,25 +38,49 @@ pub(super) enum KeySource {
 }
 
 /// The options that determine how a line becomes a record.
-pub(super) struct Shape {
-    pub(super) topic: String,
-    pub(super) format: Format,
-    pub(super) key: KeySource,
-    pub(super) timestamp_field: Option<FieldPath>,
-    pub(super) headers: Vec<(String, String)>,
-    pub(super) partition: Option<i32>,
+#[derive(Debug)]
+pub struct Shape {
+    pub topic: String,
+    pub format: Format,
+    pub key: KeySource,
+    pub timestamp_field: Option<FieldPath>,
+    pub headers: Vec<(String, String)>,
+    pub partition: Option<i32>,
 }
 
 impl Format {
     /// Whether a line holds a value, and maybe its key.
-    pub(super) const fn is_value(self) -> bool {
+    pub const fn is_value(self) -> bool {
         matches!(self, Self::Value | Self::Bytes)
     }
 }
 
 impl Shape {
+    /// Each line is the value of a record without a key.
+    pub fn new(topic: &str) -> Self {
+        Self {
+            topic: topic.to_owned(),
+            format: Format::Value,
+            key: KeySource::Line,
+            timestamp_field: None,
+            headers: Vec::new(),
+            partition: None,
+        }
+    }
+
+    /// Fails if the options contradict each other.
+    pub fn check(&self) -> Result<(), Failure> {
+        let takes_fields = self.key != KeySource::Line || self.timestamp_field.is_some();
+        if !self.format.is_value() && takes_fields {
+            return Err(Failure::usage(
+                "--key, --key-separator, --key-field and --timestamp-field are for lines that hold values: leave out --format",
+            ));
+        }
+        Ok(())
+    }
+
     /// Whether each line is JSON and so must be UTF-8.
-    pub(super) fn is_json(&self) -> bool {
+    pub fn is_json(&self) -> bool {
         self.format == Format::Json || self.has_fields()
     }
 
@@ -61,7 +90,7 @@ impl Shape {
 
     /// Parses a line. Returns `None` for an empty line if lines contain JSON or keys, or if all have the same key: the empty
     /// value would replace that of the line before. Otherwise an empty line is a record with an empty value.
-    pub(super) fn draft<'a>(&'a self, line: &'a [u8]) -> Result<Option<Draft<'a>>, String> {
+    pub fn draft<'a>(&'a self, line: &'a [u8]) -> Result<Option<Draft<'a>>, String> {
         let has_fields = self.has_fields();
         let needs_content = has_fields
             || !self.format.is_value()
@@ -110,7 +139,7 @@ impl Shape {
     }
 
     /// The record of a line.
-    pub(super) fn record<'a>(&'a self, draft: &'a Draft<'_>) -> Record<'a> {
+    pub fn record<'a>(&'a self, draft: &'a Draft<'_>) -> Record<'a> {
         let mut record = Record::to(&self.topic);
         if let Some(key) = &draft.key {
             record = record.key(key);
@@ -134,6 +163,14 @@ impl Shape {
     }
 }
 
+/// Parses a separator. Accepts `\t`, because most shells pass it on unchanged instead of a tab.
+pub fn separator(text: &str) -> Result<String, String> {
+    if text.is_empty() {
+        return Err("it cannot be empty".to_owned());
+    }
+    Ok(text.replace(r"\t", "\t").replace(r"\0", "\0"))
+}
+
 /// Splits at the first `separator`.
 fn split<'a>(line: &'a [u8], separator: &[u8]) -> Option<(&'a [u8], &'a [u8])> {
     let at = line.windows(separator.len()).position(|window| window == separator)?;
@@ -148,14 +185,7 @@ mod tests {
     use super::*;
 
     fn shape(format: Format, key: KeySource) -> Shape {
-        Shape {
-            topic: "t".to_owned(),
-            format,
-            key,
-            timestamp_field: None,
-            headers: Vec::new(),
-            partition: None,
-        }
+        Shape { format, key, ..Shape::new("t") }
     }
 
     fn check(shape: &Shape, line: &str, key: Option<&str>, value: Option<&str>) {

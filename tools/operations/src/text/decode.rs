@@ -2,6 +2,7 @@
 
 use std::io::{self, Cursor, Read};
 
+use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
 
 use super::encoding::unmarked_utf16;
@@ -58,7 +59,7 @@ const UNMARKED_BYTES: usize = 4;
 /// The text of a file in UTF-8, without its byte-order mark. Invalid UTF-8 passes through unchanged.
 ///
 /// Reads only as far as necessary, so that text typed on a terminal arrives at once.
-pub(crate) fn decoded(mut source: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
+pub fn decoded(mut source: Box<dyn Read + Send>) -> io::Result<Box<dyn Read + Send>> {
     let mut head = Vec::new();
     while may_go_on(&head) {
         let mut piece = [0; HEAD_BYTES];
@@ -85,6 +86,23 @@ pub(crate) fn decoded(mut source: Box<dyn Read + Send>) -> io::Result<Box<dyn Re
         Kind::Gzip => decoded(Box::new(MultiGzDecoder::new(whole))),
         Kind::Other(problem) => Err(io::Error::new(io::ErrorKind::InvalidData, problem)),
     }
+}
+
+/// Like [`decoded`], for bytes in memory. Compressed text is refused, because its size has no bound.
+pub fn decoded_bytes(bytes: &Bytes) -> io::Result<Bytes> {
+    let (mark, kind) = kind_of(bytes.get(..HEAD_BYTES).unwrap_or(bytes));
+    let rest = bytes.slice(mark.len()..);
+    let problem = match kind {
+        Kind::Plain => return Ok(rest),
+        Kind::Utf16(order) => {
+            let mut text = Vec::new();
+            Utf16::new(&*rest, order).read_to_end(&mut text)?;
+            return Ok(text.into());
+        }
+        Kind::Gzip => "it is compressed: decompress it with gzip -d",
+        Kind::Other(problem) => problem,
+    };
+    Err(io::Error::new(io::ErrorKind::InvalidData, problem))
 }
 
 /// Whether further bytes could change the detected kind.

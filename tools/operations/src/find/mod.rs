@@ -1,0 +1,14 @@
+//! Searches a topic by key, header, field or text.
+//!
+//! [`Finder`] runs a search and adds the groups to its hits, and [`Line`] has its results as JSON. Every result ends with a
+//! [`Summary`] that says whether it is complete.
+
+mod finder;
+mod groups;
+mod report;
+mod request;
+
+pub use finder::{Finder, Hit};
+pub use groups::{GroupOffsets, GroupPosition};
+pub use report::{Gap, Line, PROGRESS_INTERVAL, Progress, Reason, Summary};
+pub use request::{FindRequest, bytes_max, key_base64};

@@ -1,0 +1,133 @@
+//! Finds the records that a topic would refuse, before any record is sent.
+
+use thalweg_client::{Client, ErrorCode, TopicId};
+use thalweg_protocol::batch::HEADER_BYTES;
+
+use super::body::Body;
+use super::draft::Draft;
+use super::shape::Shape;
+use crate::{Failure, FailureKind, values};
+
+/// The most lines in a body, which bounds the list of failed lines.
+const LINES_MAX: u32 = 1_000_000;
+
+/// The most bytes in all records of a body. A key or header for every line makes them larger than the body.
+const RECORDS_BYTES_MAX: usize = 128 * 1024 * 1024;
+
+/// The bytes that a producer reserves in a batch for the lengths and deltas of a record, and of each header.
+const RECORD_OVERHEAD_BYTES: usize = 64;
+const HEADER_OVERHEAD_BYTES: usize = 20;
+
+/// The properties of a topic that decide whether it takes a record.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct TopicRules {
+    pub(super) id: TopicId,
+    pub(super) partitions: usize,
+    batch_bytes_max: usize,
+    needs_keys: bool,
+}
+
+impl TopicRules {
+    /// Fails if the topic or the partition does not exist.
+    pub(super) async fn fetch(client: &Client, shape: &Shape) -> Result<Self, Failure> {
+        let topic = client.admin().describe_topic(&shape.topic).await?;
+        let partitions = topic.partitions.len();
+        if let Some(partition) = shape.partition
+            && !usize::try_from(partition).is_ok_and(|index| index < partitions)
+        {
+            let (name, last) = (&shape.topic, partitions.saturating_sub(1));
+            return Err(Failure::new(
+                FailureKind::Refused(ErrorCode::UnknownPartition),
+                format!("topic {name} has no partition {partition}, only 0 to {last}"),
+            ));
+        }
+        let setting = |key: &str| {
+            topic.configs.iter().find(|it| it.key == key).map_or("", |it| it.value.as_str())
+        };
+        Ok(Self {
+            id: topic.id,
+            partitions,
+            batch_bytes_max: setting("max.message.bytes").parse().unwrap_or(usize::MAX),
+            needs_keys: setting("cleanup.policy").contains("compact"),
+        })
+    }
+
+    /// Returns the size of a batch that holds only this record.
+    pub(super) fn check(&self, shape: &Shape, draft: &Draft<'_>) -> Result<usize, Failure> {
+        let topic = &shape.topic;
+        if self.needs_keys && draft.key.is_none() {
+            return Err(Failure::new(
+                FailureKind::Invalid,
+                format!("the record has no key, and topic {topic} is compacted"),
+            ));
+        }
+        let bytes = batch_bytes(shape, draft);
+        if bytes > self.batch_bytes_max {
+            return Err(too_large(format!(
+                "the record needs a batch of {} bytes, but max.message.bytes of topic {topic} is {}",
+                values::grouped(bytes),
+                values::grouped(self.batch_bytes_max),
+            )));
+        }
+        Ok(bytes)
+    }
+
+    /// Checks every record of a body. Returns the size of the largest, as [`Self::check`] does.
+    pub(super) async fn check_all(&self, shape: &Shape, body: &Body) -> Result<usize, Failure> {
+        let (mut largest, mut total, mut pace) = (0, 0, Pace::default());
+        for (line, part) in body.parts() {
+            let locate = |text| format!("{}: {text}; nothing was stored", body.name(line));
+            let draft = body
+                .checked(shape, part)
+                .map_err(|problem| Failure::new(FailureKind::Invalid, locate(problem)))?;
+            if let Some(draft) = draft {
+                let bytes = self.check(shape, &draft).map_err(|it| it.map_text(locate))?;
+                largest = largest.max(bytes);
+                total += bytes - HEADER_BYTES;
+            }
+            if line > LINES_MAX || total > RECORDS_BYTES_MAX {
+                return Err(too_large(locate(format!(
+                    "a body may have {} lines, and its records {} with their keys and headers: send several requests",
+                    values::grouped(LINES_MAX),
+                    values::size(RECORDS_BYTES_MAX as u64),
+                ))));
+            }
+            if pace.is_due(part.len()) {
+                tokio::task::yield_now().await;
+            }
+        }
+        Ok(largest)
+    }
+}
+
+fn too_large(text: String) -> Failure {
+    Failure::new(FailureKind::Refused(ErrorCode::BatchTooLarge), text)
+}
+
+fn batch_bytes(shape: &Shape, draft: &Draft<'_>) -> usize {
+    let length = |field: Option<&[u8]>| field.map_or(0, <[u8]>::len);
+    let own = draft.headers.iter().map(|(name, value)| name.len() + length(value.as_deref()));
+    let common = shape.headers.iter().map(|(name, value)| name.len() + value.len());
+    let headers: usize = own.chain(common).map(|bytes| bytes + HEADER_OVERHEAD_BYTES).sum();
+    let payload = length(draft.key.as_deref()) + length(draft.value.as_deref()) + headers;
+    HEADER_BYTES + RECORD_OVERHEAD_BYTES + payload
+}
+
+/// Tells a loop over a large body when to let the other tasks of its thread run.
+#[derive(Debug, Default)]
+pub(super) struct Pace {
+    bytes: usize,
+}
+
+impl Pace {
+    const INTERVAL_BYTES: usize = 256 * 1024;
+
+    pub(super) const fn is_due(&mut self, line_bytes: usize) -> bool {
+        self.bytes += line_bytes + RECORD_OVERHEAD_BYTES;
+        let is_due = self.bytes >= Self::INTERVAL_BYTES;
+        if is_due {
+            self.bytes = 0;
+        }
+        is_due
+    }
+}

@@ -1,0 +1,108 @@
+//! Sends the records of a checked body, and collects the outcome of each.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use thalweg_client::{Delivered, Producer, Receipt, SendError};
+
+use super::body::Body;
+use super::check::Pace;
+use super::report::{FailedLines, Publication, Published, StoredRecords};
+use super::shape::Shape;
+use crate::clock::Started;
+use crate::{Failure, values};
+
+/// The most records that wait for their acknowledgement. Sending pauses at this number.
+const WAITING_MAX: usize = 64 * 1024;
+
+/// Sends all records and waits for their outcomes. After a failure no further record is sent, so that a body does not wait for
+/// one delivery timeout after the other.
+pub(super) async fn deliver(producer: &Producer, shape: &Shape, body: &Body) -> Publication {
+    let (started, before) = (Started::now(), producer.stats());
+    let (mut tally, mut pace, mut bytes) = (Tally::default(), Pace::default(), 0);
+    let mut waiting: VecDeque<(u32, Receipt)> = VecDeque::new();
+    let mut unsent = Vec::new();
+    for (line, part) in body.parts() {
+        if pace.is_due(part.len()) {
+            tokio::task::yield_now().await;
+        }
+        let Ok(Some(draft)) = body.draft(shape, part) else { continue };
+        if waiting.len() >= WAITING_MAX
+            && let Some((line, receipt)) = waiting.pop_front()
+        {
+            tally.add(line, receipt.await);
+        }
+        if !tally.failed.is_empty() {
+            unsent.push(line);
+            continue;
+        }
+        bytes += part.len() as u64;
+        match producer.send(shape.record(&draft)).await {
+            Ok(receipt) => waiting.push_back((line, receipt)),
+            Err(error) => tally.add(line, Err(error)),
+        }
+    }
+    // The receipts contain the errors.
+    drop(producer.flush().await);
+    for (line, receipt) in waiting {
+        tally.add(line, receipt.await);
+    }
+    tally.add_unsent(unsent);
+    let (time, after) = (started.elapsed(), producer.stats());
+    let offsets: Vec<StoredRecords> = tally.stored.into_values().collect();
+    let records = offsets.iter().map(|it| it.records).sum();
+    let totals = Published {
+        topic: shape.topic.clone(),
+        records,
+        bytes,
+        seconds: time.as_secs_f64(),
+        records_per_second: values::rate(records, time),
+        batches: after.batches - before.batches,
+        sent_bytes: after.bytes - before.bytes,
+        retries: after.retries - before.retries,
+    };
+    Publication { totals, offsets, failed: tally.failed }
+}
+
+/// The outcomes so far.
+#[derive(Debug, Default)]
+struct Tally {
+    stored: BTreeMap<i32, StoredRecords>,
+    failed: Vec<FailedLines>,
+}
+
+impl Tally {
+    fn add(&mut self, line: u32, outcome: Result<Delivered, SendError>) {
+        match outcome {
+            Ok(delivered) => {
+                let (partition, offset) = (delivered.partition.get(), delivered.offset.get());
+                let first = StoredRecords { partition, offset, last_offset: offset, records: 0 };
+                let stored = self.stored.entry(partition).or_insert(first);
+                stored.last_offset = offset;
+                stored.records += 1;
+            }
+            Err(error) => self.add_failed(line, error.into()),
+        }
+    }
+
+    fn add_failed(&mut self, line: u32, failure: Failure) {
+        let kind = failure.kind();
+        if let Some(same) = self.failed.iter_mut().find(|it| it.kind == kind) {
+            return same.lines.push(line);
+        }
+        let (error, message) = (kind.name(), failure.into_text());
+        self.failed.push(FailedLines { kind, error, message, lines: vec![line] });
+    }
+
+    fn add_unsent(&mut self, lines: Vec<u32>) {
+        for failed in &mut self.failed {
+            failed.lines.sort_unstable();
+        }
+        if let Some(first) = self.failed.first()
+            && !lines.is_empty()
+        {
+            let message = "not sent, because an earlier record has failed".to_owned();
+            let (kind, error) = (first.kind, "not_sent".to_owned());
+            self.failed.push(FailedLines { kind, error, message, lines });
+        }
+    }
+}

@@ -1,0 +1,162 @@
+//! The description of the records to read, and its check against the topic.
+
+use schemars::JsonSchema;
+use serde::Deserialize;
+use thalweg_client::{
+    Client, ConsumerBuilder, DescribedPartition, ErrorCode, Isolation, Offset, StartAt,
+};
+
+use super::positions::Positions;
+use crate::{Failure, FailureKind};
+
+/// If an offset that the log does not have is at least this large, the user probably meant a time: as seconds since 1970 it
+/// would be in 2001 or later.
+const TIME_MIN: i64 = 1_000_000_000;
+
+/// The records to read.
+#[derive(Clone, Debug)]
+pub struct ReadRequest {
+    pub topic: String,
+    /// `None` for all partitions.
+    pub partition: Option<i32>,
+    pub start: Start,
+    pub end: End,
+    pub isolation: Isolation,
+    /// The rack whose replicas are read instead of the leaders.
+    pub rack: Option<String>,
+    /// `None` for the consumer's default.
+    pub prefetch_bytes_max: Option<usize>,
+    /// The memory for the newest records, which are collected before the first is returned.
+    pub newest_bytes_max: usize,
+}
+
+/// The first records to read.
+#[derive(Clone, Debug)]
+pub enum Start {
+    /// This position in each partition.
+    At(StartAt),
+    /// This number of the newest records, ordered by timestamp.
+    Last(usize),
+    /// The committed offsets of a group, and `otherwise` in partitions without a committed offset.
+    Group { name: String, otherwise: StartAt },
+    /// The positions of an earlier reader. Partitions that it did not know are read from their beginning.
+    Resume(Positions),
+}
+
+/// The end of reading.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum End {
+    /// The end that each partition has when reading starts.
+    Now,
+    /// This position in each partition, but not beyond [`Self::Now`].
+    Before(StartAt),
+    Never,
+}
+
+/// Isolation levels, with the names that Kafka's tools have for them.
+#[derive(Clone, Copy, Debug, Default, Deserialize, JsonSchema, clap::ValueEnum)]
+pub enum IsolationName {
+    /// No aborted records; the log ends where its oldest open transaction begins
+    #[value(name = "read_committed", aliases = ["committed", "read-committed"])]
+    #[serde(rename = "read_committed")]
+    #[default]
+    Committed,
+    /// All records, also those of open and aborted transactions
+    #[value(name = "read_uncommitted", aliases = ["uncommitted", "read-uncommitted"])]
+    #[serde(rename = "read_uncommitted")]
+    Uncommitted,
+}
+
+impl From<IsolationName> for Isolation {
+    fn from(name: IsolationName) -> Self {
+        match name {
+            IsolationName::Committed => Self::ReadCommitted,
+            IsolationName::Uncommitted => Self::ReadUncommitted,
+        }
+    }
+}
+
+impl ReadRequest {
+    /// All committed records of a topic, with memory limits that suit a server with many readers.
+    pub fn new(topic: &str) -> Self {
+        Self {
+            topic: topic.to_owned(),
+            partition: None,
+            start: Start::At(StartAt::Earliest),
+            end: End::Now,
+            isolation: Isolation::ReadCommitted,
+            rack: None,
+            prefetch_bytes_max: Some(1024 * 1024),
+            newest_bytes_max: 16 * 1024 * 1024,
+        }
+    }
+
+    /// The builder of a consumer with all options except its partitions and their starts.
+    pub fn builder(&self, client: &Client) -> ConsumerBuilder {
+        let mut builder = client.consumer().isolation(self.isolation);
+        if let Some(rack) = &self.rack {
+            builder = builder.rack(rack);
+        }
+        if let Some(bytes) = self.prefetch_bytes_max {
+            builder =
+                builder.prefetch_bytes_max(bytes).fetch_bytes_max(bytes).partition_bytes_max(bytes);
+        }
+        match self.end {
+            End::Now => builder.stop_at_end(),
+            End::Before(place) => builder.stop_before(place),
+            End::Never => builder,
+        }
+    }
+
+    /// Fails if the topic, the partition or an offset does not exist.
+    pub async fn check(&self, client: &Client) -> Result<(), Failure> {
+        let topic = &self.topic;
+        let mut partitions = client.admin().describe_topic(topic).await?.partitions;
+        if let Some(partition) = self.partition {
+            let last = partitions.len().saturating_sub(1);
+            partitions.retain(|it| it.partition.get() == partition);
+            if partitions.is_empty() {
+                return Err(Failure::new(
+                    FailureKind::Refused(ErrorCode::UnknownPartition),
+                    format!("topic {topic} has no partition {partition}, only 0 to {last}"),
+                ));
+            }
+        }
+        self.check_offsets(&partitions)
+    }
+
+    fn check_offsets(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
+        let is_missing = |offset: &Offset| {
+            !partitions.iter().any(|it| {
+                // A broker without a replica of the partition answers, but does not know the offsets.
+                it.high_watermark == Offset::NONE
+                    || (it.log_start..=it.high_watermark).contains(offset)
+            })
+        };
+        let from = match self.start {
+            Start::At(StartAt::Offset(offset)) => Some(offset),
+            _ => None,
+        };
+        let until = match self.end {
+            // Smaller offsets may well be beyond the end.
+            End::Before(StartAt::Offset(end)) if end.get() >= TIME_MIN => Some(end),
+            _ => None,
+        };
+        let Some(offset) = from.into_iter().chain(until).find(is_missing) else { return Ok(()) };
+        let range = |it: &DescribedPartition| {
+            format!(
+                "partition {} holds offsets {} up to {}",
+                it.partition, it.log_start, it.high_watermark
+            )
+        };
+        let ranges = partitions.iter().map(range).collect::<Vec<_>>().join("; ");
+        let hint = match offset.get() {
+            ..TIME_MIN => String::new(),
+            number => format!("\n  hint: a time is written as @{number}"),
+        };
+        Err(Failure::new(
+            FailureKind::Refused(ErrorCode::OffsetOutOfRange),
+            format!("topic {} has no offset {offset}: {ranges}{hint}", self.topic),
+        ))
+    }
+}
