@@ -1,10 +1,13 @@
 //! The options of a client and their validation.
 
 use std::fmt::Display;
+use std::io;
 use std::time::Duration;
 
+use thalweg_tls::Stream;
+
 use crate::auth::{Credentials, PasswordMechanism, TokenProvider};
-use crate::connection::{ConnectionEvent, ConnectionEvents};
+use crate::connection::{ConnectionEvent, ConnectionEvents, Dialer};
 use crate::error::ConfigError;
 use crate::tls::{LoadedTls, Tls};
 
@@ -24,6 +27,7 @@ pub(crate) struct ClientOptions {
     pub(crate) response_bytes_max: usize,
     pub(crate) events: ConnectionEvents,
     pub(crate) tls: Option<LoadedTls>,
+    pub(crate) dialer: Option<Dialer>,
     pub(crate) credentials: Option<Credentials>,
     pub(crate) mechanism: PasswordMechanism,
     pub(crate) allows_cleartext: bool,
@@ -45,6 +49,7 @@ impl Default for ClientOptions {
             response_bytes_max: 128 * 1024 * 1024,
             events: ConnectionEvents::default(),
             tls: None,
+            dialer: None,
             credentials: None,
             mechanism: PasswordMechanism::default(),
             allows_cleartext: false,
@@ -91,6 +96,17 @@ impl ClientBuilder {
     /// ```
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = Some(tls);
+        self
+    }
+
+    /// Replaces the lookup of a broker's address, the connection and TLS. It serves the clients
+    /// inside a broker, and is not part of the stable interface.
+    #[doc(hidden)]
+    pub fn dialer<F>(mut self, dial: impl Fn(String) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = io::Result<Stream>> + Send + 'static,
+    {
+        self.options.dialer = Some(Dialer::new(dial));
         self
     }
 

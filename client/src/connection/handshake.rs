@@ -38,6 +38,10 @@ pub(crate) async fn open(
     let deadline = now() + options.connect_timeout;
     // Boxed, because every request may have to open a connection first, but few do.
     let opening = Box::pin(async {
+        if let Some(dialer) = &options.dialer {
+            let stream = dialer.dial(address).await.map_err(|error| refused(address, &error))?;
+            return open_on(stream, address, purpose, options).await;
+        }
         let candidates =
             lookup_host(address.as_ref()).await.map_err(|error| refused(address, &error))?;
         let opened = open_first(candidates.collect(), address, purpose, options).await;
@@ -97,14 +101,25 @@ async fn open_at(
     options: &ClientOptions,
 ) -> Result<Connection, CallError> {
     let socket = TcpStream::connect(candidate).await.map_err(|error| refused(address, &error))?;
-    set_options(&socket, options.request_timeout).map_err(|error| refused(address, &error))?;
     let stream = match &options.tls {
         Some(tls) => tls.connect(address, socket).await?,
         None => Stream::plain(socket),
     };
+    open_on(stream, address, purpose, options).await
+}
+
+async fn open_on(
+    stream: Stream,
+    address: &Arc<str>,
+    purpose: Purpose,
+    options: &ClientOptions,
+) -> Result<Connection, CallError> {
+    let socket = stream.socket();
+    set_options(socket, options.request_timeout).map_err(|error| refused(address, &error))?;
+    let is_loopback = socket.peer_addr().is_ok_and(|peer| peer.ip().to_canonical().is_loopback());
+    let is_private = stream.is_encrypted() || is_loopback;
     let mut opening = Opening::new(address, stream);
     let hello = shake_hands(&mut opening, purpose, options).await?;
-    let is_private = options.tls.is_some() || candidate.ip().to_canonical().is_loopback();
     let renewal = log_in(&mut opening, &hello, is_private, options).await?;
     opening.frames.set_bytes_max(options.response_bytes_max);
     Ok(start(opening, renewal, address, hello, &options.events))
