@@ -8,8 +8,9 @@ use thalweg_protocol::{BrokerId, ClusterId};
 
 use super::balance::Balance;
 use super::groups::GroupsConfig;
+use super::http::{HttpApiMode, SchemaRegistryConfig};
 use super::listener::{Address, Listener, Voter};
-use super::security::{AccessConfig, AuditConfig, OidcConfig, TlsConfig};
+use super::security::{AccessConfig, AuditConfig, OidcConfig, Text, TlsConfig};
 use super::setting::{Allowed, Key, Raw, Section, Value, settings};
 use super::topic_entries::TopicOverrides;
 use super::transactions::TransactionsConfig;
@@ -58,10 +59,17 @@ settings! {
                 "a list of one or more listeners such as \"127.0.0.1:9092\" or \
                  \"0.0.0.0:9092?advertised=broker-1.example:9092\"",
             );
-        /// Where /healthz, /readyz and /metrics are served. It follows `tls.mode` and `access.mode`: without them, keep it
-        /// on a private address. Port 0 takes a free one; "off" serves nothing.
+        /// Where /healthz, /readyz, /metrics, the HTTP API and the console are served. It follows `tls.mode` and
+        /// `access.mode`: without them, keep it on a private address. Port 0 takes a free one; "off" serves nothing.
         http_address: Option<Address> = Some(Address::new("127.0.0.1", 9644)),
             Allowed::Form("HOST:PORT such as \"127.0.0.1:9644\", or \"off\"");
+        /// The callers who get the HTTP API and the console. "local": only this machine, and only if `http_address` and all
+        /// listeners are loopback addresses. "read": everybody who can reach `http_address`, without changes. "write": with
+        /// changes. Logins and rights apply in each case.
+        http_api: HttpApiMode = HttpApiMode::Local, Allowed::OneOf(HttpApiMode::NAMES);
+        /// Further host names under which the HTTP API and the console are reached, such as that of a proxy. IP addresses and
+        /// localhost are always accepted, and unless `http_api` is "local", the advertised hosts.
+        http_hosts: Vec<Text> = Vec::new(), Allowed::Form("a list of names such as \"console.example\"");
         /// The rack or zone of this broker; the replicas of a partition are spread over racks.
         rack: Option<String> = None, Allowed::Form("a text of at most 249 characters");
         /// The time without a heartbeat after which a broker is fenced and others lead its partitions.
@@ -124,6 +132,8 @@ settings! {
         groups: GroupsConfig,
         /// Transactions and the ids of their producers.
         transactions: TransactionsConfig,
+        /// The registry with whose schemas the HTTP API and the console decode records.
+        schema_registry: SchemaRegistryConfig,
         /// Log level and format.
         log: LogConfig,
         /// Limits on the number of metric series.
@@ -282,6 +292,7 @@ pub(super) fn keys() -> Vec<Key> {
     keys.extend(StorageConfig::keys());
     keys.extend(GroupsConfig::keys());
     keys.extend(TransactionsConfig::keys());
+    keys.extend(SchemaRegistryConfig::keys());
     keys.extend(LogConfig::keys());
     keys.extend(MetricsConfig::keys());
     keys

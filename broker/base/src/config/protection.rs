@@ -1,8 +1,9 @@
 //! The protection that results from all settings together: that of each listener, contradictions, and gaps.
 
 use super::broker::BrokerConfig;
+use super::http::HttpApiMode;
 use super::listener::Listener;
-use super::security::{AccessMode, Login, Logins, ServerTls, TlsConfig, TlsMode};
+use super::security::{AccessMode, ListenerSecurity, Login, Logins, ServerTls, TlsConfig, TlsMode};
 
 impl BrokerConfig {
     /// The files for accepting TLS on a listener; `None` if TLS is off there.
@@ -23,6 +24,46 @@ impl BrokerConfig {
     /// The ways in which callers may identify themselves on the HTTP port.
     pub fn http_logins(&self) -> Logins {
         self.logins_with(None)
+    }
+
+    /// The reason why the HTTP port serves neither the HTTP API nor the console, if so.
+    pub fn http_api_refusal(&self) -> Option<String> {
+        let has_own_security =
+            self.listeners.iter().any(|it| it.security != ListenerSecurity::default());
+        let mut addresses =
+            self.http_address.iter().chain(self.listeners.iter().map(|it| &it.address));
+        let obstacle = match self.http_api {
+            HttpApiMode::Off => return Some("http_api is \"off\"".to_owned()),
+            HttpApiMode::Read | HttpApiMode::Write => return None,
+            HttpApiMode::Local => match addresses.find(|address| !address.is_loopback()) {
+                Some(address) => format!("{address} is not a loopback address"),
+                // The HTTP port would be a way around them.
+                None if has_own_security => {
+                    "a listener has its own settings for security".to_owned()
+                }
+                None => return None,
+            },
+        };
+        Some(format!(
+            "http_api is \"local\", and {obstacle}; set http_api to \"read\" or \"write\""
+        ))
+    }
+
+    fn http_api_warning(&self) -> Option<String> {
+        let address = self.http_address.as_ref()?;
+        let rights = match self.http_api {
+            HttpApiMode::Off | HttpApiMode::Local => return None,
+            HttpApiMode::Read => "read",
+            HttpApiMode::Write => "read, write and delete",
+        };
+        let is_open =
+            self.access.mode() != AccessMode::Enforce && self.tls.mode() != TlsMode::Mutual;
+        is_open.then(|| {
+            format!(
+                "http_api is \"{}\", and access is not enforced: everybody who can reach {address} may {rights} all data",
+                self.http_api
+            )
+        })
     }
 
     fn logins_with(&self, own: Option<Logins>) -> Logins {
@@ -168,6 +209,7 @@ impl BrokerConfig {
                 ));
             }
         }
+        warnings.extend(self.http_api_warning());
         let has_admin =
             self.access.admin_password_file.is_some() || !self.access.super_users.is_empty();
         if mode != AccessMode::Open && !has_admin {

@@ -29,6 +29,10 @@ const SECTIONS: &[(&str, &str)] = &[
     ("storage", "Disks, files, and the threads that maintain them."),
     ("groups", "Consumer groups and their committed offsets."),
     ("transactions", "Transactions and the ids of their producers."),
+    (
+        "schema_registry",
+        "The registry with whose schemas the HTTP API and the console decode records.",
+    ),
     ("log", "Log level and format."),
     ("metrics", "Limits on the number of metric series."),
 ];

@@ -100,4 +100,10 @@ fn listeners(config: &BrokerConfig, wrong: &mut Vec<String>) {
     {
         wrong.push(format!("http_address: {http} is already the address of a listener"));
     }
+    for host in config.http_hosts.iter().filter(|host| host.contains([':', '/', '*', ' '])) {
+        wrong.push(format!(
+            "http_hosts: {:?} is not a host name; give the name without scheme, port or wildcard",
+            host.0
+        ));
+    }
 }

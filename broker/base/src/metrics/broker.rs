@@ -14,6 +14,7 @@ use super::coordinator::CoordinatorMetrics;
 use super::directories::DirectoryMetrics;
 use super::groups::GroupSeries;
 use super::health::HealthMetrics;
+use super::http::HttpMetrics;
 use super::names;
 use super::process;
 use super::registry::Registry;
@@ -32,6 +33,7 @@ pub struct Metrics {
     partitions: Partitions,
     pub broker: BrokerMetrics,
     pub connections: Arc<ConnectionMetrics>,
+    pub http: Arc<HttpMetrics>,
     pub compaction: Arc<CompactionMetrics>,
     pub search: Arc<SearchMetrics>,
     pub replication: Arc<ReplicationMetrics>,
@@ -89,6 +91,7 @@ impl Metrics {
             partitions: Partitions::new(registry.clone(), config.partition_series_max),
             broker: BrokerMetrics::new(&registry),
             connections: Arc::new(ConnectionMetrics::new(&registry)),
+            http: Arc::new(HttpMetrics::new(&registry)),
             compaction: Arc::new(CompactionMetrics::new(&registry, config.partition_series_max)),
             search: Arc::new(SearchMetrics::new(&registry)),
             replication: Arc::new(ReplicationMetrics::new(&registry)),

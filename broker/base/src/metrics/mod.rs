@@ -17,6 +17,7 @@ mod directories;
 mod groups;
 mod health;
 mod histogram;
+mod http;
 mod names;
 mod number;
 mod process;
@@ -38,6 +39,7 @@ pub use directories::{DirectoryMetrics, DirectoryState, RecoveryMetrics, SyncMet
 pub use groups::{GROUP_STATES, GroupSeries, GroupShown, GroupUpdate, LagShown};
 pub use health::HealthMetrics;
 pub use histogram::Histogram;
+pub use http::HttpMetrics;
 pub use names::{ALL, Kind, Metric, Unit};
 pub use registry::{CONTENT_TYPE, amount};
 pub use replication::{LagMetrics, ReplicationMetrics};

@@ -233,6 +233,10 @@ metrics! {
         "Requests in Kafka's protocol, by version and by the name of the client's software.";
     MALFORMED = Counter, "thalweg_malformed_requests_total", Count, ["door"],
         "Requests that could not be read.";
+    HTTP_REQUESTS_IN_FLIGHT = Gauge, "thalweg_http_requests_in_flight", Count, [],
+        "Requests to the HTTP API and the console that are being served, with streams.";
+    HTTP_RESPONSES = Counter, "thalweg_http_responses_total", Count, ["status"],
+        "Responses of the HTTP API and the console, by the class of their status.";
 
     // topics
     PRODUCED_BYTES = Counter, "thalweg_produced_bytes_total", Bytes, ["topic"],

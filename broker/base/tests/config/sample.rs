@@ -84,6 +84,7 @@ fn uncommented_sample_equals_the_defaults() {
             "storage",
             "groups",
             "transactions",
+            "schema_registry",
             "log",
             "metrics",
             "topic_defaults",
