@@ -20,7 +20,8 @@ pub use thalweg_cluster as cluster;
 pub use thalweg_partition as partition;
 
 pub use server::{
-    Broker, CopiedMetadata, NewCluster, RecoverError, Restoration, RestoreError, RestoredLog,
-    RestoringLog, Retirement, SecretError, StartError, StoppedBroker, TlsError,
+    Broker, CopiedMetadata, HttpApi, HttpCaller, HttpRefusal, HttpRoutes, HttpUser, NewCluster,
+    RecoverError, Restoration, RestoreError, RestoredLog, RestoringLog, Retirement, SecretError,
+    StartError, StoppedBroker, TlsError,
 };
 pub use transport::PeerError;

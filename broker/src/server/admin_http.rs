@@ -1,10 +1,12 @@
-//! Serves `/healthz`, `/readyz`, `/can-stop` and `/metrics` over HTTP.
+//! Serves `/healthz`, `/readyz`, `/can-stop` and `/metrics` over HTTP, and passes other paths to the HTTP API.
 //!
-//! Owns one socket, by default on the loopback address. Changes nothing. Everybody who can reach the address may see the
-//! data, unless `access.mode` demands a login. Limits connections, their idle time and concurrent renderings, so that clients
-//! cannot exhaust the broker.
+//! Owns one socket, by default on the loopback address. Its own paths change nothing, and everybody who can reach the
+//! address may see their data, unless `access.mode` demands a login. Limits connections, their idle time and concurrent
+//! renderings, so that clients cannot exhaust the broker.
 
 mod access;
+mod api;
+mod caller;
 mod can_stop;
 mod encryption;
 mod guarded;
@@ -26,7 +28,10 @@ use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::access::HttpAccess;
+pub use self::access::HttpRefusal;
 use self::access::{WithoutReasons, check_access};
+use self::api::{Api, pass_to_api};
+pub use self::caller::{HttpCaller, HttpUser};
 use self::encryption::require_tls;
 use self::guarded::{Guarded, HttpPeer, protect_slot};
 use self::rendering::Rendering;
@@ -39,36 +44,44 @@ use crate::metrics::{self, Metrics};
 /// A connection on which no byte moves for this time is closed.
 const IDLE_MAX: Duration = Duration::from_secs(30);
 
-struct Sources {
+pub(super) struct Sources {
     readiness: Readiness,
     metrics: Arc<Metrics>,
     /// Set when the broker has started.
     started: Arc<SetOnce<ClientService>>,
     rendering: Rendering,
+    /// The routes of the HTTP API and the console.
+    pub(super) api: Option<Router>,
+    /// The setting that keeps these routes from being served.
+    pub(super) api_refusal: Option<String>,
 }
 
 impl Sources {
-    fn new(
+    pub(super) fn new(
         readiness: Readiness,
         metrics: Arc<Metrics>,
         started: Arc<SetOnce<ClientService>>,
     ) -> Self {
-        Self { readiness, metrics, started, rendering: Rendering::default() }
+        Self {
+            readiness,
+            metrics,
+            started,
+            rendering: Rendering::default(),
+            api: None,
+            api_refusal: None,
+        }
     }
 }
 
-/// Serves requests until `stop`, then finishes those that have begun. Must be spawned on the runtime for control.
+/// Serves requests until `stop`, then finishes those that have begun.
 pub(super) async fn serve(
     listener: TcpListener,
     tls: TlsAcceptor,
     access: HttpAccess,
-    readiness: Readiness,
-    metrics: Arc<Metrics>,
-    started: Arc<SetOnce<ClientService>>,
+    sources: Sources,
     stop: CancellationToken,
 ) {
-    serve_within(listener, tls, access, Sources::new(readiness, metrics, started), stop, IDLE_MAX)
-        .await;
+    serve_within(listener, tls, access, sources, stop, IDLE_MAX).await;
 }
 
 async fn serve_within(
@@ -79,7 +92,7 @@ async fn serve_within(
     stop: CancellationToken,
     idle_max: Duration,
 ) {
-    let router = router(Arc::new(sources), tls.mode(), access);
+    let router = router(sources, tls.mode(), Arc::new(access));
     let router = router.into_make_service_with_connect_info::<HttpPeer>();
     let guarded = Guarded::new(listener, tls, idle_max);
     let server = axum::serve(guarded, router).with_graceful_shutdown(stop.cancelled_owned());
@@ -88,23 +101,32 @@ async fn serve_within(
     }
 }
 
-fn router(sources: Arc<Sources>, tls: TlsMode, access: HttpAccess) -> Router {
+fn router(mut sources: Sources, tls: TlsMode, access: Arc<HttpAccess>) -> Router {
     let routes = [
         ("/can-stop", get(answer_can_stop)),
         ("/healthz", get(alive)),
         ("/readyz", get(answer_ready)),
         ("/metrics", get(render)),
     ];
-    let [others @ .., last] = routes.each_ref().map(|(path, _)| *path);
-    let unknown = format!("not found; there are {} and {last}\n", others.join(", "));
+    let paths = routes.each_ref().map(|(path, _)| *path);
+    let [others @ .., last] = paths;
+    let mut unknown = format!("not found; there are {} and {last}\n", others.join(", "));
+    if let Some(reason) = &sources.api_refusal {
+        // Writing to a String cannot fail.
+        let _ = writeln!(unknown, "the HTTP API and the console are not served: {reason}");
+    }
+    let metrics = Arc::clone(&sources.metrics.http);
+    let api =
+        sources.api.take().map(|it| Arc::new(Api::new(it, paths, Arc::clone(&access), metrics)));
     routes
         .into_iter()
         .fold(Router::new(), |router, (path, handler)| router.route(path, handler))
         .fallback((StatusCode::NOT_FOUND, unknown))
-        .layer(middleware::from_fn_with_state(Arc::new(access), check_access))
-        .layer(middleware::from_fn_with_state(tls, require_tls))
+        .layer(middleware::from_fn_with_state(access, check_access))
         .layer(middleware::from_fn(protect_slot))
-        .with_state(sources)
+        .layer(middleware::from_fn_with_state(api, pass_to_api))
+        .layer(middleware::from_fn_with_state(tls, require_tls))
+        .with_state(Arc::new(sources))
 }
 
 #[derive(Debug, Deserialize)]

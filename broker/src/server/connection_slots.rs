@@ -117,6 +117,18 @@ impl Slot {
         state.protected += usize::from(is_protected);
         SlotGuard { slot: is_protected.then_some(self) }
     }
+
+    /// Frees the slot until the guard is dropped; then it counts as the newest. The caller must limit such connections.
+    pub(crate) fn vacate(self: &Arc<Self>) -> Vacated {
+        let number = *self.number.locked();
+        let was_occupied = self.slots.state.locked().remove(self.address, number).is_some();
+        Vacated(was_occupied.then(|| Arc::clone(self)))
+    }
+
+    fn occupy_again(&self) {
+        let number = self.slots.insert(self.address, &self.evicted);
+        *self.number.locked() = number;
+    }
 }
 
 impl Drop for Slot {
@@ -136,9 +148,20 @@ pub(crate) struct SlotGuard<'a> {
 impl Drop for SlotGuard<'_> {
     fn drop(&mut self) {
         if let Some(slot) = self.slot {
-            let number = slot.slots.insert(slot.address, &slot.evicted);
+            slot.occupy_again();
             slot.slots.state.locked().protected -= 1;
-            *slot.number.locked() = number;
+        }
+    }
+}
+
+/// Keeps a connection out of the slots. `None` if it was evicted before.
+#[derive(Debug)]
+pub(crate) struct Vacated(Option<Arc<Slot>>);
+
+impl Drop for Vacated {
+    fn drop(&mut self) {
+        if let Some(slot) = &self.0 {
+            slot.occupy_again();
         }
     }
 }

@@ -51,7 +51,7 @@ pub(super) async fn accept(socket: TcpListener, listener: Arc<ListenerContext>) 
 }
 
 /// Starts the task of a new connection.
-fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<ListenerContext>) {
+pub(super) fn take(stream: TcpStream, address: SocketAddr, listener: &Arc<ListenerContext>) {
     let counted = Counted::new(&listener.metrics);
     // The limits for clients do not apply to brokers. Only the first request shows which of the two it is, so even a connection
     // beyond the limits may send one.

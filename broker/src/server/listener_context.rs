@@ -22,6 +22,7 @@ use crate::config::Protocol;
 use crate::metrics::ConnectionMetrics;
 
 /// The parts of the broker that connections of one listener use.
+#[derive(Clone)]
 pub(super) struct ListenerContext {
     /// Metadata responses contain the addresses of the listener with this name.
     pub(super) name: Arc<str>,

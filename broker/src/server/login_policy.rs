@@ -1,6 +1,6 @@
 //! The ways in which the clients of one port may log in.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use thalweg_auth::Applicant;
 
@@ -11,6 +11,8 @@ use crate::config::{AccessMode, BrokerConfig, Logins, TlsMode};
 pub(super) struct LoginPolicy {
     logins: Logins,
     allows_cleartext: bool,
+    /// The connections never leave this process, so they count as encrypted.
+    is_within_process: bool,
     /// Whether connections need a [`Login`](super::login::Login). A broker without security spends nothing on them.
     pub(super) is_active: bool,
 }
@@ -22,10 +24,17 @@ impl LoginPolicy {
         Self {
             logins,
             allows_cleartext: bound.is_loopback() || config.access.allow_cleartext,
+            is_within_process: false,
             // With TLS alone, the status still lists the clients that do not use it yet.
             is_active: config.access.mode() != AccessMode::Open
                 || config.tls.mode() != TlsMode::Off,
         }
+    }
+
+    /// The policy for the clients that act for the callers of the HTTP API.
+    pub(super) fn within_process(config: &BrokerConfig) -> Self {
+        let policy = Self::new(config, config.http_logins(), Ipv4Addr::LOCALHOST.into());
+        Self { is_within_process: true, ..policy }
     }
 
     pub(super) fn applicant(
@@ -38,7 +47,7 @@ impl LoginPolicy {
             address: address.ip().to_canonical(),
             client_id: client_id.into(),
             logins: self.logins,
-            is_encrypted: channel.is_encrypted,
+            is_encrypted: channel.is_encrypted || self.is_within_process,
             is_confidential: channel.is_encrypted || self.allows_cleartext,
             certificate_user: channel.certificate_user.clone(),
         }

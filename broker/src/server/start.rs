@@ -9,6 +9,7 @@ mod error;
 mod figures;
 mod forming;
 mod health;
+mod http;
 mod join;
 mod listening;
 mod marks;
@@ -46,6 +47,7 @@ use crate::replication::MetadataPlacement;
 use directories::{DirectoryWorkers, open_directories, run_directories, watch_directories};
 pub use error::StartError;
 use figures::{show_controller, show_figures};
+pub use http::HttpRoutes;
 use join::Joining;
 pub(super) use join::Membership;
 use listening::Listening;
@@ -79,6 +81,7 @@ pub struct Broker {
     pub(super) compactor: Option<Compactor>,
     pub(super) data: Option<Runtime>,
     pub(super) control: Option<Runtime>,
+    pub(super) http: Option<Runtime>,
 }
 
 impl Broker {
@@ -88,17 +91,32 @@ impl Broker {
         Self::start_on(&(Arc::new(OsFileSystem) as Arc<dyn FileSystem>), config)
     }
 
+    /// Like [`Self::start`], and serves `routes` on the HTTP port if the setting `http_api` allows that.
+    pub fn start_serving(config: BrokerConfig, routes: HttpRoutes<'_>) -> Result<Self, StartError> {
+        Self::start_with(&(Arc::new(OsFileSystem) as Arc<dyn FileSystem>), config, Some(routes))
+    }
+
     /// Starts a broker on `fs`.
     pub fn start_on(fs: &Arc<dyn FileSystem>, config: BrokerConfig) -> Result<Self, StartError> {
+        Self::start_with(fs, config, None)
+    }
+
+    fn start_with(
+        fs: &Arc<dyn FileSystem>,
+        config: BrokerConfig,
+        routes: Option<HttpRoutes<'_>>,
+    ) -> Result<Self, StartError> {
         if config.voters.len() > 1 {
             return Err(StartError::Voters(config.voters.len()));
         }
         security::check_settings(&config)?;
-        let mut listening = Listening::start(config)?;
+        let (mut listening, sockets) = Listening::bind(config)?;
+        let (links, contexts) = (listening.links(), listening.contexts()?);
+        listening.serve_http(routes, &contexts, &links)?;
+        listening.accept(sockets, contexts);
         for warning in &listening.config.warnings {
             tracing::warn!("{warning}");
         }
-        let links = listening.links();
         let dirs = open_directories(fs, &listening.config)?;
         security::restrict_folders(&listening.config);
         let joining = Joining { fs, listening: &listening, directories: &dirs, links: &links };
@@ -179,6 +197,7 @@ impl Broker {
             compactor: Some(compactor),
             data: Some(listening.data),
             control: Some(listening.control),
+            http: listening.http,
         })
     }
 

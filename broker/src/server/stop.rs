@@ -46,7 +46,9 @@ impl Broker {
         let closed = self.close_logs();
         self.audit.flush();
         self.stop_http.cancel();
-        for runtime in [self.data.take(), self.control.take()].into_iter().flatten() {
+        for runtime in
+            [self.http.take(), self.data.take(), self.control.take()].into_iter().flatten()
+        {
             runtime.shutdown_timeout(ABANDON);
         }
         closed
@@ -194,7 +196,9 @@ impl Drop for Broker {
         self.join_threads();
         // Tasks hold the log directories, which the next start needs. So wait for them, where blocking is allowed.
         let may_wait = tokio::runtime::Handle::try_current().is_err();
-        for runtime in [self.data.take(), self.control.take()].into_iter().flatten() {
+        for runtime in
+            [self.http.take(), self.data.take(), self.control.take()].into_iter().flatten()
+        {
             if may_wait {
                 runtime.shutdown_timeout(ABANDON);
             } else {

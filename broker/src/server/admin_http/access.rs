@@ -44,8 +44,7 @@ pub(super) async fn check_access(
     next: Next,
 ) -> Response {
     let authorization = request.headers().get(AUTHORIZATION).cloned();
-    let applicant = access.policy.applicant(peer.address, CLIENT_ID, &peer.channel());
-    let caller = Caller { applicant, authorization };
+    let caller = Caller { applicant: access.applicant(&peer), authorization };
     let name = match request.uri().path() {
         _ if access.mode == AccessMode::Open => None,
         "/healthz" => None,
@@ -81,10 +80,19 @@ impl HttpAccess {
         }
     }
 
-    async fn require(&self, caller: &Caller, request: &'static str) -> Result<(), Refusal> {
-        let Some(ClientService { services, .. }) = self.started.get() else {
+    pub(super) fn applicant(&self, peer: &HttpPeer) -> Applicant {
+        self.policy.applicant(peer.address, CLIENT_ID, &peer.channel())
+    }
+
+    /// `None` until the broker has started.
+    pub(super) fn services(&self) -> Option<&Services> {
+        self.started.get().map(|started| &*started.services)
+    }
+
+    async fn require(&self, caller: &Caller, request: &'static str) -> Result<(), HttpRefusal> {
+        let Some(services) = self.services() else {
             let starting = "the broker is starting, and cannot check logins yet";
-            let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, starting);
+            let refusal = HttpRefusal::new(StatusCode::SERVICE_UNAVAILABLE, starting);
             return if self.mode == AccessMode::Enforce { Err(refusal) } else { Ok(()) };
         };
         let session = caller.log_in(services).await?;
@@ -92,7 +100,7 @@ impl HttpAccess {
         let rights = services.auth.authorizer.rights(caller.applicant.identity(&session));
         let image = services.metadata.image();
         let allowed = rights.require(&image, request, Operation::Describe, Resource::Cluster);
-        allowed.map_err(|denied| Refusal::new(StatusCode::FORBIDDEN, denied))
+        allowed.map_err(|denied| HttpRefusal::new(StatusCode::FORBIDDEN, denied))
     }
 
     /// Probes come without a login every few seconds. That is neither a failed login nor a denial.
@@ -100,7 +108,7 @@ impl HttpAccess {
         if self.mode != AccessMode::Enforce {
             return true;
         }
-        let Some(ClientService { services, .. }) = self.started.get() else { return false };
+        let Some(services) = self.services() else { return false };
         if caller.authorization.is_none() && caller.applicant.must_log_in() {
             return false;
         }
@@ -111,35 +119,37 @@ impl HttpAccess {
     }
 }
 
-struct Caller {
-    applicant: Applicant,
-    authorization: Option<HeaderValue>,
+pub(super) struct Caller {
+    pub(super) applicant: Applicant,
+    pub(super) authorization: Option<HeaderValue>,
 }
 
 impl Caller {
-    async fn log_in(&self, services: &Services) -> Result<Session, Refusal> {
+    pub(super) async fn log_in(&self, services: &Services) -> Result<Session, HttpRefusal> {
         let (authenticator, images) = (&services.auth.authenticator, services.metadata.subscribe());
         let header = self.authorization.as_ref().map(HeaderValue::as_bytes);
         let login = log_in_over_http(authenticator, &self.applicant, images, header);
         let late = "too many logins are waiting; try again";
         let login = tokio::time::timeout(LOGIN_MAX, login).await;
-        Ok(login.map_err(|_elapsed| Refusal::new(StatusCode::TOO_MANY_REQUESTS, late))??)
+        Ok(login.map_err(|_elapsed| HttpRefusal::new(StatusCode::TOO_MANY_REQUESTS, late))??)
     }
 }
 
-struct Refusal {
-    status: StatusCode,
-    text: String,
+/// The reason why a caller of the HTTP port is not admitted.
+#[derive(Debug)]
+pub struct HttpRefusal {
+    pub status: StatusCode,
+    pub message: String,
 }
 
-impl Refusal {
-    fn new(status: StatusCode, cause: impl std::fmt::Display) -> Self {
-        Self { status, text: format!("{cause}\n") }
+impl HttpRefusal {
+    pub(super) fn new(status: StatusCode, cause: impl std::fmt::Display) -> Self {
+        Self { status, message: cause.to_string() }
     }
 }
 
 /// Replaces the texts that name the settings of Kafka's clients.
-impl From<LoginError> for Refusal {
+impl From<LoginError> for HttpRefusal {
     fn from(error: LoginError) -> Self {
         match error {
             _ if error.is_temporary() => Self::new(StatusCode::SERVICE_UNAVAILABLE, error),
@@ -161,10 +171,10 @@ impl From<LoginError> for Refusal {
     }
 }
 
-impl IntoResponse for Refusal {
+impl IntoResponse for HttpRefusal {
     fn into_response(self) -> Response {
         let challenge = [(WWW_AUTHENTICATE, r#"Basic realm="thalweg", charset="UTF-8""#)];
         let challenge = (self.status == StatusCode::UNAUTHORIZED).then_some(challenge);
-        (self.status, challenge, self.text).into_response()
+        (self.status, challenge, self.message + "\n").into_response()
     }
 }

@@ -23,7 +23,7 @@ use tokio::time::{Instant, Sleep};
 
 use crate::base::{Clock, SystemClock};
 use crate::server::closed::Closed;
-use crate::server::connection_slots::{ConnectionSlots, Slot};
+use crate::server::connection_slots::{ConnectionSlots, Slot, Vacated};
 use crate::server::log_rate_limiter::LogRateLimiter;
 use crate::server::tls::{Channel, TlsAcceptor};
 
@@ -176,6 +176,10 @@ pub(super) struct HttpPeer {
 impl HttpPeer {
     pub(super) fn channel(&self) -> Channel {
         self.channel.get().cloned().unwrap_or_default()
+    }
+
+    pub(super) fn vacate_slot(&self) -> Vacated {
+        self.slot.vacate()
     }
 }
 

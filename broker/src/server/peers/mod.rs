@@ -10,6 +10,7 @@ mod announcements;
 mod authentication;
 mod blank;
 mod caller;
+mod clients;
 mod connection;
 mod failed;
 mod first_calls;

@@ -77,7 +77,7 @@ impl PeerLinks {
     }
 
     /// The link to a broker. Drops the links to brokers that have left the cluster.
-    fn broker(&self, broker: BrokerId) -> Arc<Link> {
+    pub(super) fn broker(&self, broker: BrokerId) -> Arc<Link> {
         let link = || {
             let (control, tasks) = (self.options.control.clone(), self.options.tasks.clone());
             Arc::new(Link::new(format!("broker {broker}"), Purpose::Broker, control, tasks))

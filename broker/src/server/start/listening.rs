@@ -14,13 +14,12 @@ use super::directories::{count, descriptors_max, log_files_max};
 use super::error::StartError;
 use super::figures::show_limits;
 use super::retirement::Retirement;
-use super::sockets::{Sockets, bind_all, bind_one, listener_name};
+use super::sockets::{Sockets, bind_all, listener_name};
 use super::supervision::supervised;
 use crate::auth::{Auth, AuthOptions};
 use crate::base::{Clock, Readiness, SystemClock, Tasks};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
-use crate::server::admin_http::{self, HttpAccess};
 use crate::server::client_gate::ClientGate;
 use crate::server::connection_slots::ConnectionSlots;
 use crate::server::limits::Limits;
@@ -50,6 +49,8 @@ pub(super) struct Listening {
     pub(super) data: Runtime,
     /// The runtime for metadata, administration and control connections.
     pub(super) control: Runtime,
+    /// The runtime for the HTTP port, if that serves the HTTP API.
+    pub(super) http: Option<Runtime>,
     pub(super) sockets: Sockets,
     /// The address for metrics and health.
     pub(super) http_address: Option<SocketAddr>,
@@ -64,18 +65,18 @@ pub(super) struct Listening {
 }
 
 impl Listening {
-    /// Binds all sockets and accepts connections.
-    pub(super) fn start(config: BrokerConfig) -> Result<Self, StartError> {
+    /// Binds the sockets of the listeners. Returns them for [`Self::accept`].
+    pub(super) fn bind(config: BrokerConfig) -> Result<(Self, Vec<TcpListener>), StartError> {
         let config = Arc::new(config);
         let metrics = Metrics::new(&config);
         let (data, control) = runtimes()?;
         let clock: Arc<dyn Clock> = Arc::new(SystemClock::new());
-        let (stop, tasks) = (CancellationToken::new(), supervised(&metrics));
+        let stop = CancellationToken::new();
         let auth = Arc::new(Auth::start(&AuthOptions {
             config: Arc::clone(&config),
             clock: Arc::clone(&clock),
             metrics: Arc::clone(&metrics.security),
-            tasks: tasks.clone(),
+            tasks: supervised(&metrics),
             runtime: control.handle().clone(),
             stop: stop.clone(),
         })?);
@@ -85,7 +86,7 @@ impl Listening {
         let brokers = BrokerAccess::new(security, incarnation, &metrics.connections);
         let readiness = Readiness::new();
         readiness.not_ready("start", RECOVERING);
-        let mut listening = Self {
+        let listening = Self {
             clock,
             readiness,
             auth,
@@ -93,6 +94,7 @@ impl Listening {
             stop_http: CancellationToken::new(),
             data,
             control,
+            http: None,
             sockets,
             http_address: None,
             connections: supervised(&metrics),
@@ -103,35 +105,27 @@ impl Listening {
             metrics,
             config,
         };
-        listening.serve_http(&tasks)?;
-        listening.accept(listeners, &tasks)?;
-        Ok(listening)
+        Ok((listening, listeners))
     }
 
-    /// Serves metrics and health if the configuration has an address for them.
-    fn serve_http(&mut self, tasks: &Tasks) -> Result<(), StartError> {
-        let Some(address) = &self.config.http_address else { return Ok(()) };
-        let (socket, at) = bind_one(address, &self.control)?;
-        let (readiness, metrics) = (self.readiness.clone(), Arc::clone(&self.metrics));
-        let (started, stop) = (Arc::clone(&self.clients), self.stop_http.clone());
-        let (tls, reloader) = (self.config.tls.server(), &self.auth.reloader);
-        let tls = self.without_tls().with_optional_certificate(tls, &at, reloader)?;
-        let access = HttpAccess::new(&self.config, at.ip(), Arc::clone(&started));
-        let serving = admin_http::serve(socket, tls, access, readiness, metrics, started, stop);
-        tasks.spawn("http", self.control.handle(), serving);
-        self.http_address = Some(at);
-        Ok(())
+    pub(super) fn accept(&self, listeners: Vec<TcpListener>, contexts: Vec<ListenerContext>) {
+        let tasks = supervised(&self.metrics);
+        for (socket, context) in listeners.into_iter().zip(contexts) {
+            tasks.spawn("accept", self.control.handle(), accept(socket, Arc::new(context)));
+        }
     }
 
-    fn accept(&self, listeners: Vec<TcpListener>, tasks: &Tasks) -> Result<(), StartError> {
+    /// The context of each listener.
+    pub(super) fn contexts(&self) -> Result<Vec<ListenerContext>, StartError> {
         let limits = Arc::new(self.limits());
         show_limits(&limits, &self.metrics);
         let surplus = ConnectionSlots::new(SURPLUS_MAX);
         let requests = Arc::new(RequestCounts::new(&self.metrics));
         let log_limiter = Arc::new(LogRateLimiter::default());
-        for (place, ((listener, at), socket)) in self.sockets.iter().zip(listeners).enumerate() {
+        let mut contexts = Vec::new();
+        for (place, (listener, at)) in self.sockets.iter().enumerate() {
             let tls = self.config.listener_tls(listener);
-            let context = ListenerContext {
+            contexts.push(ListenerContext {
                 name: listener_name(place).into(),
                 protocol: listener.protocol,
                 tls: self.without_tls().with(tls, at, &self.auth.reloader)?,
@@ -149,13 +143,12 @@ impl Listening {
                 control: self.control.handle().clone(),
                 connections: self.connections.clone(),
                 stop: self.stop.clone(),
-            };
-            tasks.spawn("accept", self.control.handle(), accept(socket, Arc::new(context)));
+            });
         }
-        Ok(())
+        Ok(contexts)
     }
 
-    fn without_tls(&self) -> TlsAcceptor {
+    pub(super) fn without_tls(&self) -> TlsAcceptor {
         TlsAcceptor::off(Arc::clone(&self.clock), Arc::clone(&self.metrics.security))
     }
 

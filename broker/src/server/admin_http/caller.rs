@@ -1,0 +1,93 @@
+//! Checks the credentials of the callers of the HTTP API and the console.
+//!
+//! A client in this process then logs in with the same credentials. This check comes first, because it sees the caller's own
+//! connection: failures are limited and audited by the caller's address, and a password needs TLS.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::http::{HeaderValue, StatusCode};
+use thalweg_protocol::access::{AclFilter, ScramHash, WILDCARD};
+
+use super::access::{Caller, HttpAccess, HttpRefusal};
+use super::guarded::HttpPeer;
+use crate::auth::{Applicant, Principal};
+use crate::cluster::Image;
+
+/// The connection of a request. Each request to the program's routes has it as an extension.
+#[derive(Clone)]
+pub struct HttpCaller {
+    access: Arc<HttpAccess>,
+    applicant: Applicant,
+}
+
+/// A caller who has logged in.
+#[derive(Debug)]
+pub struct HttpUser {
+    pub name: String,
+    /// A hash for which the user's password is stored, if the user has a password.
+    pub hash: ScramHash,
+}
+
+impl HttpCaller {
+    pub(super) fn new(access: Arc<HttpAccess>, peer: &HttpPeer) -> Self {
+        Self { applicant: access.applicant(peer), access }
+    }
+
+    pub const fn address(&self) -> IpAddr {
+        self.applicant.address
+    }
+
+    pub const fn is_encrypted(&self) -> bool {
+        self.applicant.is_encrypted
+    }
+
+    /// Checks a value of the header `Authorization`. Returns `None` for a caller who is admitted without a login.
+    pub async fn log_in(
+        &self,
+        authorization: Option<HeaderValue>,
+    ) -> Result<Option<HttpUser>, HttpRefusal> {
+        let starting =
+            || HttpRefusal::new(StatusCode::SERVICE_UNAVAILABLE, "the broker is starting");
+        let services = self.access.services().ok_or_else(starting)?;
+        let applicant = &self.applicant;
+        // A browser's first request has no credentials. That is not a failed login.
+        if authorization.is_none()
+            && (applicant.must_log_in() || applicant.certificate_user.is_some())
+        {
+            return Err(HttpRefusal::new(
+                StatusCode::UNAUTHORIZED,
+                "this broker requires a login: a user and password (Basic) or a token (Bearer); a client certificate alone \
+                 cannot be passed on to other brokers",
+            ));
+        }
+        let session =
+            Caller { applicant: applicant.clone(), authorization }.log_in(services).await?;
+        let _listed = services.auth.status.connected(applicant.key(&session));
+        let (principal, image) = (session.principal(), services.metadata.image());
+        let name = principal.name();
+        if services.auth.authorizer.rights(applicant.identity(&session)).is_restricted() {
+            refuse_host_acls(&image, name)?;
+        }
+        let lacks_sha_512 =
+            image.access().user(name).is_some_and(|it| it.credential(ScramHash::Sha512).is_none());
+        let hash = if lacks_sha_512 { ScramHash::Sha256 } else { ScramHash::Sha512 };
+        Ok((*principal != Principal::Anonymous).then(|| HttpUser { name: name.to_owned(), hash }))
+    }
+}
+
+/// The brokers would compare such an ACL with the address of this broker, and so grant rights that the caller does not have.
+fn refuse_host_acls(image: &Image, user: &str) -> Result<(), HttpRefusal> {
+    for filter in [user, WILDCARD].map(AclFilter::of_user) {
+        if image.access().acls().matching(&filter).any(|acl| acl.host != WILDCARD) {
+            return Err(HttpRefusal::new(
+                StatusCode::FORBIDDEN,
+                format!(
+                    "the rights of user {user:?} depend on the client's host, which a broker cannot pass on; run \
+                     `thalweg console` on your machine instead"
+                ),
+            ));
+        }
+    }
+    Ok(())
+}
