@@ -27,6 +27,7 @@ use crate::serve::ServeArgs;
 use crate::top::TopArgs;
 use crate::topic::TopicCommand;
 use crate::transaction::TransactionCommand;
+use crate::web_console::ConsoleArgs;
 
 /// How each shell loads the script.
 const INSTALL: &str = "Have your shell load it each time it starts:\n\n  \
@@ -102,6 +103,8 @@ enum Command {
     Quota(Box<QuotaCommand>),
     /// Watch a live cluster: topics by rate, groups by lag, the slowest partitions, brokers
     Top(TopArgs),
+    /// Serve the web console and the HTTP API on this machine, for any cluster and with your rights
+    Console(Box<ConsoleArgs>),
     /// Inspect log files without a running broker
     #[command(subcommand)]
     Log(LogCommand),
@@ -148,6 +151,7 @@ impl Cli {
             Command::Acl(command) => command.run(console),
             Command::Quota(command) => command.run(console),
             Command::Top(args) => args.run(self.verbose, console),
+            Command::Console(args) => args.run(console),
             Command::Log(command) => command.run(console),
             Command::Bench(command) => command.run(console),
             Command::Demo(args) => args.run(console),

@@ -41,6 +41,7 @@ mod top;
 mod topic;
 mod transaction;
 mod wait;
+mod web_console;
 mod wrap;
 
 use std::process::ExitCode;

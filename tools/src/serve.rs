@@ -6,6 +6,7 @@ mod cgroup;
 mod container;
 mod secure;
 mod systemd;
+mod web;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -23,8 +24,9 @@ use thalweg_broker::cluster::Image;
 use thalweg_broker::config::{
     Address, BrokerConfig, LogFormat, Machine, Sources, TlsMode, is_named_properties,
 };
-use thalweg_broker::{Broker, Retirement};
+use thalweg_broker::{Broker, HttpApi, Retirement};
 use thalweg_client::BrokerId;
+use thalweg_schemas::Decoder;
 
 use self::beside::InstanceDefaults;
 use crate::console::Console;
@@ -77,7 +79,7 @@ pub(crate) struct ServeArgs {
     #[arg(long = "listen", value_name = "HOST:PORT")]
     listen: Vec<String>,
 
-    /// Address for metrics and health checks, or "off" (default 127.0.0.1:9644)
+    /// Address for the console, the HTTP API, metrics and health checks, or "off" (default 127.0.0.1:9644)
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
 
@@ -153,12 +155,15 @@ impl ServeArgs {
             container::check_volumes(&config);
         }
         let clients = self.container.then(|| container::introduce(&config, &listen));
+        let web = web::url(&config, broker.http_address());
         let data_dirs = config.data_dirs;
         let (id, cluster) = broker.cluster().unzip();
         let ready = Ready {
             broker: id.map(BrokerId::get),
             listen,
             http: broker.http_address(),
+            console: web.clone().ok(),
+            console_line: web.unwrap_or_else(|reason| format!("off: {reason}")),
             data_dirs,
             pid: std::process::id(),
             has_tls: config.tls.mode() != TlsMode::Off,
@@ -201,7 +206,11 @@ impl ServeArgs {
             if let Some(folder) = self.secure_folder()? {
                 secure::prepare(&folder, &config)?;
             }
-            let error = match Broker::start(config.clone()) {
+            let decoder = Decoder::default();
+            let routes = |api: HttpApi| {
+                web::routes(&config, &api, decoder.clone()).map_err(Failure::into_text)
+            };
+            let error = match Broker::start_serving(config.clone(), &routes) {
                 Ok(broker) => return Ok((config, broker)),
                 Err(error) => error,
             };
@@ -333,10 +342,15 @@ struct Ready {
     broker: Option<i32>,
     listen: Vec<SocketAddr>,
     http: Option<SocketAddr>,
+    /// The URL of the console, if it is served.
+    console: Option<String>,
     data_dirs: Vec<PathBuf>,
     pid: u32,
     #[serde(skip)]
     has_tls: bool,
+    /// The URL of the console, or the reason why there is none, for people.
+    #[serde(skip)]
+    console_line: String,
     /// Describes the cluster, for people.
     #[serde(skip)]
     cluster: String,
@@ -377,18 +391,25 @@ impl Ready {
         let scheme = if self.has_tls { "https" } else { "http" };
         let http = self.http.map_or("off".to_owned(), |at| format!("{scheme}://{at}/metrics"));
         if format == LogFormat::Json {
-            tracing::info!(broker = self.broker, listen, metrics = http, "ready");
+            tracing::info!(
+                broker = self.broker,
+                listen,
+                console = self.console.as_deref(),
+                metrics = http,
+                "ready"
+            );
             return;
         }
         let folders: Vec<String> =
             self.data_dirs.iter().map(|dir| dir.display().to_string()).collect();
         console.note(&format!(
-            "thalweg {}, broker {}, listens on {listen}{}\n  data     {}\n  metrics  {http}\n  \
+            "thalweg {}, broker {}, listens on {listen}{}\n  data     {}\n  console  {}\n  metrics  {http}\n  \
              cluster  {}\n  add one  {}{}\n  stop with Ctrl-C",
             env!("RELEASE"),
             self.broker.unwrap_or_default(),
             self.clients,
             folders.join(", "),
+            self.console_line,
             self.cluster,
             self.join,
             self.security

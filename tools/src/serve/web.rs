@@ -1,0 +1,131 @@
+//! Joins a broker with the HTTP API and the console. Neither package knows the other.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::Request;
+use axum::http::{HeaderValue, StatusCode};
+use axum::middleware::map_request;
+use futures_util::future::BoxFuture;
+use thalweg_broker::config::{AccessMode, Address, BrokerConfig, HttpApiMode, Protocol, TlsMode};
+use thalweg_broker::{HttpApi, HttpCaller, HttpRefusal};
+use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
+use thalweg_protocol::access::ScramHash;
+use thalweg_schemas::Decoder;
+use thalweg_web::{Access, Connection, HttpError, Login, Logins, Options};
+
+use crate::failure::Failure;
+
+/// The default of the commands' `--timeout`.
+const API_TIMEOUT: Duration = Duration::from_secs(10);
+
+pub(super) fn routes(
+    config: &BrokerConfig,
+    api: &HttpApi,
+    decoder: Decoder,
+) -> Result<Router, Failure> {
+    let clients = Arc::new(Clients {
+        anonymous: client(config, api, false),
+        logged_in: client(config, api, true),
+    });
+    let options = Options {
+        access: match config.access.mode() {
+            AccessMode::Open => Access::Open(clients.anonymous.clone()),
+            AccessMode::Report | AccessMode::Enforce => Access::Logins,
+        },
+        read_only: (config.http_api == HttpApiMode::Read)
+            .then_some("set the broker's http_api to \"write\" to allow them"),
+        is_local: config.http_api == HttpApiMode::Local,
+        hosts: hosts(config, api),
+        broker_address: broker_address(config, api),
+        decoder,
+        stopping: api.stopping(),
+    };
+    let describe = move |request: Request| std::future::ready(with_connection(request, &clients));
+    Ok(thalweg_web::router(options)?.layer(map_request(describe)))
+}
+
+/// The options of the clients of all callers.
+struct Clients {
+    anonymous: ClientBuilder,
+    /// Must get a password or token.
+    logged_in: ClientBuilder,
+}
+
+fn client(config: &BrokerConfig, api: &HttpApi, logs_in: bool) -> ClientBuilder {
+    let bootstrap: Vec<String> = api.advertised().iter().take(1).map(Address::to_string).collect();
+    let api = api.clone();
+    let dial = move |address: String| {
+        let api = api.clone();
+        async move { api.connect(&address, logs_in).await }
+    };
+    let client = Client::builder().bootstrap(bootstrap).client_name("thalweg-http").dialer(dial);
+    client.allow_cleartext(config.access.allow_cleartext).api_timeout(API_TIMEOUT)
+}
+
+/// The names that the operator has given to this broker.
+fn hosts(config: &BrokerConfig, api: &HttpApi) -> Vec<String> {
+    let own = api.advertised().iter().chain(&config.http_address);
+    let own = own.filter(|_| config.http_api != HttpApiMode::Local).map(|it| it.host.clone());
+    config.http_hosts.iter().map(|host| host.0.clone()).chain(own).collect()
+}
+
+/// The last listener that commands can use. Earlier listeners usually serve a private network, as in a container.
+fn broker_address(config: &BrokerConfig, api: &HttpApi) -> String {
+    let mut listeners = config.listeners.iter().zip(api.advertised());
+    let native = listeners.rfind(|(listener, _)| listener.protocol != Protocol::Kafka);
+    native.map(|(_, address)| address.to_string()).unwrap_or_default()
+}
+
+fn with_connection(mut request: Request, clients: &Arc<Clients>) -> Request {
+    if let Some(caller) = request.extensions_mut().remove::<HttpCaller>() {
+        let (address, is_encrypted) = (caller.address(), caller.is_encrypted());
+        let logins: Arc<dyn Logins> =
+            Arc::new(BrokerLogins { caller, clients: Arc::clone(clients) });
+        request.extensions_mut().insert(Connection { address, is_encrypted, logins: Some(logins) });
+    }
+    request
+}
+
+struct BrokerLogins {
+    caller: HttpCaller,
+    clients: Arc<Clients>,
+}
+
+impl Logins for BrokerLogins {
+    fn check(&self, authorization: Option<HeaderValue>) -> BoxFuture<'_, Result<Login, HttpError>> {
+        Box::pin(async move {
+            let Some(user) = self.caller.log_in(authorization).await.map_err(to_error)? else {
+                return Ok(Login { user: None, client: self.clients.anonymous.clone() });
+            };
+            let mechanism = match user.hash {
+                ScramHash::Sha256 => PasswordMechanism::ScramSha256,
+                ScramHash::Sha512 => PasswordMechanism::ScramSha512,
+            };
+            let client = self.clients.logged_in.clone().mechanism(mechanism);
+            Ok(Login { user: Some(user.name), client })
+        })
+    }
+}
+
+fn to_error(refusal: HttpRefusal) -> HttpError {
+    let name = match refusal.status {
+        StatusCode::UNAUTHORIZED => "authentication_failed",
+        StatusCode::FORBIDDEN => "not_authorized",
+        StatusCode::TOO_MANY_REQUESTS => "too_many_logins",
+        _ => "unavailable",
+    };
+    HttpError::new(refusal.status, name, refusal.message)
+}
+
+/// The address of the console for a browser on this machine, or the reason why there is none.
+pub(super) fn url(config: &BrokerConfig, bound: Option<SocketAddr>) -> Result<String, String> {
+    let bound = bound.ok_or("http_address is \"off\"")?;
+    if let Some(reason) = config.http_api_refusal() {
+        return Err(reason);
+    }
+    let scheme = if config.tls.mode() == TlsMode::Off { "http" } else { "https" };
+    Ok(format!("{scheme}://{}/", crate::web_console::reachable(bound)))
+}
