@@ -159,9 +159,12 @@ impl Searcher<'_> {
     /// Searches every batch down to `lowest`.
     fn scan(&mut self, lowest: Offset) -> Result<(), ReadError> {
         let piece_bytes = PIECE_BYTES.min(self.request.read_bytes_max);
+        // The end of the last read that has ended too early. Another read from below it would be in vain, too.
+        let mut short_end = lowest;
         while let Some(floor) = self.floor(lowest) {
             let resume = self.result.resume;
-            let from = resume.plus(-self.span.min(resume.since(floor)));
+            let earliest = if short_end < resume { floor.max(short_end) } else { floor };
+            let from = resume.plus(-self.span.min(resume.since(earliest)));
             self.span = match self.read(from, 4 * piece_bytes)? {
                 Piece::Batches(read) if read.next() >= resume => {
                     self.examine(&read, floor);
@@ -172,7 +175,8 @@ impl Searcher<'_> {
                 }
                 // The read has ended too early, so it has to begin later.
                 Piece::Batches(read) => {
-                    resume.since(read.next()).min(resume.since(from) / 2).max(1)
+                    short_end = read.next();
+                    (resume.since(from) / 2).max(1)
                 }
                 Piece::Damaged { next_good } if next_good < resume => resume.since(next_good),
                 Piece::Damaged { next_good } => {
