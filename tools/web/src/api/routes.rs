@@ -1,7 +1,8 @@
 //! The table of the API's routes.
 
+use super::records;
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
-    Vec::new()
+    [records::routes()].into_iter().flatten().collect()
 }

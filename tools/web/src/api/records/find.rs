@@ -1,0 +1,133 @@
+//! Searches a topic, and streams hits, progress and the summary as JSON lines.
+
+use axum::response::Response;
+use bytes::Bytes;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use thalweg_client::SearchCursor;
+use thalweg_operations::clock::Started;
+use thalweg_operations::find::{
+    FindRequest, Finder, Line, PROGRESS_INTERVAL, bytes_max, key_base64,
+};
+use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, StartFrom};
+use thalweg_operations::{Failure, values};
+
+use super::parameter::{at_most_one, optional, repeated};
+use super::stream::{Chunk, Framing, SILENCE_MAX, Source, respond};
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::extract::{Path, Query};
+use crate::web::Web;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct FindQuery {
+    /// The record has exactly this key, which is looked up in an index.
+    key: Option<String>,
+    /// The same for a binary key, in Base64.
+    key_base64: Option<String>,
+    /// The record has this header, written as `NAME=VALUE`.
+    #[serde(default)]
+    header: Vec<String>,
+    /// The value is JSON with this field, such as `customer.id=42`.
+    #[serde(default)]
+    field: Vec<String>,
+    /// The value contains this text.
+    #[serde(default)]
+    contains: Vec<String>,
+    /// The oldest position to search: `beginning` (the default), an offset, a time (`2018-02-01T12:30:00Z`, `@milliseconds`), or
+    /// how long ago (`1h`).
+    from: Option<String>,
+    /// Search only before this position, written as for `from`.
+    until: Option<String>,
+    /// Search only this partition.
+    #[schemars(range(min = 0))]
+    partition: Option<i32>,
+    /// Stop after this number of hits; default 100.
+    #[schemars(range(min = 1))]
+    count: Option<u64>,
+    /// Stop when the brokers have read about this much; default `10GiB`.
+    bytes_max: Option<String>,
+    /// Continue a search with the same parameters at the `cursor` of its last line.
+    resume: Option<String>,
+    /// Which records of transactions are searched; default `read_committed`.
+    isolation: Option<IsolationName>,
+    /// Do not look up which groups have passed the hits.
+    #[serde(default)]
+    no_groups: bool,
+    /// The form of keys, values and headers; default `text`.
+    encoding: Option<Encoding>,
+}
+
+impl FindQuery {
+    fn request(self, topic: &str) -> Result<FindRequest, HttpError> {
+        at_most_one(&[("key", self.key.is_some()), ("key_base64", self.key_base64.is_some())])?;
+        let binary_key = optional("key_base64", self.key_base64.as_deref(), key_base64)?;
+        let key = self.key.map(Bytes::from).or(binary_key);
+        if key.is_none() && self.header.len() + self.field.len() + self.contains.len() == 0 {
+            return Err(HttpError::invalid(
+                "a search needs a condition in its query: key, key_base64, header, field or contains, as in find?key=4711",
+            ));
+        }
+        if self.count == Some(0) {
+            return Err(HttpError::invalid("count is 0: expected at least 1"));
+        }
+        let cursor = |text: &str| text.parse::<SearchCursor>().map_err(|error| error.to_string());
+        let from = optional("from", self.from.as_deref(), str::parse)?;
+        let until = optional("until", self.until.as_deref(), str::parse)?;
+        let limit = optional("bytes_max", self.bytes_max.as_deref(), bytes_max)?;
+        let default = FindRequest::new(topic);
+        Ok(FindRequest {
+            key,
+            headers: repeated("header", &self.header, values::pair)?,
+            fields: repeated("field", &self.field, values::pair)?,
+            contains: self.contains,
+            from: from.map_or(default.from, |StartFrom(start)| start),
+            until: until.map_or(default.until, |EndBefore(end)| end),
+            partition: self.partition,
+            hits_max: self.count.unwrap_or(default.hits_max),
+            bytes_max: limit.unwrap_or(default.bytes_max),
+            resume: optional("resume", self.resume.as_deref(), cursor)?,
+            isolation: self.isolation.unwrap_or_default().into(),
+            with_groups: !self.no_groups,
+            ..default
+        })
+    }
+}
+
+pub(super) async fn find(
+    web: Web,
+    caller: Caller,
+    Path(topic): Path<String>,
+    Query(query): Query<FindQuery>,
+) -> Result<Response, HttpError> {
+    let encoding = query.encoding.unwrap_or_default();
+    let request = query.request(&topic)?;
+    let finder = Finder::start(&caller.own_client()?, &request).await?;
+    let search = Search { finder, encoding, reported: None };
+    respond(Chunk::new(Framing::Lines), search, SILENCE_MAX, web.stopping().clone()).await
+}
+
+struct Search {
+    finder: Finder,
+    encoding: Encoding,
+    /// The time of the last line of progress.
+    reported: Option<Started>,
+}
+
+impl Source for Search {
+    async fn fill(&mut self, chunk: &mut Chunk) -> Result<bool, Failure> {
+        let Some(hits) = self.finder.next().await? else {
+            chunk.push(&Line::End(&self.finder.summary()))?;
+            return Ok(false);
+        };
+        for hit in &hits {
+            let record = &JsonRecord::new(&hit.record, self.encoding);
+            chunk.push(&Line::Hit { record, groups: hit.groups.as_deref() })?;
+        }
+        if self.reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
+            chunk.push(&Line::Progress(self.finder.progress()))?;
+            self.reported = Some(Started::now());
+        }
+        Ok(true)
+    }
+}

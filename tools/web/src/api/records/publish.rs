@@ -1,0 +1,126 @@
+//! Publishes the body of a request, and responds when every record is acknowledged or has failed.
+
+use axum::Json;
+use axum::response::{IntoResponse, Response};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use thalweg_operations::publish::{
+    Body, Content, Format, KeySource, Publication, Publisher, Shape, separator,
+};
+use thalweg_operations::{Failure, FailureKind, values};
+
+use super::parameter::{at_most_one, optional, repeated};
+use super::stream::LINES;
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::extract::{Path, Query, RawBody};
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct PublishQuery {
+    /// The content of the body or of each line; default `value`.
+    format: Option<Format>,
+    /// Publish a record for each line, whatever the media type is.
+    #[serde(default)]
+    lines: bool,
+    /// The key of every record.
+    key: Option<String>,
+    /// The text that separates key and value, such as `:` or `\t`.
+    key_separator: Option<String>,
+    /// The field of each JSON value that becomes the record's key, such as `customer.id`.
+    key_field: Option<String>,
+    /// The field of each JSON value that becomes the record's timestamp, in milliseconds or seconds since 1970 or in RFC 3339.
+    timestamp_field: Option<String>,
+    /// A header for every record, written as `NAME=VALUE`.
+    #[serde(default)]
+    header: Vec<String>,
+    /// The partition for every record. By default the key chooses it, and records without a key are spread over all.
+    #[schemars(range(min = 0))]
+    partition: Option<i32>,
+}
+
+impl PublishQuery {
+    fn shape(&self, topic: &str) -> Result<Shape, HttpError> {
+        at_most_one(&[
+            ("key", self.key.is_some()),
+            ("key_separator", self.key_separator.is_some()),
+            ("key_field", self.key_field.is_some()),
+        ])?;
+        let fixed = self.key.clone().map(KeySource::Fixed);
+        let before = optional("key_separator", self.key_separator.as_deref(), separator)?;
+        let field = optional("key_field", self.key_field.as_deref(), str::parse)?;
+        let key = fixed.or(before.map(KeySource::Before)).or(field.map(KeySource::Field));
+        let timestamp_field = self.timestamp_field.as_deref();
+        Ok(Shape {
+            topic: topic.to_owned(),
+            format: self.format.unwrap_or_default(),
+            key: key.unwrap_or(KeySource::Line),
+            timestamp_field: optional("timestamp_field", timestamp_field, str::parse)?,
+            headers: repeated("header", &self.header, values::pair)?,
+            partition: self.partition,
+        })
+    }
+}
+
+/// The kind of data in a body, and whether each of its lines is a record.
+fn layout(media_type: &str, shape: &Shape, lines: bool) -> (Content, bool) {
+    let is_json = media_type == "application/json" || media_type.ends_with("+json");
+    let is_json_lines = matches!(media_type, LINES | "application/jsonl");
+    // The output of `consume` needs no media type.
+    let has_lines = lines || is_json_lines || (shape.format == Format::Json && !is_json);
+    let content = match shape.format {
+        Format::Bytes => Content::Bytes,
+        _ if is_json || is_json_lines || shape.is_json() => Content::Json,
+        _ if has_lines || media_type == "text/plain" => Content::Text,
+        _ => Content::Bytes,
+    };
+    (content, has_lines)
+}
+
+pub(super) async fn publish(
+    caller: Caller,
+    Path(topic): Path<String>,
+    Query(query): Query<PublishQuery>,
+    raw: RawBody,
+) -> Result<Response, HttpError> {
+    let mut shape = query.shape(&topic)?;
+    let media_type = raw.media_type.as_deref().unwrap_or_default();
+    let (content, has_lines) = layout(media_type, &shape, query.lines);
+    if !has_lines && shape.format == Format::Value {
+        // Empty lines may be skipped, but an empty body is a value.
+        shape.format = Format::Bytes;
+    }
+    // `raw` lives until the response, so that a converted body still counts against the memory for bodies.
+    let body = Body::new(&raw.bytes, content, has_lines)?;
+    let publication = caller.cached::<Publisher>().publish(caller.client(), &shape, &body).await?;
+    Ok(match error_of(&publication) {
+        None => Json(publication).into_response(),
+        Some(error) => (error.status, Json(Incomplete { error, publication })).into_response(),
+    })
+}
+
+/// The response if records have failed after the check of the body.
+#[derive(Serialize)]
+struct Incomplete {
+    #[serde(flatten)]
+    error: HttpError,
+    #[serde(flatten)]
+    publication: Publication,
+}
+
+/// The error of the whole request. An unknown outcome takes precedence, because it forbids a blind retry.
+fn error_of(publication: &Publication) -> Option<HttpError> {
+    let Publication { totals, failed, .. } = publication;
+    let unknown = failed.iter().find(|it| it.kind.status() == FailureKind::OutcomeUnknown.status());
+    let cause = unknown.or(failed.first())?;
+    let lines: usize = failed.iter().map(|it| it.lines.len()).sum();
+    let message = format!(
+        "{} of {} acknowledged; line {}: {}",
+        totals.records,
+        values::count(totals.records + lines as u64, "record"),
+        cause.lines.first()?,
+        cause.message,
+    );
+    let mut error = HttpError::from(Failure::new(cause.kind, message));
+    error.retriable &= totals.records == 0;
+    Some(error)
+}

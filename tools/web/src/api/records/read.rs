@@ -1,0 +1,192 @@
+//! Reads a range of records, follows a topic, or downloads one value.
+//!
+//! No state outlives a request: the id of an event is all that another broker needs to continue the stream.
+
+use std::time::Duration;
+
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use futures_util::FutureExt;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use thalweg_client::{ConsumeError, StartAt};
+use thalweg_operations::Failure;
+use thalweg_operations::read::{
+    Encoding, End, EndBefore, IsolationName, JsonRecord, ReadRequest, Reader, Start, StartFrom,
+    record,
+};
+
+use super::parameter::{at_most_one, optional};
+use super::stream::{Chunk, Framing, SILENCE_MAX, Source, respond};
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::extract::{Path, Query};
+use crate::web::Web;
+
+/// The largest `last`. These records are collected before the response begins.
+const LAST_MAX: usize = 10_000;
+
+/// The most partitions in a stream of events, whose ids have to fit into a header.
+const EVENT_PARTITIONS_MAX: usize = 1_000;
+
+/// How long the headers of a followed topic wait for a refusal of the first fetch. No record may come for hours.
+const FOLLOW_PATIENCE: Duration = Duration::from_millis(250);
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ReadQuery {
+    /// Where to start: `beginning` (the default), `end`, an offset, a time (`2018-02-01T12:30:00Z`, `@milliseconds`), or how long
+    /// ago (`1h`).
+    from: Option<String>,
+    /// Where to stop, written as for `from`. The record at this position is not returned.
+    until: Option<String>,
+    /// Start with this number of the newest records, ordered by time.
+    #[schemars(range(max = 10_000))]
+    last: Option<usize>,
+    /// Start at the committed offsets of this group, and at `from` where it has none. Nothing is committed.
+    group: Option<String>,
+    /// Start at these positions, such as `0:12,1:40`. They replace `from`, `last` and `group`, as the header `Last-Event-ID` does.
+    resume: Option<String>,
+    /// Stop after this number of records.
+    count: Option<u64>,
+    /// Read only this partition.
+    #[schemars(range(min = 0))]
+    partition: Option<i32>,
+    /// Do not stop at the end of the log: return new records as they arrive.
+    #[serde(default)]
+    follow: bool,
+    /// The form of keys, values and headers; default `text`.
+    encoding: Option<Encoding>,
+    /// Which records of transactions are returned; default `read_committed`.
+    isolation: Option<IsolationName>,
+}
+
+impl ReadQuery {
+    fn request(&self, topic: &str, headers: &HeaderMap) -> Result<ReadRequest, HttpError> {
+        let last = ("last", self.last.is_some());
+        at_most_one(&[last, ("from", self.from.is_some())])?;
+        at_most_one(&[last, ("group", self.group.is_some())])?;
+        at_most_one(&[last, ("until", self.until.is_some())])?;
+        at_most_one(&[("follow", self.follow), ("until", self.until.is_some())])?;
+        let end = match optional("until", self.until.as_deref(), str::parse)? {
+            Some(EndBefore(place)) => End::Before(place),
+            None if self.follow => End::Never,
+            None => End::Now,
+        };
+        Ok(ReadRequest {
+            partition: self.partition,
+            start: self.start(headers)?,
+            end,
+            isolation: self.isolation.unwrap_or_default().into(),
+            ..ReadRequest::new(topic)
+        })
+    }
+
+    fn start(&self, headers: &HeaderMap) -> Result<Start, HttpError> {
+        let event = headers.get("last-event-id").filter(|id| !id.is_empty());
+        let event = event.map(|id| String::from_utf8_lossy(id.as_bytes()));
+        let event = optional("Last-Event-ID", event.as_deref(), str::parse)?;
+        let resume = optional("resume", self.resume.as_deref(), str::parse)?;
+        let from = optional("from", self.from.as_deref(), str::parse)?;
+        let from = from.map_or(StartAt::Earliest, |StartFrom(start)| start);
+        Ok(match (event.or(resume), self.last, &self.group) {
+            (Some(positions), _, _) => Start::Resume(positions),
+            (_, Some(count), _) if count > LAST_MAX => {
+                return Err(HttpError::invalid(format!(
+                    "last is {count}: expected at most {LAST_MAX}; from and until select any number of records"
+                )));
+            }
+            (_, Some(count), _) => Start::Last(count),
+            (_, _, Some(name)) => Start::Group { name: name.clone(), otherwise: from },
+            (None, None, None) => Start::At(from),
+        })
+    }
+}
+
+pub(super) async fn read(
+    web: Web,
+    caller: Caller,
+    Path(topic): Path<String>,
+    Query(query): Query<ReadQuery>,
+    headers: HeaderMap,
+) -> Result<Response, HttpError> {
+    let request = query.request(&topic, &headers)?;
+    let reader = Reader::open(&caller.own_client()?, &request).await?;
+    let (framing, positions) = (Framing::accepted(&headers), reader.positions());
+    if framing == Framing::Events && positions.0.len() > EVENT_PARTITIONS_MAX {
+        return Err(HttpError::invalid(format!(
+            "topic {topic} has {} partitions, but the ids of events hold at most {EVENT_PARTITIONS_MAX}: choose a partition, or \
+             accept JSON lines",
+            positions.0.len()
+        )));
+    }
+    // With this id, a client that reconnects before its first record misses nothing.
+    let mut opening = Chunk::new(framing);
+    opening.identify(|| positions.to_string());
+    let records = Records {
+        reader,
+        encoding: query.encoding.unwrap_or_default(),
+        left: query.count.unwrap_or(u64::MAX),
+        follows: query.follow,
+    };
+    let patience = if query.follow { FOLLOW_PATIENCE } else { SILENCE_MAX };
+    respond(opening, records, patience, web.stopping().clone()).await
+}
+
+struct Records {
+    reader: Reader,
+    encoding: Encoding,
+    /// The number of records that may still be returned.
+    left: u64,
+    follows: bool,
+}
+
+impl Source for Records {
+    /// Waits for one record, and adds those that have arrived with it.
+    async fn fill(&mut self, chunk: &mut Chunk) -> Result<bool, Failure> {
+        let (left_before, mut has_more) = (self.left, true);
+        while self.left > 0 && has_more && !chunk.is_full() {
+            let next = if self.left == left_before {
+                self.reader.next().await
+            } else {
+                let Some(next) = self.reader.next().now_or_never() else { break };
+                next
+            };
+            match next {
+                Some(Ok(record)) => {
+                    chunk.push(&JsonRecord::new(&record, self.encoding))?;
+                    self.left -= 1;
+                }
+                // The reader keeps retrying, and continues after the outage.
+                Some(Err(ConsumeError::Unreachable { .. })) if self.follows => {}
+                Some(Err(error)) => return Err(error.into()),
+                None => has_more = false,
+            }
+        }
+        if self.left < left_before {
+            chunk.identify(|| self.reader.positions().to_string());
+        }
+        Ok(has_more && self.left > 0)
+    }
+}
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ValueQuery {
+    /// Which records of transactions are returned; default `read_committed`.
+    isolation: Option<IsolationName>,
+}
+
+pub(super) async fn download(
+    caller: Caller,
+    Path((topic, partition, offset)): Path<(String, i32, i64)>,
+    Query(query): Query<ValueQuery>,
+) -> Result<Response, HttpError> {
+    let isolation = query.isolation.unwrap_or_default().into();
+    let record = record(caller.client(), &topic, partition, offset, isolation).await?;
+    let Some(value) = record.value else { return Ok(StatusCode::NO_CONTENT.into_response()) };
+    // A browser must never run a value as a page of this origin. The name of a topic needs no escapes.
+    let attachment = format!("attachment; filename=\"{}-{partition}-{offset}\"", record.topic);
+    let headers =
+        [(CONTENT_TYPE, "application/octet-stream".to_owned()), (CONTENT_DISPOSITION, attachment)];
+    Ok((headers, value).into_response())
+}
