@@ -20,3 +20,4 @@ mod groups;
 mod screen;
 mod tour;
 mod transactions;
+mod web;
