@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use futures_util::TryFutureExt;
-use thalweg_client::{Admin, AdminError, ClusterSurvey, DescribedGroup, ErrorCode};
+use thalweg_client::{
+    Admin, AdminError, BrokerId, ClusterDescription, ClusterId, DescribedGroup, ErrorCode,
+};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 
@@ -18,6 +20,15 @@ const GROUPS_IN_TROUBLE_MAX: Duration = Duration::from_secs(1);
 /// The time for the moves. Their progress comes from the controller, which must not delay the other figures either.
 const MOVES_MAX: Duration = Duration::from_secs(1);
 
+/// The subject of a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// Brokers, moves, topics and groups.
+    Cluster,
+    /// For a user who may not describe the cluster.
+    TopicsAndGroups,
+}
+
 /// Runs until the receiver is dropped, or the brokers refuse this client. The channel is bounded, so a slow screen slows the
 /// rounds down.
 pub async fn rounds(
@@ -27,7 +38,7 @@ pub async fn rounds(
     results: mpsc::Sender<RoundResult>,
 ) -> Result<(), AdminError> {
     loop {
-        if results.send(round(&admin, started, deadline).await?).await.is_err() {
+        if results.send(round(&admin, Scope::Cluster, started, deadline).await?).await.is_err() {
             return Ok(());
         }
         sleep(interval).await;
@@ -37,13 +48,14 @@ pub async fn rounds(
 /// One round of requests. Fails only if the brokers refuse this client.
 pub async fn round(
     admin: &Admin,
+    scope: Scope,
     started: Started,
     deadline: Duration,
 ) -> Result<RoundResult, AdminError> {
     let is_refusal = |error: &AdminError| {
         matches!(error.code(), Some(ErrorCode::AuthenticationFailed | ErrorCode::NotAuthorized))
     };
-    Ok(match timeout(deadline, sample(admin, started)).await {
+    Ok(match timeout(deadline, sample(admin, scope, started)).await {
         Ok(Ok(sample)) => RoundResult::Sample(Box::new(sample)),
         Ok(Err(error)) if is_refusal(&error) => return Err(error),
         Ok(Err(error)) => RoundResult::Silence { reason: error.to_string() },
@@ -51,8 +63,11 @@ pub async fn round(
     })
 }
 
-async fn sample(admin: &Admin, started: Started) -> Result<Sample, AdminError> {
-    let ClusterSurvey { cluster, silent, admin, .. } = admin.survey().await?;
+async fn sample(admin: &Admin, scope: Scope, started: Started) -> Result<Sample, AdminError> {
+    let (cluster, silent, admin) = match scope {
+        Scope::Cluster => admin.survey().await.map(|it| (it.cluster, it.silent, it.admin))?,
+        Scope::TopicsAndGroups => (unknown_cluster(), Vec::new(), admin.clone()),
+    };
     let is_in_trouble =
         !silent.is_empty() || cluster.brokers.iter().any(|it| it.sickness.is_some());
     let groups = async {
@@ -85,6 +100,24 @@ async fn sample(admin: &Admin, started: Started) -> Result<Sample, AdminError> {
     })
 }
 
+const fn unknown_cluster() -> ClusterDescription {
+    ClusterDescription {
+        cluster: ClusterId::NONE,
+        controller: BrokerId::NONE,
+        brokers: Vec::new(),
+        topics: 0,
+        partitions: 0,
+        partitions_leaderless: 0,
+        partitions_under_replicated: 0,
+        partitions_below_min_isr: 0,
+        topics_with_one_replica: 0,
+        metadata_version: 0,
+        metadata_index: 0,
+        is_current: false,
+        time_ms: None,
+    }
+}
+
 /// The groups that can be listed and described, and the errors for the others.
 async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Vec<Unknown>), AdminError> {
     let listing = admin.list_groups(&[]).await?;
@@ -99,7 +132,7 @@ async fn groups(admin: &Admin) -> Result<(Vec<DescribedGroup>, Vec<Unknown>), Ad
 /// Requests two samples, from which rates can be computed. Any error is final.
 pub async fn twice(admin: &Admin, interval: Duration) -> Result<[Sample; 2], Failure> {
     let started = Started::now();
-    let first = sample(admin, started).await?;
+    let first = sample(admin, Scope::Cluster, started).await?;
     sleep(interval).await;
-    Ok([first, sample(admin, started).await?])
+    Ok([first, sample(admin, Scope::Cluster, started).await?])
 }

@@ -53,6 +53,11 @@ impl Monitor {
         }
     }
 
+    /// Leaves the brokers of earlier rounds out of the next figures.
+    pub fn forget_brokers(&mut self) {
+        self.brokers.clear();
+    }
+
     fn take(&mut self, mut sample: Sample) {
         self.history.add(&sample);
         let brokers = sample.cluster.brokers.iter();

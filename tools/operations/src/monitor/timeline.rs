@@ -16,7 +16,6 @@ pub enum Metric {
     /// The rate into all topics.
     Records,
     Bytes,
-    BrokerRecords(i32),
     TopicRecords(String),
     TopicBytes(String),
     GroupLag(String),
@@ -40,11 +39,9 @@ impl Metric {
             Self::GroupLag(_) => Unit::Records,
             Self::GroupLagMs(_) => Unit::Millis,
             Self::Bytes | Self::TopicBytes(_) => Unit::BytesPerSecond,
-            Self::Records
-            | Self::BrokerRecords(_)
-            | Self::TopicRecords(_)
-            | Self::GroupWritten(_)
-            | Self::GroupRead(_) => Unit::RecordsPerSecond,
+            Self::Records | Self::TopicRecords(_) | Self::GroupWritten(_) | Self::GroupRead(_) => {
+                Unit::RecordsPerSecond
+            }
         }
     }
 
@@ -137,9 +134,6 @@ fn current(monitor: &Monitor) -> BTreeMap<Metric, Option<i64>> {
         (Metric::Records, tenths(figures.records_per_second())),
         (Metric::Bytes, tenths(figures.bytes_per_second())),
     ]);
-    for it in &figures.brokers {
-        values.insert(Metric::BrokerRecords(it.broker), tenths(it.records_per_second));
-    }
     for it in &figures.topics {
         values.insert(Metric::TopicRecords(it.topic.clone()), tenths(it.records_per_second));
         values.insert(Metric::TopicBytes(it.topic.clone()), tenths(it.bytes_per_second));
@@ -157,14 +151,19 @@ fn current(monitor: &Monitor) -> BTreeMap<Metric, Option<i64>> {
 mod tests {
     use super::*;
 
-    /// Adds a sample in which these brokers have the rate `now_ms`.
-    fn push(timeline: &mut Timeline, now_ms: i64, brokers: &[i32], bytes_max: usize) {
-        let current = brokers.iter().map(|id| (Metric::BrokerRecords(*id), Some(now_ms)));
-        timeline.push(now_ms, current.collect(), |_| brokers.is_empty(), bytes_max);
+    /// Adds a sample in which these topics have the rate `now_ms`.
+    fn push(timeline: &mut Timeline, now_ms: i64, topics: &[i32], bytes_max: usize) {
+        let current = topics.iter().map(|id| (Metric::TopicRecords(id.to_string()), Some(now_ms)));
+        timeline.push(now_ms, current.collect(), |_| topics.is_empty(), bytes_max);
     }
 
-    fn values(timeline: &Timeline, broker: i32) -> Vec<Option<i64>> {
-        timeline.series(&Metric::BrokerRecords(broker)).points.iter().map(|it| it.1).collect()
+    fn values(timeline: &Timeline, topic: i32) -> Vec<Option<i64>> {
+        timeline
+            .series(&Metric::TopicRecords(topic.to_string()))
+            .points
+            .iter()
+            .map(|it| it.1)
+            .collect()
     }
 
     #[test]
