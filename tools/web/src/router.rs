@@ -24,6 +24,7 @@ const LOGIN_PATH: &str = "/login";
 /// [`Connection`](crate::Connection) as an extension.
 pub fn router(options: Options) -> Result<Router, Failure> {
     let web = Web::start(options)?;
+    pages::start_sampling(&web);
     let mut routes = api::routes();
     routes.push(document_route(&routes));
     routes.extend(pages::routes());

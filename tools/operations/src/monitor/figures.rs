@@ -1,5 +1,4 @@
 //! The figures of one moment, computed from the newest sample and the history. `thalweg top --once` prints them as JSON.
-#![expect(clippy::struct_field_names, reason = "the names are those of the other commands' JSON")]
 
 use std::collections::BTreeMap;
 

@@ -1,13 +1,17 @@
 //! The page for a request that has failed.
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{Markup, html};
 
+use super::ui::{self, Page, Sidebar, Tone};
 use crate::error::HttpError;
 
+/// Shows nothing about the cluster, because the caller may not be logged in.
 pub(crate) fn error_page(error: &HttpError) -> Markup {
-    html! {
-        (DOCTYPE)
-        title { "Thalweg" }
-        p #error { (error.message) }
-    }
+    let title = error.status.canonical_reason().unwrap_or("Error");
+    let tone = if error.status.is_server_error() { Tone::Bad } else { Tone::Warn };
+    let body = html! {
+        div #error { (ui::notice(tone, &ui::prose(&error.message))) }
+        div.buttons { a.button href="/" { "Go to the overview" } }
+    };
+    Page::new(None, title).render(&Sidebar::default(), false, &body)
 }

@@ -1,7 +1,22 @@
 //! The pages of the console, which the server renders.
+//!
+//! A handler takes a [`viewer::Viewer`], builds markup from the parts in [`ui`], and wraps it with `Viewer::page`. Lists and
+//! charts come from the [`sampler`], so they wait for no broker. The script fetches an open page again every two seconds and
+//! updates the elements that have `data-live`; it never builds markup from data.
 
+mod assets;
 mod error;
+mod groups;
+mod jump;
+mod login;
+mod overview;
 mod routes;
+mod sampler;
+mod snapshot;
+mod topics;
+mod ui;
+mod viewer;
 
 pub(crate) use error::error_page;
 pub(crate) use routes::routes;
+pub(crate) use sampler::start_sampling;

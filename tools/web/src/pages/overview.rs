@@ -1,0 +1,229 @@
+//! The page `/`, which answers whether the cluster is healthy.
+
+use std::cmp::Reverse;
+
+use axum::response::Response;
+use maud::{Markup, html};
+use thalweg_operations::monitor::{Broker, Group, Metric, Topic};
+use thalweg_operations::values::{self, count, grouped};
+
+use super::snapshot::Snapshot;
+use super::ui::{self, Page, Section, Tone, links};
+use super::viewer::Viewer;
+use super::{groups, topics};
+use crate::route::Route;
+
+/// The number of topics and of groups in the short lists.
+const ROWS_MAX: usize = 6;
+
+/// The number of lines in a chart.
+const LINES_MAX: usize = 4;
+
+/// The share of a disk above which its bar warns.
+const DISK_WARNING_PERCENT: u64 = 90;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/", page)]
+}
+
+async fn page(viewer: Viewer) -> Response {
+    let snapshot = &viewer.snapshot;
+    let all_topics: Vec<&Topic> = snapshot.figures.topics.iter().collect();
+    let mut topics: Vec<&Topic> = all_topics.iter().copied().filter(|it| !it.internal).collect();
+    let mut groups: Vec<&Group> = snapshot.figures.groups.iter().collect();
+    topics::Sort::Rate.apply(&mut topics);
+    groups::Sort::Behind.apply(&mut groups);
+    let all = |href: &str, label: &str| html! { a href=(href) { (label) " →" } };
+    let body = html! {
+        div #overview data-live {
+            (verdict(snapshot))
+            (problems(snapshot))
+            div.stack.old[snapshot.silence.is_some()] {
+                (stats(snapshot, &topics))
+                div.charts { (writes(&viewer, &topics)) (lags(&viewer, &groups)) }
+                div.columns {
+                    (ui::section("Busiest topics", &all("/topics", "All topics"), &busiest(&viewer, &topics)))
+                    (ui::section("Groups by lag", &all("/groups", "All groups"), &slowest(&viewer, &groups)))
+                }
+                @if snapshot.brokers().next().is_some() {
+                    (ui::section("Brokers", &html! { "Cluster " (snapshot.figures.cluster) }, &brokers(&viewer)))
+                }
+                @if !all_topics.is_empty() {
+                    (ui::section("Partitions", &html! { "Internal topics included" }, &ui::strip(&all_topics)))
+                }
+            }
+        }
+    };
+    viewer.page(Page::new(Section::Overview, "Overview"), &body)
+}
+
+fn verdict(snapshot: &Snapshot) -> Markup {
+    let (tone, headline) = snapshot.verdict();
+    let figures = &snapshot.figures;
+    let (all, answering) =
+        (snapshot.brokers().count(), snapshot.brokers().filter(|it| !it.is_gone).count());
+    let detail = html! {
+        @if let Some(reason) = snapshot.silence.as_ref().or(snapshot.refusal.as_ref()) {
+            (ui::prose(reason))
+        } @else if all > 0 {
+            @if all == 1 { "The broker answers. " }
+            @else if answering == all { "All " (all) " brokers answer. " }
+            @else { "Brokers that answer: " (answering) " of " (all) ". " }
+            @match (figures.partitions_leaderless, figures.partitions_under_replicated) {
+                (0, 0) if answering == all => { "Every partition has a leader, and every replica is in sync." }
+                (0, 0) => {}
+                (0, under) => { "Every partition has a leader; " (count(under, "partition")) " under-replicated." }
+                (none, under) => { (count(none, "partition")) " without a leader, " (grouped(under)) " under-replicated." }
+            }
+        }
+    };
+    ui::verdict(tone, &headline, &detail)
+}
+
+fn problems(snapshot: &Snapshot) -> Markup {
+    let problems = &snapshot.problems;
+    let leaderless = (!problems.leaderless.is_empty()).then(|| problems.leaderless.join("\n"));
+    let grave = problems.headline.iter().chain(&leaderless).map(|it| (Tone::Bad, it));
+    let warnings = problems.warnings.iter().map(|it| (Tone::Warn, it));
+    let unknown = snapshot.groups_unknown.iter().map(|it| (Tone::Unknown, it));
+    html! {
+        div #problems {
+            @if snapshot.silence.is_none() {
+                @for (tone, text) in grave.chain(warnings).chain(unknown) { (ui::notice(tone, &ui::prose(text))) }
+            }
+        }
+    }
+}
+
+fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
+    let figures = &snapshot.figures;
+    let rates = topics.iter().filter_map(|it| it.records_per_second.zip(it.bytes_per_second));
+    let (records, bytes) = rates.reduce(|a, b| (a.0 + b.0, a.1 + b.1)).unzip();
+    ui::stats(&[
+        ("Records per second", ui::rate(records)),
+        ("Throughput", ui::byte_rate(bytes)),
+        ("Stored", ui::size(topics.iter().map(|it| it.log_bytes).sum())),
+        ("Topics", grouped(topics.len())),
+        ("Partitions", grouped(topics.iter().map(|it| it.partitions.len()).sum::<usize>())),
+        ("Groups", grouped(figures.groups.len())),
+    ])
+}
+
+/// The busiest topics are chosen by their rates, but drawn in the order of their names, so that each keeps its colour.
+fn writes(viewer: &Viewer, topics: &[&Topic]) -> Markup {
+    let mut shown = topics.to_vec();
+    shown.sort_by_key(|it| Reverse(it.records_per_second));
+    shown.truncate(LINES_MAX);
+    shown.sort_by_key(|it| &it.topic);
+    let series = |it: &Topic| viewer.series(&Metric::TopicRecords(it.topic.clone()));
+    let mut lines: Vec<_> = shown.iter().map(|it| (it.topic.as_str(), series(it))).collect();
+    if topics.is_empty() || topics.len() > LINES_MAX {
+        lines.insert(0, ("all topics", viewer.series(&Metric::Records)));
+    }
+    ui::chart("Records per second", &lines)
+}
+
+fn lags(viewer: &Viewer, groups: &[&Group]) -> Markup {
+    if groups.is_empty() {
+        return ui::chart("Bytes per second", &[("all topics", viewer.series(&Metric::Bytes))]);
+    }
+    let mut shown: Vec<&Group> = groups.iter().copied().take(LINES_MAX).collect();
+    shown.sort_by_key(|it| &it.group);
+    let series = |it: &Group| viewer.series(&Metric::GroupLag(it.group.clone()));
+    let lines: Vec<_> = shown.iter().map(|it| (it.group.as_str(), series(it))).collect();
+    ui::chart("Lag in records", &lines)
+}
+
+fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
+    if topics.is_empty() {
+        return topics::no_topics();
+    }
+    html! {
+        div.scroll { table #topics {
+            thead { tr { th.grow { "Topic" } th {} th.num { "Records/s" } th.num.wide { "Size" } } }
+            tbody { @for it in topics.iter().take(ROWS_MAX) {
+                tr {
+                    td.grow {
+                        a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) }
+                        @if ui::topic_tone(it) != Tone::Good { " " (ui::topic_health(it)) }
+                    }
+                    td { (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone())))) }
+                    td.num { (ui::rate(it.records_per_second)) }
+                    td.num.wide { (ui::size(it.log_bytes)) }
+                }
+            } }
+        } }
+    }
+}
+
+fn slowest(viewer: &Viewer, groups: &[&Group]) -> Markup {
+    if groups.is_empty() {
+        return groups::no_groups();
+    }
+    html! {
+        div.scroll { table #groups {
+            thead { tr { th.grow { "Group" } th {} th.num.wide { "Lag" } th.num { "Behind" } } }
+            tbody { @for it in groups.iter().take(ROWS_MAX) {
+                tr {
+                    td.grow {
+                        a href=(links::group(&it.group)) { (ui::name(&it.group)) }
+                        @if it.state != "stable" { span.wide { " " (ui::group_state(it.state)) } }
+                    }
+                    td { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
+                    td.num.wide { (ui::number(it.lag_records)) }
+                    td.num { (ui::age(it.lag_ms)) }
+                }
+            } }
+        } }
+    }
+}
+
+fn brokers(viewer: &Viewer) -> Markup {
+    html! {
+        div.scroll { table #brokers {
+            thead { tr {
+                th { "Broker" } th { "State" } th.grow.wide { "Address" } th.num.wide { "Leaders" }
+                th.num.wide { "Replicas" } th.num.wide { "Connections" } th.num.wide { "Records/s" }
+                th.num { "Free disk" }
+            } }
+            tbody { @for it in viewer.snapshot.brokers() { (broker(&viewer.snapshot, it)) } }
+        } }
+    }
+}
+
+fn broker(snapshot: &Snapshot, it: &Broker) -> Markup {
+    let (tone, state) = match it.health.health {
+        _ if snapshot.silence.is_some() => (Tone::Unknown, "unknown"),
+        "online" if it.trouble.is_some() => (Tone::Warn, "disk trouble"),
+        "online" => (Tone::Good, "online"),
+        "silent" => (Tone::Unknown, it.state.as_str()),
+        "down" | "sick" => (Tone::Bad, it.state.as_str()),
+        _ => (Tone::Warn, it.state.as_str()),
+    };
+    let used = it.total_bytes.saturating_sub(it.free_bytes);
+    let is_nearly_full = used > it.total_bytes / 100 * DISK_WARNING_PERCENT;
+    let connections = i64::from(it.native_connections) + i64::from(it.kafka_connections);
+    html! {
+        tr data-broker=(it.broker) {
+            td {
+                b { (it.broker) }
+                @if it.broker == snapshot.figures.controller { " " span.tag { "controller" } }
+            }
+            td title=[it.trouble.as_ref()] { (ui::badge(tone, state)) }
+            td.grow.wide.dim { span.mono { (ui::name(&it.address)) } " " span.tag { (ui::name(&it.version)) } }
+            td.num.wide { (grouped(it.leaders)) }
+            td.num.wide { (grouped(it.replicas)) }
+            td.num.wide { (ui::number((!it.is_gone).then_some(connections))) }
+            td.num.wide { (ui::rate(it.records_per_second)) }
+            td.num title={ (values::size(used)) " used of " (values::size(it.total_bytes)) } {
+                @if it.total_bytes == 0 {
+                    (ui::number(None))
+                } @else {
+                    @if is_nearly_full { (ui::badge(Tone::Warn, "nearly full")) " " }
+                    (values::size(it.free_bytes)) " "
+                    (ui::meter(used, it.total_bytes, if is_nearly_full { Tone::Warn } else { Tone::Plain }))
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Samples the cluster in the background, so that a page waits for no broker and its charts have a past.
+//!
+//! Each set of credentials has its own sampler, which uses their client: no page can show more than its user may see. With
+//! logins, a sampler runs from the first visit until an hour after the last. Without logins, the only sampler always runs.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use thalweg_client::{Admin, AdminError, ErrorCode};
+use thalweg_operations::clock::{Started, wall_clock};
+use thalweg_operations::cluster::{self, Trouble};
+use thalweg_operations::monitor::poll::{self, Scope};
+use thalweg_operations::monitor::{Figures, Metric, Monitor, Series, Timeline};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout};
+
+use super::snapshot::{Problems, Snapshot};
+use super::ui::Tone;
+use crate::caller::Caller;
+use crate::clock;
+use crate::web::Web;
+
+/// The pause between rounds while somebody has a page open, which is assumed for `WATCHED` after each request.
+const PAUSE: Duration = Duration::from_secs(2);
+const WATCHED: Duration = Duration::from_secs(30);
+
+/// The pause at other times. It grows with the cost of a round, which keeps an idle broker idle.
+const IDLE_PAUSE_MIN: Duration = Duration::from_secs(10);
+const IDLE_PAUSE_PER_PARTITION: Duration = Duration::from_millis(10);
+
+/// The time after its last visit at which a user's sampler ends.
+const UNVISITED_MAX: Duration = Duration::from_hours(1);
+
+const ROUND_MAX: Duration = Duration::from_secs(5);
+
+/// The longest time for which a page waits for a new sample.
+const WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// Spans two commits of a consumer with the usual interval of 5 s.
+const RATE_WINDOW: Duration = Duration::from_secs(10);
+
+/// The interval at which a healthy cluster is inspected for problems that its figures do not show.
+const INSPECTION_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The time after which a refused request is repeated. Each refusal is an entry in the audit log.
+const REFUSAL_KEPT: Duration = Duration::from_mins(1);
+
+/// The memory for the charts of all samplers in this process, which share it equally.
+const TIMELINES_BYTES_MAX: usize = 32 * 1024 * 1024;
+static RUNNING: AtomicUsize = AtomicUsize::new(0);
+
+/// Starts the sampler of a console without logins, so that its charts have data at the first visit.
+pub(crate) fn start_sampling(web: &Web) {
+    if let Some(caller) = web.anonymous() {
+        caller.cached::<Sampler>().ensure_running(&caller, web);
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Sampler {
+    state: Mutex<State>,
+    snapshot: watch::Sender<Arc<Snapshot>>,
+    /// Ends the pause.
+    wake: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    is_running: bool,
+    visited_at: Option<Instant>,
+    /// The number of requests for a new sample.
+    requests: u64,
+    timeline: Timeline,
+}
+
+impl Sampler {
+    /// Notes a visit. After a time without visits, waits for a new sample.
+    pub(super) async fn visit(caller: &Caller, web: &Web) -> Arc<Self> {
+        let sampler = caller.cached::<Self>();
+        let was_watched = sampler.was_visited_within(WATCHED);
+        sampler.state().visited_at = Some(clock::now());
+        sampler.ensure_running(caller, web);
+        if !was_watched || sampler.snapshot().requests == 0 {
+            sampler.resample().await;
+        }
+        sampler
+    }
+
+    pub(super) fn snapshot(&self) -> Arc<Snapshot> {
+        Arc::clone(&self.snapshot.borrow())
+    }
+
+    pub(super) fn series(&self, metric: &Metric) -> Series {
+        self.state().timeline.series(metric)
+    }
+
+    /// Waits for a round that begins after this call, but at most for `WAIT_MAX`.
+    pub(super) async fn resample(&self) {
+        let request = {
+            let mut state = self.state();
+            state.requests += 1;
+            state.requests
+        };
+        self.wake.notify_one();
+        let mut snapshots = self.snapshot.subscribe();
+        let _ = timeout(WAIT_MAX, snapshots.wait_for(|it| it.requests >= request)).await;
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn was_visited_within(&self, time: Duration) -> bool {
+        self.state().visited_at.is_some_and(|at| clock::now() - at < time)
+    }
+
+    fn ensure_running(self: &Arc<Self>, caller: &Caller, web: &Web) {
+        if std::mem::replace(&mut self.state().is_running, true) {
+            return;
+        }
+        let worker = Worker {
+            sampler: Arc::clone(self),
+            admin: caller.client().admin(),
+            is_permanent: !web.has_logins(),
+            started: Started::now(),
+            monitor: Monitor::new(RATE_WINDOW),
+            refusal: None,
+            inspected_at: None,
+        };
+        let (sampler, stopping) = (Arc::clone(self), web.stopping().clone());
+        tokio::spawn(async move {
+            RUNNING.fetch_add(1, Ordering::Relaxed);
+            let ended = stopping.run_until_cancelled(Box::pin(worker.run())).await;
+            RUNNING.fetch_sub(1, Ordering::Relaxed);
+            let silence = ended.and_then(Result::err).map(|error| error.to_string());
+            let requests = std::mem::take(&mut *sampler.state()).requests;
+            sampler.state().requests = requests;
+            let last = Snapshot { silence, requests, ..Snapshot::default() };
+            sampler.snapshot.send_replace(Arc::new(last));
+        });
+    }
+}
+
+struct Worker {
+    sampler: Arc<Sampler>,
+    admin: Admin,
+    is_permanent: bool,
+    started: Started,
+    monitor: Monitor,
+    /// When the brokers have refused to describe the cluster, and their message.
+    refusal: Option<(Instant, String)>,
+    inspected_at: Option<Instant>,
+}
+
+impl Worker {
+    /// Fails if the brokers no longer accept the credentials.
+    async fn run(mut self) -> Result<(), AdminError> {
+        while self.is_wanted() {
+            let is_watched = self.sampler.was_visited_within(WATCHED);
+            let pause = if is_watched { PAUSE } else { idle_pause(&self.monitor.figures) };
+            let _ = timeout(pause, self.sampler.wake.notified()).await;
+            self.round().await?;
+        }
+        Ok(())
+    }
+
+    fn is_wanted(&self) -> bool {
+        // The worker and its task each hold the sampler. A third owner is the caller, unless it has been evicted.
+        let has_caller = Arc::strong_count(&self.sampler) > 2;
+        self.is_permanent || (has_caller && self.sampler.was_visited_within(UNVISITED_MAX))
+    }
+
+    async fn round(&mut self) -> Result<(), AdminError> {
+        let requests = self.sampler.state().requests;
+        self.sample().await?;
+        let bytes_max = TIMELINES_BYTES_MAX / RUNNING.load(Ordering::Relaxed).max(1);
+        self.sampler.state().timeline.add(&self.monitor, wall_clock().get(), bytes_max);
+
+        let former = self.sampler.snapshot();
+        let mut snapshot = self.snapshot(former.problems.clone(), requests);
+        let is_healthy = snapshot.verdict().0 == Tone::Good;
+        let is_due = self.inspected_at.is_none_or(|at| clock::now() - at >= INSPECTION_INTERVAL);
+        let can_inspect = snapshot.silence.is_none() && snapshot.refusal.is_none();
+        if can_inspect && (is_due || !is_healthy) && self.sampler.was_visited_within(WATCHED) {
+            // An inspection is slow while a broker is silent, and must not delay that news.
+            if !is_healthy {
+                self.sampler.snapshot.send_replace(Arc::new(snapshot));
+            }
+            let found = timeout(ROUND_MAX, problems(&self.admin)).await.ok().flatten();
+            self.inspected_at = Some(clock::now());
+            snapshot = self.snapshot(found.unwrap_or_else(|| former.problems.clone()), requests);
+        }
+        self.sampler.snapshot.send_replace(Arc::new(snapshot));
+        Ok(())
+    }
+
+    /// A user who may not describe the cluster still gets the permitted topics and groups.
+    async fn sample(&mut self) -> Result<(), AdminError> {
+        self.refusal.take_if(|(at, _)| clock::now() - *at >= REFUSAL_KEPT);
+        if self.refusal.is_none() {
+            match poll::round(&self.admin, Scope::Cluster, self.started, ROUND_MAX).await {
+                Err(error) if error.code() == Some(ErrorCode::NotAuthorized) => {
+                    self.refusal = Some((clock::now(), error.to_string()));
+                    self.monitor.forget_brokers();
+                }
+                result => return result.map(|it| self.monitor.apply(it)),
+            }
+        }
+        let result =
+            poll::round(&self.admin, Scope::TopicsAndGroups, self.started, ROUND_MAX).await;
+        result.map(|it| self.monitor.apply(it))
+    }
+
+    fn snapshot(&self, problems: Problems, requests: u64) -> Snapshot {
+        let refusal = self.refusal.as_ref().map(|(_, message)| message.clone());
+        Snapshot {
+            figures: Arc::clone(&self.monitor.figures),
+            silence: self.monitor.silence.clone(),
+            groups_unknown: self.monitor.groups_unknown.clone(),
+            problems: if refusal.is_some() { Problems::default() } else { problems },
+            refusal,
+            requests,
+        }
+    }
+}
+
+fn idle_pause(figures: &Figures) -> Duration {
+    let of_topics = figures.topics.iter().map(|it| it.partitions.len());
+    let of_groups = figures.groups.iter().map(|it| it.partitions.len());
+    let partitions = u32::try_from(of_topics.chain(of_groups).sum::<usize>()).unwrap_or(u32::MAX);
+    IDLE_PAUSE_MIN + IDLE_PAUSE_PER_PARTITION * partitions
+}
+
+/// Leaves out stray folders, for which every broker would have to list its disks.
+async fn problems(admin: &Admin) -> Option<Problems> {
+    let inspection = cluster::inspect(admin).await.ok()?;
+    let trouble = Trouble::find(&inspection.survey, inspection.voters, inspection.offline).await;
+    let cluster = &inspection.survey.cluster;
+    Some(Problems {
+        headline: trouble.headline(cluster),
+        leaderless: trouble.leaderless(),
+        warnings: trouble.warnings(cluster),
+    })
+}

@@ -1,0 +1,149 @@
+//! The page `/topics`.
+
+use std::cmp::Reverse;
+
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::monitor::{Metric, Topic};
+use thalweg_operations::values::{count, grouped};
+
+use super::ui::{self, Icon, Listing, Page, Paging, Section, Tone, links};
+use super::viewer::Viewer;
+use crate::extract::Query;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/topics", page)]
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Parameters {
+    q: String,
+    sort: Option<Sort>,
+    page: Option<usize>,
+    internal: bool,
+}
+
+#[derive(Clone, Copy, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Sort {
+    Name,
+    Partitions,
+    /// Topics in trouble come before the busiest topics.
+    Rate,
+    Bytes,
+    Records,
+    Size,
+}
+
+impl Sort {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Name => "name",
+            Self::Partitions => "partitions",
+            Self::Rate => "rate",
+            Self::Bytes => "bytes",
+            Self::Records => "records",
+            Self::Size => "size",
+        }
+    }
+
+    pub(super) fn apply(self, topics: &mut [&Topic]) {
+        topics.sort_unstable_by_key(|it| &it.topic);
+        match self {
+            Self::Name => {}
+            Self::Partitions => topics.sort_by_key(|it| Reverse(it.partitions.len())),
+            Self::Rate => {
+                topics
+                    .sort_by_cached_key(|it| Reverse((ui::topic_tone(it), it.records_per_second)));
+            }
+            Self::Bytes => topics.sort_by_key(|it| Reverse(it.bytes_per_second)),
+            Self::Records => topics.sort_by_key(|it| Reverse(it.records)),
+            Self::Size => topics.sort_by_key(|it| Reverse(it.log_bytes)),
+        }
+    }
+}
+
+async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
+    let sort = query.sort.unwrap_or(Sort::Rate);
+    let others = [("internal", if query.internal { "true" } else { "" })];
+    let listing = Listing { path: "/topics", filter: &query.q, sort: sort.name(), others: &others };
+    let matches = listing.matcher();
+    let all = viewer.snapshot.figures.topics.iter();
+    let mut topics: Vec<&Topic> =
+        all.filter(|it| (query.internal || !it.internal) && matches(&it.topic)).collect();
+    sort.apply(&mut topics);
+    let paging = Paging::new(query.page, topics.len());
+    let internal = html! {
+        label.check { input type="checkbox" name="internal" value="true" checked[query.internal]; "Internal topics" }
+    };
+    let body = html! {
+        (listing.form("Filter topics", &internal))
+        div #list .stack data-live {
+            @if let Some(reason) = &viewer.snapshot.silence { (ui::notice(Tone::Unknown, &ui::prose(reason))) }
+            @if !topics.is_empty() {
+                (table(&viewer, &listing, paging.slice(&topics)))
+                (listing.pages(paging))
+            } @else if query.q.is_empty() {
+                (no_topics())
+            } @else {
+                (ui::empty("No topic has such a name", &html! {}))
+            }
+        }
+    };
+    let summary = html! {
+        span.dim {
+            (count(topics.len(), "topic")) " · "
+            (count(topics.iter().map(|it| it.partitions.len()).sum::<usize>(), "partition")) " · "
+            (ui::size(topics.iter().map(|it| it.log_bytes).sum()))
+        }
+    };
+    let actions = html! {
+        @if viewer.may_change {
+            a #new-topic .button.primary href="/new-topic" data-key="n" data-key-help="Create a topic" {
+                (ui::icon(Icon::Plus)) "New topic"
+            }
+        }
+    };
+    viewer.page(Page::new(Section::Topics, "Topics").summary(summary).actions(actions), &body)
+}
+
+pub(super) fn no_topics() -> Markup {
+    let hint = html! {
+        p { "Create a topic here, or in a terminal:" }
+        (ui::command(&["topic", "create", "orders"]))
+    };
+    ui::empty("There are no topics yet", &hint)
+}
+
+fn table(viewer: &Viewer, listing: &Listing<'_>, topics: &[&Topic]) -> Markup {
+    let heading = |label, sort: Sort| listing.heading(label, sort.name());
+    html! {
+        div.scroll { table #topics {
+            thead { tr {
+                th.grow { (heading("Topic", Sort::Name)) }
+                th { "Health" }
+                th.num.wide { (heading("Partitions", Sort::Partitions)) }
+                th.wide {}
+                th.num { (heading("Records/s", Sort::Rate)) }
+                th.num.wide { (heading("Throughput", Sort::Bytes)) }
+                th.num.wide { (heading("Records", Sort::Records)) }
+                th.num.wide { (heading("Size", Sort::Size)) }
+            } }
+            tbody { @for it in topics {
+                tr {
+                    td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } }
+                    td { (ui::topic_health(it)) }
+                    td.num.wide { (grouped(it.partitions.len())) }
+                    td.wide { (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone())))) }
+                    td.num { (ui::rate(it.records_per_second)) }
+                    td.num.wide { (ui::byte_rate(it.bytes_per_second)) }
+                    td.num.wide { (grouped(it.records)) }
+                    td.num.wide { (ui::size(it.log_bytes)) }
+                }
+            } }
+        } }
+    }
+}

@@ -1,0 +1,116 @@
+//! Shows the health of partitions, topics and groups.
+
+use maud::{Markup, html};
+use thalweg_operations::monitor::{Partition, Rate, Topic};
+use thalweg_operations::values;
+
+use super::parts::{Tone, badge};
+use super::{links, text};
+
+/// With more partitions, a cell stands for several neighbours.
+const CELLS_MAX: usize = 500;
+
+/// The number of shades for the write rates of healthy partitions.
+const SHADES: i64 = 3;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Health {
+    InSync,
+    Unknown,
+    UnderReplicated,
+    Leaderless,
+}
+
+impl Health {
+    const fn of(partition: &Partition) -> Self {
+        if partition.leader < 0 {
+            Self::Leaderless
+        } else if partition.in_sync < partition.replicas {
+            Self::UnderReplicated
+        } else if partition.error.is_some() {
+            Self::Unknown
+        } else {
+            Self::InSync
+        }
+    }
+
+    fn of_topic(topic: &Topic) -> Self {
+        topic.partitions.iter().map(Self::of).max().unwrap_or(Self::Unknown)
+    }
+
+    const fn tone(self) -> Tone {
+        match self {
+            Self::InSync => Tone::Good,
+            Self::Unknown => Tone::Unknown,
+            Self::UnderReplicated => Tone::Warn,
+            Self::Leaderless => Tone::Bad,
+        }
+    }
+
+    const fn words(self) -> &'static str {
+        match self {
+            Self::InSync => "in sync",
+            Self::Unknown => "not known",
+            Self::UnderReplicated => "under-replicated",
+            Self::Leaderless => "without a leader",
+        }
+    }
+}
+
+/// The tone of the topic's worst partition.
+pub(crate) fn topic_tone(topic: &Topic) -> Tone {
+    Health::of_topic(topic).tone()
+}
+
+pub(crate) fn topic_health(topic: &Topic) -> Markup {
+    let worst = Health::of_topic(topic);
+    if worst == Health::InSync {
+        return badge(worst.tone(), worst.words());
+    }
+    let count = topic.partitions.iter().filter(|it| Health::of(it) == worst).count();
+    badge(worst.tone(), &format!("{} {}", values::grouped(count), worst.words()))
+}
+
+pub(crate) fn group_state(state: &str) -> Markup {
+    match state {
+        "stable" => badge(Tone::Good, state),
+        "empty" => badge(Tone::Plain, "no members"),
+        _ => badge(Tone::Warn, state),
+    }
+}
+
+/// One cell for each partition, coloured by its health and shaded by its write rate.
+pub(crate) fn strip(topics: &[&Topic]) -> Markup {
+    let all = topics.iter().flat_map(|topic| topic.partitions.iter().map(move |it| (*topic, it)));
+    let all: Vec<(&Topic, &Partition)> = all.collect();
+    let tenths = |partition: &Partition| partition.records_per_second.map_or(0, Rate::tenths);
+    let fastest = all.iter().map(|(_, it)| tenths(it)).max().unwrap_or(0).max(1);
+    let per_cell = all.len().div_ceil(CELLS_MAX).max(1);
+    let cells = all
+        .chunks(per_cell)
+        .filter_map(|cell| cell.iter().max_by_key(|(_, it)| (Health::of(it), tenths(it))));
+    let present = |health: &Health| all.iter().any(|(_, it)| Health::of(it) == *health);
+    let troubles = [Health::Leaderless, Health::UnderReplicated, Health::Unknown];
+    html! {
+        div.strip.dense[all.len() > CELLS_MAX / 5] {
+            @for (topic, it) in cells {
+                @let health = Health::of(it);
+                @let place = format!("{}:{}", topic.topic, it.partition);
+                @if health == Health::InSync {
+                    @let shade = (tenths(it).max(0).saturating_mul(SHADES) - 1).div_euclid(fastest) + 1;
+                    i class={ "s" (shade) } title={ (place) ", " (text::rate(it.records_per_second)) "/s" } {}
+                } @else {
+                    a data-tone=(health.tone().name()) title={ (place) " " (health.words()) }
+                        href={ (links::topic(&topic.topic)) "?tab=partitions" } {}
+                }
+            }
+        }
+        div.strip.legend {
+            span { "idle " @for shade in 0..=SHADES { i class={ "s" (shade) } {} } " busiest" }
+            @for health in troubles.into_iter().filter(present) {
+                span { i data-tone=(health.tone().name()) {} (health.words()) }
+            }
+            @if per_cell > 1 { span { "Each cell shows the worst of " (per_cell) " partitions." } }
+        }
+    }
+}

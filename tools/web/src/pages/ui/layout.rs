@@ -1,0 +1,188 @@
+//! The document around every page: the sidebar, the head with its tabs, and the dialogs.
+
+use maud::{DOCTYPE, Markup, html};
+
+use super::icon::{Icon, icon, logo};
+use super::parts::{Tone, badge};
+use super::text::{name, plain_name};
+use crate::pages::assets;
+
+/// An entry of the sidebar.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Section {
+    Overview,
+    Topics,
+    Groups,
+    Moves,
+    Transactions,
+    Users,
+}
+
+const SECTIONS: [(Section, &str, &str, Icon); 6] = [
+    (Section::Overview, "Overview", "/", Icon::Pulse),
+    (Section::Topics, "Topics", "/topics", Icon::Topics),
+    (Section::Groups, "Groups", "/groups", Icon::Groups),
+    (Section::Moves, "Moves", "/moves", Icon::Moves),
+    (Section::Transactions, "Transactions", "/transactions", Icon::Transactions),
+    (Section::Users, "Users", "/users", Icon::User),
+];
+
+/// The parts of the sidebar that depend on the viewer.
+#[derive(Debug, Default)]
+pub(crate) struct Sidebar<'a> {
+    pub(crate) counts: Vec<(Section, usize)>,
+    /// The health of the cluster in a word.
+    pub(crate) health: Option<(Tone, &'static str)>,
+    pub(crate) user: Option<&'a str>,
+    pub(crate) is_read_only: bool,
+}
+
+/// The head of a page.
+#[derive(Debug)]
+pub(crate) struct Page {
+    section: Option<Section>,
+    title: String,
+    crumbs: Vec<Markup>,
+    summary: Option<Markup>,
+    actions: Option<Markup>,
+    tabs: Vec<Markup>,
+}
+
+impl Page {
+    pub(crate) fn new(section: impl Into<Option<Section>>, title: &str) -> Self {
+        let (section, title) = (section.into(), title.to_owned());
+        Self { section, title, crumbs: Vec::new(), summary: None, actions: None, tabs: Vec::new() }
+    }
+
+    /// Adds a link to a parent page, outermost first.
+    pub(crate) fn crumb(mut self, label: &str, href: &str) -> Self {
+        self.crumbs.push(html! { a href=(href) { (name(label)) } });
+        self
+    }
+
+    /// Sets the line beside the title, which the script keeps up to date.
+    pub(crate) fn summary(self, summary: Markup) -> Self {
+        Self { summary: Some(summary), ..self }
+    }
+
+    pub(crate) fn actions(self, actions: Markup) -> Self {
+        Self { actions: Some(actions), ..self }
+    }
+
+    pub(crate) fn tab(mut self, label: &str, href: &str, is_current: bool) -> Self {
+        self.tabs.push(html! {
+            a id={ "tab-" (label.to_lowercase()) } href=(href) aria-current=[is_current.then_some("page")] {
+                (label)
+            }
+        });
+        self
+    }
+
+    /// The whole document. `is_live` lets the script fetch its URL again, to update the elements with `data-live`.
+    pub(crate) fn render(self, sidebar: &Sidebar<'_>, is_live: bool, body: &Markup) -> Markup {
+        let content = html! {
+            a.skip href="#main" { "Skip to the content" }
+            (self.sidebar(sidebar))
+            main #main data-refresh[is_live] {
+                div #offline role="status" hidden {}
+                (self.head())
+                (body)
+            }
+            (dialogs())
+        };
+        document(&self.title, &content)
+    }
+
+    fn head(&self) -> Markup {
+        html! {
+            header.head {
+                div.title {
+                    @if !self.crumbs.is_empty() {
+                        nav.crumbs aria-label="Parents" { @for crumb in &self.crumbs { (crumb) } }
+                    }
+                    h1 { (name(&self.title)) }
+                    @if let Some(summary) = &self.summary { div #summary data-live { (summary) } }
+                }
+                @if let Some(actions) = &self.actions { div.buttons { (actions) } }
+            }
+            @if !self.tabs.is_empty() { nav.tabs aria-label="Tabs" { @for tab in &self.tabs { (tab) } } }
+        }
+    }
+
+    fn sidebar(&self, sidebar: &Sidebar<'_>) -> Markup {
+        html! {
+            aside.sidebar {
+                a.brand href="/" { (logo()) "Thalweg" }
+                button.jump type="button" data-open="jump" aria-label="Jump to a topic or group" {
+                    (icon(Icon::Search)) span { "Jump to" } kbd { "Ctrl K" }
+                }
+                nav #sections data-live aria-label="Sections" {
+                    @for (index, (section, label, href, picture)) in SECTIONS.into_iter().enumerate() {
+                        a href=(href) aria-current=[(self.section == Some(section)).then_some("page")]
+                            data-key=(index + 1) data-key-help=(label) {
+                            (icon(picture)) span { (label) }
+                            @if let Some((_, count)) = sidebar.counts.iter().find(|it| it.0 == section && it.1 > 0) {
+                                small { (count) }
+                            }
+                        }
+                    }
+                }
+                footer {
+                    @if let Some(user) = sidebar.user {
+                        form.user method="post" action="/logout" {
+                            span { (name(user)) }
+                            button #logout .quiet title="Log out" aria-label="Log out" { (icon(Icon::Leave)) }
+                        }
+                    }
+                    @if sidebar.is_read_only { span.read-only { "Read-only" } }
+                    a #health data-live href="/" {
+                        @if let Some((tone, word)) = sidebar.health { (badge(tone, word)) }
+                    }
+                    button.quiet.wide type="button" data-open="keys" title="Keys" aria-label="List the keys" {
+                        (icon(Icon::Keyboard))
+                    }
+                    button #theme .quiet type="button" title="Light or dark" aria-label="Switch the theme" {
+                        (icon(Icon::Theme))
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn dialogs() -> Markup {
+    html! {
+        dialog #jump aria-label="Jump to a topic or group" {
+            label.search {
+                (icon(Icon::Search))
+                input #jump-input placeholder="Jump to a topic or group" aria-label="Name" autocomplete="off"
+                    spellcheck="false";
+                kbd { "Esc" }
+            }
+            nav #jump-results aria-label="Results" {}
+        }
+        dialog #keys aria-label="Keys" {
+            header { h2 { "Keys" } button.quiet type="button" data-close { "Close" } }
+            dl {}
+        }
+    }
+}
+
+/// A document with the style sheet and the script, but without a sidebar.
+pub(crate) fn document(title: &str, body: &Markup) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (plain_name(title)) " · Thalweg" }
+                link rel="icon" href=(assets::href("icon.svg"));
+                link rel="stylesheet" href=(assets::href("console.css"));
+                script src=(assets::href("theme.js")) {}
+                script type="module" src=(assets::href("console.js")) {}
+            }
+            body { (body) }
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! The addresses of pages.
+
+use crate::link;
+
+pub(crate) fn topic(name: &str) -> String {
+    format!("/topics/{}", link::segment(name))
+}
+
+pub(crate) fn record(topic_name: &str, partition: i32, offset: i64) -> String {
+    format!("{}/{partition}/{offset}", topic(topic_name))
+}
+
+pub(crate) fn group(name: &str) -> String {
+    format!("/groups/{}", link::segment(name))
+}
+
+/// Leaves out the parameters whose value is empty.
+pub(crate) fn with_query(path: &str, pairs: &[(&str, &str)]) -> String {
+    let given: Vec<_> = pairs.iter().copied().filter(|(_, value)| !value.is_empty()).collect();
+    link::with_query(path, &given)
+}

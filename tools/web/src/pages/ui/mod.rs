@@ -1,0 +1,25 @@
+//! The parts from which all pages are built: the layout, small components, charts and formats.
+//!
+//! Pure: values in, markup out. The classes are those of the style sheets in `assets/`. No part has an inline style or script,
+//! which the content security policy forbids.
+
+mod chart;
+mod health;
+mod icon;
+mod layout;
+pub(crate) mod links;
+mod listing;
+mod parts;
+mod plot;
+mod text;
+
+pub(crate) use chart::{chart, sparkline};
+pub(crate) use health::{group_state, strip, topic_health, topic_tone};
+pub(crate) use icon::{Icon, icon, logo};
+pub(crate) use layout::{Page, Section, Sidebar, document};
+pub(crate) use listing::{Listing, Paging};
+pub(crate) use parts::{
+    Tone, badge, command, command_line, empty, facts, meter, notice, section, stats, verdict,
+};
+pub(crate) use text::{age, byte_rate, name, number, prose, rate, size};
+pub(crate) use thalweg_operations::values::shell_word as quote;

@@ -1,0 +1,116 @@
+//! Small components.
+
+use maud::{Markup, html};
+use thalweg_operations::values::shell_word;
+
+use super::icon::{Icon, icon};
+use super::text::name;
+
+/// The meaning of a colour, from harmless to grave. A colour always comes with a word.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Tone {
+    #[default]
+    Plain,
+    Good,
+    Unknown,
+    Warn,
+    Bad,
+}
+
+impl Tone {
+    /// The value of the attribute `data-tone`.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Plain => "plain",
+            Self::Good => "good",
+            Self::Unknown => "unknown",
+            Self::Warn => "warn",
+            Self::Bad => "bad",
+        }
+    }
+
+    const fn icon(self) -> Icon {
+        match self {
+            Self::Plain => Icon::Pulse,
+            Self::Good => Icon::Check,
+            Self::Unknown => Icon::Question,
+            Self::Warn | Self::Bad => Icon::Alert,
+        }
+    }
+}
+
+pub(crate) fn badge(tone: Tone, word: &str) -> Markup {
+    html! { span.badge data-tone=(tone.name()) { (word) } }
+}
+
+/// The answer to the main question of a page, in one sentence.
+pub(crate) fn verdict(tone: Tone, headline: &str, detail: &Markup) -> Markup {
+    html! {
+        div #verdict .verdict data-live data-tone=(tone.name()) {
+            span.mark { (icon(tone.icon())) }
+            div { h2 { (name(headline)) } div.detail { (detail) } }
+        }
+    }
+}
+
+pub(crate) fn notice(tone: Tone, body: &Markup) -> Markup {
+    html! {
+        div.notice data-tone=(tone.name()) {
+            @if tone != Tone::Plain { (icon(tone.icon())) }
+            div { (body) }
+        }
+    }
+}
+
+pub(crate) fn section(title: &str, aside: &Markup, body: &Markup) -> Markup {
+    html! { section { header { h2 { (title) } div.aside { (aside) } } (body) } }
+}
+
+/// A row of large figures with their labels. The part of a value after its last space is its unit.
+pub(crate) fn stats(items: &[(&str, String)]) -> Markup {
+    html! {
+        dl.stats {
+            @for (label, value) in items {
+                @let (figure, unit) = value.rsplit_once(' ').unwrap_or((value.as_str(), ""));
+                div { dt { (label) } dd { (figure) " " small { (unit) } } }
+            }
+        }
+    }
+}
+
+pub(crate) fn facts(items: &[(&str, Markup)]) -> Markup {
+    html! { dl.facts { @for (label, value) in items { div { dt { (label) } dd { (value) } } } } }
+}
+
+/// Stands in for a list without rows, and says how it gets some.
+pub(crate) fn empty(title: &str, hint: &Markup) -> Markup {
+    html! { div.empty { h3 { (name(title)) } div { (hint) } } }
+}
+
+/// The command `thalweg` with these arguments, ready to copy.
+pub(crate) fn command(words: &[&str]) -> Markup {
+    let words: Vec<String> = words.iter().copied().map(shell_word).collect();
+    command_line(&format!("thalweg {}", words.join(" ")))
+}
+
+/// A line for a shell, which is quoted already.
+pub(crate) fn command_line(line: &str) -> Markup {
+    html! {
+        div.shell {
+            code.command { (name(line)) }
+            button.quiet type="button" data-copy=(line) title="Copy" aria-label="Copy the command" {
+                (icon(Icon::Copy))
+            }
+        }
+    }
+}
+
+/// A bar that shows a share.
+pub(crate) fn meter(part: u64, whole: u64, tone: Tone) -> Markup {
+    let percent = (u128::from(part.min(whole)) * 100).div_ceil(u128::from(whole.max(1)));
+    html! {
+        svg.meter data-tone=(tone.name()) role="img" aria-label={ (percent) " %" } {
+            rect width={ (percent) "%" } height="100%" {}
+        }
+    }
+}

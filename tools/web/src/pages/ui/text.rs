@@ -1,0 +1,105 @@
+//! Shows names, messages and numbers.
+
+use std::time::Duration;
+
+use maud::{Markup, html};
+use thalweg_operations::monitor::Rate;
+use thalweg_operations::values;
+
+/// Stands for a figure that is not known.
+pub(super) const UNKNOWN: &str = "–";
+
+/// A text that a client has chosen. Characters that are invisible, or that reorder their neighbours, are shown as escapes.
+pub(crate) fn name(text: &str) -> Markup {
+    html! {
+        @for piece in text.split_inclusive(is_invisible) {
+            @match piece.chars().next_back().filter(|last| is_invisible(*last)) {
+                Some(last) => {
+                    (piece.trim_end_matches(last))
+                    span.escape { (last.escape_default().to_string()) }
+                }
+                None => { (piece) }
+            }
+        }
+    }
+}
+
+/// The same as [`name`] for places without markup, such as the title of a tab.
+pub(super) fn plain_name(text: &str) -> String {
+    let shown =
+        |it: char| if is_invisible(it) { it.escape_default().to_string() } else { it.into() };
+    text.chars().map(shown).collect()
+}
+
+fn is_invisible(character: char) -> bool {
+    character.is_control()
+        || matches!(
+            character,
+            '\u{61c}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}'
+        )
+}
+
+/// A message that the command line also prints. Its line breaks stay, and parts between backticks are set as code.
+pub(crate) fn prose(text: &str) -> Markup {
+    html! {
+        @for (number, line) in text.trim().lines().enumerate() {
+            @if number > 0 { br; }
+            @let is_balanced = line.matches('`').count().is_multiple_of(2);
+            @if is_balanced {
+                @for (index, part) in line.split('`').enumerate() {
+                    @if index.is_multiple_of(2) { (name(part)) } @else { code { (name(part)) } }
+                }
+            } @else {
+                (name(line))
+            }
+        }
+    }
+}
+
+pub(crate) fn number(number: Option<i64>) -> String {
+    or_unknown(number.map(values::grouped))
+}
+
+pub(crate) fn size(bytes: i64) -> String {
+    or_unknown(u64::try_from(bytes).ok().map(values::size))
+}
+
+pub(crate) fn age(ms: Option<i64>) -> String {
+    let ms = ms.and_then(|ms| u64::try_from(ms).ok());
+    or_unknown(ms.map(|ms| values::age(Duration::from_millis(ms))))
+}
+
+pub(crate) fn rate(rate: Option<Rate>) -> String {
+    or_unknown(rate.map(Rate::records))
+}
+
+pub(crate) fn byte_rate(rate: Option<Rate>) -> String {
+    or_unknown(rate.map(|rate| format!("{}/s", rate.bytes())))
+}
+
+fn or_unknown(text: Option<String>) -> String {
+    text.unwrap_or_else(|| UNKNOWN.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn markup_and_invisible_characters_are_text() {
+        let escape = |text: &str| format!(r#"<span class="escape">{text}</span>"#);
+        assert_eq!(
+            name("<b>ä\n\n\u{202e}x").into_string(),
+            format!("&lt;b&gt;ä{0}{0}{1}x", escape(r"\n"), escape(r"\u{202e}"))
+        );
+        assert_eq!(plain_name("ä\t"), r"ä\t");
+    }
+
+    #[test]
+    fn commands_in_messages_are_set_as_code() {
+        assert_eq!(
+            prose("run `a <b>`\nor a`b\n").into_string(),
+            "run <code>a &lt;b&gt;</code><br>or a`b"
+        );
+    }
+}

@@ -1,0 +1,86 @@
+//! The extractor with which the handler of a page begins.
+
+use std::sync::Arc;
+
+use axum::extract::FromRequestParts;
+use axum::http::Method;
+use axum::http::request::Parts;
+use axum::response::{Html, IntoResponse, Response};
+use maud::Markup;
+use thalweg_client::Client;
+use thalweg_operations::monitor::{Metric, Series};
+
+use super::sampler::Sampler;
+use super::snapshot::Snapshot;
+use super::ui::{Page, Section, Sidebar, Tone};
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::web::Web;
+
+/// The caller of a page, with the cluster as this caller may see it.
+pub(crate) struct Viewer {
+    pub(crate) client: Client,
+    pub(crate) snapshot: Arc<Snapshot>,
+    pub(crate) may_change: bool,
+    /// Whether the script asks, to update the live parts of an open page. It ignores all other parts.
+    pub(crate) is_refresh: bool,
+    /// The answer to a form cannot be fetched again.
+    is_repeatable: bool,
+    caller: Caller,
+    sampler: Arc<Sampler>,
+}
+
+impl Viewer {
+    /// The whole document.
+    pub(crate) fn page(&self, page: Page, body: &Markup) -> Response {
+        Html(page.render(&self.sidebar(), self.is_repeatable, body).into_string()).into_response()
+    }
+
+    pub(crate) fn series(&self, metric: &Metric) -> Series {
+        self.sampler.series(metric)
+    }
+
+    /// Waits briefly for a new sample, so that the next page shows a change.
+    pub(crate) async fn resample(&self) {
+        self.sampler.resample().await;
+    }
+
+    fn sidebar(&self) -> Sidebar<'_> {
+        let figures = &self.snapshot.figures;
+        let tone = self.snapshot.verdict().0;
+        let word = match tone {
+            Tone::Good => "Healthy",
+            Tone::Warn => "Degraded",
+            Tone::Bad => "Failing",
+            Tone::Plain | Tone::Unknown => "Unknown",
+        };
+        Sidebar {
+            counts: vec![
+                (Section::Topics, figures.topics.iter().filter(|it| !it.internal).count()),
+                (Section::Groups, figures.groups.len()),
+                (Section::Moves, figures.moves.as_ref().map_or(0, |it| it.moves.len())),
+            ],
+            health: self.snapshot.refusal.is_none().then_some((tone, word)),
+            user: self.caller.user(),
+            is_read_only: !self.may_change,
+        }
+    }
+}
+
+impl FromRequestParts<Web> for Viewer {
+    type Rejection = HttpError;
+
+    async fn from_request_parts(parts: &mut Parts, web: &Web) -> Result<Self, HttpError> {
+        let caller = Caller::from_request_parts(parts, web).await?;
+        let sampler = Sampler::visit(&caller, web).await;
+        Ok(Self {
+            client: caller.client().clone(),
+            snapshot: sampler.snapshot(),
+            may_change: web.allows_changes(),
+            is_refresh: parts.headers.contains_key("thalweg-refresh"),
+            is_repeatable: parts.method == Method::GET,
+            caller,
+            sampler,
+        })
+    }
+}
