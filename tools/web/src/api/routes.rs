@@ -1,8 +1,15 @@
 //! The table of the API's routes.
 
-use super::records;
+use super::{cluster, groups, offsets, records, topics};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
-    [records::routes()].into_iter().flatten().collect()
+    let routes = [
+        cluster::routes(),
+        topics::routes(),
+        records::routes(),
+        groups::routes(),
+        offsets::routes(),
+    ];
+    routes.into_iter().flatten().collect()
 }

@@ -1,0 +1,20 @@
+//! Helps handlers to read their parameters.
+
+use serde::Deserialize;
+
+use crate::error::HttpError;
+
+/// A query or a body that must be empty. Ignoring its content would let a request with `validate` make its change.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct NoParameters {}
+
+/// Parses a parameter as the command line parses the option with that name.
+pub(super) fn parsed<T>(
+    name: &str,
+    text: &str,
+    parse: impl FnOnce(&str) -> Result<T, String>,
+) -> Result<T, HttpError> {
+    parse(text)
+        .map_err(|problem| HttpError::invalid(format!("invalid parameter `{name}`: {problem}")))
+}
