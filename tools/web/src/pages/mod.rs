@@ -5,16 +5,24 @@
 //! updates the elements that have `data-live`; it never builds markup from data.
 
 mod assets;
+mod command_line;
 mod error;
+mod form;
+mod group;
 mod groups;
 mod jump;
 mod login;
+mod moves;
 mod overview;
+mod record;
 mod routes;
 mod sampler;
 mod snapshot;
+mod topic;
 mod topics;
+mod transactions;
 mod ui;
+mod users;
 mod viewer;
 
 pub(crate) use error::error_page;

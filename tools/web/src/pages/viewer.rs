@@ -9,6 +9,7 @@ use axum::response::{Html, IntoResponse, Response};
 use maud::Markup;
 use thalweg_client::Client;
 use thalweg_operations::monitor::{Metric, Series};
+use thalweg_schemas::Decoder;
 
 use super::sampler::Sampler;
 use super::snapshot::Snapshot;
@@ -20,6 +21,7 @@ use crate::web::Web;
 /// The caller of a page, with the cluster as this caller may see it.
 pub(crate) struct Viewer {
     pub(crate) client: Client,
+    pub(crate) decoder: Decoder,
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) may_change: bool,
     /// Whether the script asks, to update the live parts of an open page. It ignores all other parts.
@@ -75,6 +77,7 @@ impl FromRequestParts<Web> for Viewer {
         let sampler = Sampler::visit(&caller, web).await;
         Ok(Self {
             client: caller.client().clone(),
+            decoder: web.decoder().clone(),
             snapshot: sampler.snapshot(),
             may_change: web.allows_changes(),
             is_refresh: parts.headers.contains_key("thalweg-refresh"),

@@ -1,0 +1,205 @@
+// Search, live tail, and the command below a form.
+//
+// The server renders every record and escapes its text. This script only moves finished rows into the table.
+
+const LIVE_ROWS_MAX = 500;
+const TYPING_PAUSE_MS = 150;
+
+/**
+ * An element that the server always renders.
+ * @template {Element} T
+ * @param {ParentNode} parent @param {string} selector @param {new () => T} type
+ */
+function child(parent, selector, type) {
+  const element = parent.querySelector(selector);
+  if (element instanceof type) return element;
+  throw new Error(`the page has no ${selector}`);
+}
+
+/** Parses HTML from the server. The template lets rows stand outside of a table. @param {string} html */
+function fragment(html) {
+  const page = new DOMParser().parseFromString(`<template>${html}</template>`, "text/html");
+  return child(page, "template", HTMLTemplateElement).content;
+}
+
+/** @param {HTMLFormElement} form */
+function fieldsOf(form) {
+  return new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+}
+
+/** @param {Element} row */
+function timestamp(row) {
+  return Number(row.getAttribute("data-timestamp"));
+}
+
+/** Yields the objects of a response with JSON lines. @param {Response} response */
+async function* jsonLines(response) {
+  if (!response.body) return;
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (let part = await reader.read(); !part.done; part = await reader.read()) {
+    const lines = (rest + part.value).split("\n");
+    rest = lines.pop() ?? "";
+    yield* lines.map((line) => JSON.parse(line));
+  }
+}
+
+/** The table of a topic's records, which one stream at a time fills. */
+class RecordTable {
+  #form;
+  #text = child(document, "#search-text", HTMLInputElement);
+  #table = child(document, "#records", HTMLTableElement);
+  #rows = this.#table.tBodies[0];
+  #status = child(document, "#records-status", HTMLElement);
+  #tail = child(document, "#tail", HTMLButtonElement);
+  #stream = new AbortController();
+  /** The fields of the last search, which continuing it needs unchanged. */
+  #searched = new URLSearchParams();
+
+  /** @param {HTMLFormElement} form */
+  constructor(form) {
+    this.#form = form;
+    form.addEventListener("submit", (event) => {
+      if (this.#text.value === "") return;
+      event.preventDefault();
+      this.#searchAgain();
+    });
+    const by = child(form, "#search-by", HTMLSelectElement);
+    by.addEventListener("change", () => {
+      this.#text.placeholder = by.selectedOptions[0].dataset.hint ?? "";
+    });
+    this.#tail.addEventListener("click", () => (this.#isLive ? this.#pause() : this.#follow()));
+    this.#status.addEventListener("click", ({ target }) => {
+      if (!(target instanceof HTMLElement)) return;
+      if (target.id === "search-more") this.#search(target.dataset.cursor ?? "");
+      if (target.id === "search-stop") this.#end("incomplete", "Incomplete: the search was stopped.");
+    });
+    // Browsers allow only six connections to a host, so a hidden tab gives up its stream.
+    document.addEventListener("visibilitychange", () => {
+      if (!this.#isLive) return;
+      if (document.hidden) this.#stream.abort();
+      else this.#follow();
+    });
+    // A link from another site only fills in the form. A reload, or the way back from a hit, searches again.
+    if (history.state?.searched && this.#text.value !== "") this.#searchAgain();
+  }
+
+  get #isLive() {
+    return this.#tail.getAttribute("aria-pressed") === "true";
+  }
+
+  #searchAgain() {
+    this.#searched = fieldsOf(this.#form);
+    const filled = [...this.#searched].filter(([, value]) => value !== "");
+    history.replaceState({ searched: true }, "", `?${new URLSearchParams(filled)}`);
+    this.#rows.replaceChildren();
+    this.#search("");
+  }
+
+  /** @param {string} cursor */
+  #search(cursor) {
+    const body = new URLSearchParams([...this.#searched, ["resume", cursor]]);
+    this.#begin("searching", "Searching …");
+    this.#read(this.#form.dataset.search ?? "", { method: "POST", body }, (rows) => {
+      if (rows.length === 0) return;
+      const all = [...this.#rows.children, ...rows];
+      this.#rows.append(...all.sort((a, b) => timestamp(b) - timestamp(a)));
+    });
+  }
+
+  #follow() {
+    const query = new URLSearchParams({ partition: child(this.#form, "#search-partition", HTMLInputElement).value });
+    let isFirst = true;
+    this.#begin("live", "Connecting …");
+    this.#read(`${this.#tail.dataset.url}?${query}`, {}, (rows) => {
+      if (isFirst) this.#rows.replaceChildren();
+      else for (const row of rows) row.classList.add("arrived");
+      isFirst = false;
+      this.#rows.prepend(...rows);
+      for (const row of [...this.#rows.children].slice(LIVE_ROWS_MAX)) row.remove();
+    });
+  }
+
+  #pause() {
+    this.#end("newest", "The live tail is paused.");
+  }
+
+  /** @param {string} state @param {string} text */
+  #begin(state, text) {
+    this.#stream.abort();
+    this.#stream = new AbortController();
+    this.#table.classList.toggle("hits", state === "searching");
+    this.#show(state, text);
+  }
+
+  /** @param {string} state @param {string} text */
+  #end(state, text) {
+    this.#stream.abort();
+    this.#show(state, text);
+  }
+
+  /** @param {string} state @param {string | Node} content */
+  #show(state, content) {
+    this.#tail.setAttribute("aria-pressed", String(state === "live"));
+    this.#status.dataset.state = state;
+    // A button that is replaced between press and release gets no click.
+    if (typeof content === "string" || state !== "searching" || !this.#status.matches(":active")) {
+      this.#status.replaceChildren(content);
+    }
+  }
+
+  /** @param {string} url @param {RequestInit} options @param {(rows: Element[]) => void} addRows */
+  async #read(url, options, addRows) {
+    const { signal } = this.#stream;
+    try {
+      const headers = { Accept: "application/json" };
+      const response = await fetch(url, { ...options, headers, signal });
+      if (!response.ok) throw new Error((await response.json()).message);
+      for await (const update of jsonLines(response)) {
+        signal.throwIfAborted();
+        addRows([...fragment(update.rows).children]);
+        this.#show(update.state, fragment(update.status));
+      }
+      if (["live", "searching"].includes(this.#status.dataset.state ?? "")) {
+        throw new Error("the broker has closed the connection");
+      }
+    } catch (error) {
+      const cause = error instanceof Error ? error.message : error;
+      if (!signal.aborted) this.#end("failed", `Failed: ${cause}`);
+    }
+  }
+}
+
+/** Asks the server for the command of a form whenever the user pauses. @param {HTMLFormElement} form */
+function followCommand(form) {
+  let timer = 0;
+  let newest = 0;
+  const update = async () => {
+    const request = ++newest;
+    const response = await fetch(form.dataset.command ?? "", { method: "POST", body: fieldsOf(form) });
+    const html = await response.text();
+    if (response.ok && request === newest) {
+      child(form, ".equivalent", HTMLElement).replaceWith(fragment(html));
+    }
+  };
+  form.addEventListener("input", () => {
+    clearTimeout(timer);
+    // The page's banner reports a lost connection.
+    timer = setTimeout(() => update().catch(() => {}), TYPING_PAUSE_MS);
+  });
+  form.addEventListener("keydown", (event) => {
+    if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) form.requestSubmit();
+  });
+}
+
+for (const form of document.forms) {
+  if (form.dataset.command) followCommand(form);
+  if (form.dataset.search) new RecordTable(form);
+}
+
+const setting = document.querySelector("#alter-key");
+if (setting instanceof HTMLSelectElement) {
+  setting.addEventListener("input", () => {
+    child(document, "#alter-value", HTMLInputElement).value = setting.selectedOptions[0].dataset.value ?? "";
+  });
+}

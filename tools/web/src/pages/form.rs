@@ -1,0 +1,116 @@
+//! Parts that all forms share: reading fields, showing a refusal, and confirming a deletion.
+//!
+//! Forms take their fields as text, so that a refused form comes back as it was typed.
+
+use std::fmt::Display;
+
+use axum::response::{Html, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::values;
+
+use super::command_line::CommandLine;
+use super::ui::{self, Icon, Tone};
+use crate::error::HttpError;
+
+/// Parses a field that may be left empty.
+pub(super) fn optional<T, E: Display>(
+    label: &str,
+    text: &str,
+    parse: impl FnOnce(&str) -> Result<T, E>,
+) -> Result<Option<T>, HttpError> {
+    let text = text.trim();
+    (!text.is_empty()).then(|| required(label, text, parse)).transpose()
+}
+
+/// Parses a field, and names the field in the error.
+pub(super) fn required<T, E: Display>(
+    label: &str,
+    text: &str,
+    parse: impl FnOnce(&str) -> Result<T, E>,
+) -> Result<T, HttpError> {
+    parse(text).map_err(|problem| HttpError::invalid(format!("{label} {text:?}: {problem}")))
+}
+
+pub(super) fn partition(text: &str) -> Result<Option<i32>, HttpError> {
+    optional("partition", text, |text| match text.parse() {
+        Ok(number @ 0..) => Ok(number),
+        _ => Err("expected the number of a partition, such as 0"),
+    })
+}
+
+/// The lines of a text area that are not blank.
+pub(super) fn lines(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|line| !line.trim().is_empty())
+}
+
+/// The content of a `<textarea>`. Browsers drop one line break at its start.
+pub(super) fn area_text(text: &str) -> String {
+    format!("\n{text}")
+}
+
+/// The reason why a form was refused, if it was.
+pub(super) fn error(error: Option<&HttpError>) -> Markup {
+    html! {
+        @if let Some(error) = error {
+            div #form-error role="alert" { (ui::notice(Tone::Bad, &ui::prose(&error.message))) }
+        }
+    }
+}
+
+/// Gives the page of a refused form the status of the refusal.
+pub(super) fn with_status(mut page: Response, error: Option<&HttpError>) -> Response {
+    if let Some(error) = error {
+        *page.status_mut() = error.status;
+    }
+    page
+}
+
+/// Warnings and notes of an operation that has succeeded.
+pub(super) fn warnings(warnings: &[String]) -> Markup {
+    html! { @for warning in warnings { (ui::notice(Tone::Warn, &ui::prose(warning))) } }
+}
+
+/// The response to the script's request for the command of a form.
+pub(super) fn command_fragment(command: &CommandLine<'_>) -> Html<String> {
+    Html(command.markup().into_string())
+}
+
+/// The field of a form that deletes something.
+#[derive(Debug, Deserialize)]
+pub(super) struct Confirmation {
+    #[serde(default)]
+    confirm: String,
+}
+
+impl Confirmation {
+    pub(super) fn check(&self, noun: &str, name: &str) -> Result<(), HttpError> {
+        let name = typed_name(name);
+        if self.confirm == name {
+            return Ok(());
+        }
+        Err(HttpError::invalid(format!("nothing was deleted: type the name of the {noun}, {name}")))
+    }
+
+    /// The form, with a sentence about the consequences.
+    pub(super) fn form(action: &str, noun: &str, name: &str, effect: &Markup) -> Markup {
+        let name = typed_name(name);
+        html! {
+            form #delete-form .form method="post" action=(action) {
+                (effect)
+                label.field {
+                    span { "Type " code { (ui::name(&name)) } " to confirm" }
+                    input #delete-confirm name="confirm" data-confirm=(name) autocomplete="off";
+                }
+                div.buttons {
+                    button #delete-submit .danger { (ui::icon(Icon::Trash)) "Delete the " (noun) }
+                }
+            }
+        }
+    }
+}
+
+/// Control characters cannot be typed, so their escapes stand for them.
+fn typed_name(name: &str) -> String {
+    values::printable(name)
+}

@@ -1,0 +1,197 @@
+//! The page `/groups/G`: diagnosis, charts, members and partitions, all from the sample.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use axum::response::{Redirect, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::groups;
+use thalweg_operations::monitor::{Followed, Group, Metric};
+
+use super::cause::{Cause, trend};
+use super::diagnosis::diagnosis;
+use super::reset;
+use crate::error::HttpError;
+use crate::extract::{Form, Path, Query};
+use crate::pages::command_line::CommandLine;
+use crate::pages::form::Confirmation;
+use crate::pages::ui::{self, Icon, Page, Paging, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(in crate::pages) fn routes() -> Vec<Route> {
+    let own = [Route::get("/groups/{group}", page), Route::post("/groups/{group}/delete", delete)];
+    own.into_iter().chain(reset::routes()).collect()
+}
+
+#[derive(Debug, Deserialize)]
+struct Parameters {
+    page: Option<usize>,
+    member_page: Option<usize>,
+}
+
+async fn page(
+    viewer: Viewer,
+    Path(name): Path<String>,
+    Query(query): Query<Parameters>,
+) -> Result<Response, HttpError> {
+    let group = viewer.snapshot.figures.group(&name);
+    if group.is_none() {
+        // Fails for a group that is unknown, forbidden or unavailable. Otherwise the group is newer than the sample.
+        viewer.client.admin().describe_group(&name).await?;
+    }
+    let href = links::group(&name);
+    let body = html! {
+        div #group data-live {
+            @if let Some(group) = group {
+                (overview(&viewer, group))
+                (ui::section("Partitions", &html! {}, &partitions(group, query.page)))
+                @if !group.members.is_empty() {
+                    (ui::section("Members", &html! {}, &members(group, query.member_page)))
+                }
+            } @else {
+                (ui::empty("The group is new", &html! { "Its figures appear with the next sample." }))
+            }
+        }
+        @if viewer.may_change {
+            details #delete .panel {
+                summary { "Delete the group" }
+                (Confirmation::form(&format!("{href}/delete"), "group", &name, &html! {
+                    p { "This deletes the committed offsets. The group must have no members." }
+                    (CommandLine::new("group delete", &name).markup())
+                }))
+            }
+        }
+    };
+    let actions = html! {
+        a #reset .button href={ (href) "/reset" } data-key="r" data-key-help="Reset offsets" {
+            (ui::icon(Icon::Undo)) "Reset offsets"
+        }
+    };
+    let state = html! { @if let Some(group) = group { (ui::group_state(group.state)) } };
+    let page = Page::new(Section::Groups, &name).crumb("Groups", "/groups");
+    Ok(viewer.page(page.summary(state).actions(actions), &body))
+}
+
+async fn delete(
+    viewer: Viewer,
+    Path(name): Path<String>,
+    Form(confirmation): Form<Confirmation>,
+) -> Result<Redirect, HttpError> {
+    confirmation.check("group", &name)?;
+    groups::delete(&viewer.client.admin(), &name).await?;
+    viewer.resample().await;
+    Ok(Redirect::to("/groups"))
+}
+
+fn overview(viewer: &Viewer, group: &Group) -> Markup {
+    let series = |metric: fn(String) -> Metric| viewer.series(&metric(group.group.clone()));
+    let lag = series(Metric::GroupLag);
+    let rates = [("written", series(Metric::GroupWritten)), ("read", series(Metric::GroupRead))];
+    html! {
+        @if let Some(reason) = &viewer.snapshot.silence {
+            (ui::verdict(Tone::Unknown, "The state of the group is not known", &ui::prose(reason)))
+        } @else {
+            (diagnosis(group, Cause::of(group, trend(&lag.points))))
+        }
+        (ui::stats(&[
+            ("Lag", format!("{} records", ui::number(group.lag_records))),
+            ("Age of the next record", ui::age(group.lag_ms)),
+            ("Written", format!("{} /s", ui::rate(group.written_per_second))),
+            ("Read", format!("{} /s", ui::rate(group.read_per_second))),
+            ("Members", group.members.len().to_string()),
+        ]))
+        div.charts {
+            (ui::chart("Lag in records", &[("lag", lag)]))
+            (ui::chart("Records per second", &rates))
+        }
+    }
+}
+
+fn partitions(group: &Group, page: Option<usize>) -> Markup {
+    let mut partitions: Vec<&Followed> = group.partitions.iter().collect();
+    let paging = Paging::new(page, partitions.len());
+    // Rows that fit on one page keep their places while the lags change.
+    if paging.slice(&partitions).len() < partitions.len() {
+        partitions.sort_by_key(|it| Reverse(it.lag_records.unwrap_or(i64::MAX)));
+    }
+    let lag_max = partitions.iter().filter_map(|it| it.lag_records).max().unwrap_or(0);
+    html! {
+        div.scroll { table #partitions {
+            thead { tr {
+                th { "Partition" } th.num { "Committed" } th.num.wide { "High watermark" }
+                th.num { "Lag" } th.wide {} th.num { "Age" } th.num.wide { "Written/s" }
+                th.num.wide { "Read/s" } th.grow.wide { "Owner" }
+            } }
+            tbody { @for it in paging.slice(&partitions) { (partition(it, lag_max)) } }
+        } }
+        (paging.links(|page| format!("?page={page}")))
+    }
+}
+
+fn partition(it: &Followed, lag_max: i64) -> Markup {
+    let [lag, lag_max] = [it.lag_records.unwrap_or(0), lag_max].map(i64::unsigned_abs);
+    html! {
+        tr {
+            td.mono {
+                @if it.topic.is_empty() {
+                    span.dim { "(deleted):" (it.partition) }
+                } @else {
+                    a href={ (links::topic(&it.topic)) "?partition=" (it.partition) } {
+                        (it.topic) ":" (it.partition)
+                    }
+                }
+            }
+            td.num {
+                @match it.committed {
+                    Some(offset) if lag > 0 => {
+                        a href={ (links::record(&it.topic, it.partition, offset)) "?seek=next" } {
+                            (ui::number(it.committed))
+                        }
+                    }
+                    _ => { (ui::number(it.committed)) }
+                }
+            }
+            td.num.wide { (ui::number(it.high_watermark)) }
+            td.num { (ui::number(it.lag_records)) }
+            td.wide { (ui::meter(lag, lag_max, Tone::Plain)) }
+            td.num { (ui::age(it.lag_ms)) }
+            td.num.wide { (ui::rate(it.written_per_second)) }
+            td.num.wide { (ui::rate(it.read_per_second)) }
+            td.mono.dim.grow.wide { (ui::name(it.owner.as_deref().unwrap_or("–"))) }
+        }
+    }
+}
+
+fn members(group: &Group, page: Option<usize>) -> Markup {
+    let mut lags: BTreeMap<&str, i64> = BTreeMap::new();
+    for it in &group.partitions {
+        if let (Some(owner), Some(lag)) = (&it.owner, it.lag_records) {
+            *lags.entry(owner.as_str()).or_default() += lag;
+        }
+    }
+    let paging = Paging::new(page, group.members.len());
+    html! {
+        div.scroll { table #members {
+            thead { tr {
+                th.grow { "Member" } th.wide { "Client" } th.wide { "Host" } th.num { "Partitions" }
+                th.num { "Lag" } th.num.wide { "Last heartbeat" }
+            } }
+            tbody { @for it in paging.slice(&group.members) {
+                tr {
+                    td.mono.grow { (ui::name(&it.member)) }
+                    td.wide { (ui::name(&it.client)) }
+                    td.mono.wide { (ui::name(&it.host)) }
+                    td.num {
+                        (it.partitions_owned)
+                        @if it.partitions_target != it.partitions_owned { " → " (it.partitions_target) }
+                    }
+                    td.num { (ui::number(lags.get(it.member.as_str()).copied())) }
+                    td.num.wide { (ui::age(i64::try_from(it.heartbeat_age_ms).ok())) " ago" }
+                }
+            } }
+        } }
+        (paging.links(|page| format!("?member_page={page}")))
+    }
+}

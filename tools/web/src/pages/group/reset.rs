@@ -1,0 +1,201 @@
+//! The page `/groups/G/reset`: a GET previews new offsets, and a POST commits them.
+//!
+//! The form carries the previewed offsets themselves, so the commit is the same however far the logs have grown meanwhile.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_client::{ResetTo, StartAt};
+use thalweg_operations::groups::{self, Offsets, ResetPlan, ResetTarget, TopicScope};
+use thalweg_operations::read::StartFrom;
+use thalweg_operations::{Warned, timestamp, values};
+
+use super::plan;
+use crate::error::HttpError;
+use crate::extract::{Form, Path, Query};
+use crate::pages::command_line::CommandLine;
+use crate::pages::form;
+use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/groups/{group}/reset", preview), Route::post("/groups/{group}/reset", commit)]
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Wanted {
+    to: String,
+    topic: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct Confirmed {
+    /// Lines of `topic,partition,offset`.
+    offsets: String,
+}
+
+async fn preview(
+    viewer: Viewer,
+    Path(group): Path<String>,
+    Query(wanted): Query<Wanted>,
+) -> Response {
+    let planned = wanted.plan(&viewer, &group).await;
+    let body = html! {
+        (wanted.form(&group))
+        (form::error(planned.as_ref().err()))
+        @if let Ok(Some((to, planned))) = &planned {
+            (ui::section("Preview", &html! {}, &html! {
+                div.stack {
+                    p #reset-summary { (plan::summary(&planned.result.partitions)) }
+                    (form::warnings(&planned.warnings))
+                    (plan::table(&planned.result.partitions))
+                    (confirmation(&viewer, &planned.result))
+                    (wanted.command(&group, *to).markup())
+                }
+            }))
+        }
+    };
+    form::with_status(viewer.page(head(&group), &body), planned.as_ref().err())
+}
+
+async fn commit(
+    viewer: Viewer,
+    Path(group): Path<String>,
+    Form(confirmed): Form<Confirmed>,
+) -> Result<Response, HttpError> {
+    let offsets = groups::parse_offsets(&confirmed.offsets)
+        .map_err(|problem| HttpError::invalid(format!("offsets: {problem}")))?;
+    let admin = viewer.client.admin();
+    let mut former = groups::offsets(&admin, &group).await?;
+    former.retain(|partition, _| offsets.contains_key(partition));
+    groups::commit(&admin, &group, &offsets).await?;
+    viewer.resample().await;
+    let done =
+        html! { "The group has new offsets in " (values::count(offsets.len(), "partition")) "." };
+    let body = html! {
+        div.stack {
+            div #reset-done { (ui::notice(Tone::Good, &done)) }
+            (offsets_form(&group, &former, &html! {
+                a.button.primary href=(links::group(&group)) { "Show the group" }
+                @if !former.is_empty() { button #reset-undo { (ui::icon(Icon::Undo)) "Undo" } }
+            }))
+            @if !former.is_empty() { (undo_help(&group, &former, offsets.len() - former.len())) }
+        }
+    };
+    Ok(viewer.page(head(&group), &body))
+}
+
+fn head(group: &str) -> Page {
+    let page = Page::new(Section::Groups, "Reset offsets").crumb("Groups", "/groups");
+    page.crumb(group, &links::group(group))
+}
+
+impl Wanted {
+    /// `None` until the user has chosen a position.
+    async fn plan(
+        &self,
+        viewer: &Viewer,
+        group: &str,
+    ) -> Result<Option<(ResetTo, Warned<ResetPlan>)>, HttpError> {
+        let Some(to) = form::optional("position", &self.to, position)? else { return Ok(None) };
+        let scope = form::optional("partitions", &self.topic, str::parse::<TopicScope>)?;
+        let (admin, target) = (viewer.client.admin(), ResetTarget::Everywhere(to));
+        Ok(Some((to, groups::plan_reset(&admin, group, scope.as_slice(), target).await?)))
+    }
+
+    fn form(&self, group: &str) -> Markup {
+        html! {
+            form #reset-form .form action={ (links::group(group)) "/reset" } {
+                div.fields {
+                    label.field {
+                        span { "New position" }
+                        input #reset-to name="to" value=(self.to) list="positions" required
+                            autofocus[self.to.is_empty()] autocomplete="off" placeholder="15min";
+                        small {
+                            "beginning, end, how long ago (1h), a time (2018-02-01T12:30:00Z), "
+                            "an offset (4711), or a number of records to move by (-100, +1)"
+                        }
+                    }
+                    label.field {
+                        span { "Partitions" }
+                        input #reset-topic name="topic" value=(self.topic) placeholder="all";
+                        small { "A topic (events), or some of its partitions (events:0,3)" }
+                    }
+                }
+                datalist #positions {
+                    @for position in ["beginning", "end", "15min", "1h", "1d"] { option value=(position) {} }
+                }
+                div.buttons { button #reset-preview .primary[self.to.is_empty()] { "Preview" } }
+            }
+        }
+    }
+
+    fn command<'a>(&self, group: &'a str, to: ResetTo) -> CommandLine<'a> {
+        let command = CommandLine::new("group reset", group).option("--topic", self.topic.trim());
+        let command = match to {
+            ResetTo::By(shift) => command.option("--shift-by", &shift.to_string()),
+            ResetTo::At(StartAt::Earliest) => command.flag("--to-earliest"),
+            ResetTo::At(StartAt::Offset(at)) => command.option("--to-offset", &at.to_string()),
+            ResetTo::At(StartAt::Time(at)) => command.option("--to-time", &timestamp::print(at)),
+            ResetTo::At(StartAt::Ago(_)) => {
+                command.option("--by-duration", self.to.trim().trim_end_matches("ago").trim())
+            }
+            ResetTo::At(_) => command.flag("--to-latest"),
+        };
+        command.flag("--execute")
+    }
+}
+
+fn position(text: &str) -> Result<ResetTo, String> {
+    if text.starts_with(['+', '-']) {
+        return groups::shift(text).map(ResetTo::By);
+    }
+    text.parse().map(|StartFrom(at)| ResetTo::At(at))
+}
+
+fn confirmation(viewer: &Viewer, plan: &ResetPlan) -> Markup {
+    if !viewer.may_change {
+        return ui::notice(
+            Tone::Plain,
+            &html! { "This console changes nothing. Use the command." },
+        );
+    }
+    let is_active = !plan.members.is_empty();
+    html! {
+        @if is_active {
+            (ui::notice(Tone::Warn, &html! {
+                "Stop the members of the group, then preview again: "
+                (ui::name(&groups::listed(&plan.members))) "."
+            }))
+        }
+        (offsets_form(&plan.group, &plan.offsets(), &html! {
+            button #reset-confirm .primary disabled[is_active] { "Commit these offsets" }
+            a.button.quiet href=(links::group(&plan.group)) { "Cancel" }
+        }))
+    }
+}
+
+fn offsets_form(group: &str, offsets: &Offsets, buttons: &Markup) -> Markup {
+    html! {
+        form method="post" action={ (links::group(group)) "/reset" } {
+            input type="hidden" name="offsets" value=(groups::print_offsets(offsets));
+            div.buttons { (buttons) }
+        }
+    }
+}
+
+/// `new` is the number of partitions that had no offset.
+fn undo_help(group: &str, former: &Offsets, new: usize) -> Markup {
+    let command = CommandLine::new("group reset", group).flag("--from-file - --execute");
+    let command = groups::print_offsets(former).lines().skip(1).fold(command, CommandLine::input);
+    html! {
+        p.dim {
+            "Undo commits the former offsets again. "
+            @if new > 0 { "Partitions that had no offset keep the new offset. " }
+            "To undo the reset later, keep this command:"
+        }
+        (command.markup())
+    }
+}

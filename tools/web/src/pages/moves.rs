@@ -1,0 +1,94 @@
+//! The page `/moves`: replicas that move between brokers, drains, and the balancer.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_client::DescribedMove;
+use thalweg_operations::{cluster, values};
+
+use super::ui::{self, Page, Paging, Section, Tone, links};
+use super::viewer::Viewer;
+use crate::error::HttpError;
+use crate::extract::Query;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/moves", page)]
+}
+
+#[derive(Debug, Deserialize)]
+struct Parameters {
+    page: Option<usize>,
+}
+
+async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
+    let moves = match &viewer.snapshot.figures.moves {
+        Some(moves) => moves.clone(),
+        // The sample does not say why it lacks the moves.
+        None => cluster::moves(&viewer.client.admin()).await?,
+    };
+    let balancer = cluster::balancer_summary(&moves).unwrap_or_else(|| {
+        "Moves need a higher metadata version; see `thalweg cluster upgrade --help`.".to_owned()
+    });
+    let balancer = html! {
+        div.stack {
+            p { (ui::prose(&balancer)) }
+            @for drain in &moves.drains {
+                (ui::notice(Tone::Plain, &ui::prose(&cluster::describe_drain(drain))))
+            }
+            @for obstacle in cluster::obstacle_lines(&moves) {
+                (ui::notice(Tone::Warn, &ui::prose(&obstacle)))
+            }
+        }
+    };
+    let body = html! {
+        div #move-list data-live {
+            @if moves.moves.is_empty() {
+                (ui::empty("No replica is moving", &html! {
+                    "Replicas move when a broker is added or drained, or a topic gets more replicas."
+                }))
+            } @else {
+                (table(&moves.moves, query.page))
+            }
+            (ui::section("Balancer", &html! {}, &balancer))
+        }
+        (ui::command(&["cluster", "moves"]))
+    };
+    Ok(viewer.page(Page::new(Section::Moves, "Moves"), &body))
+}
+
+fn table(moves: &[DescribedMove], page: Option<usize>) -> Markup {
+    let paging = Paging::new(page, moves.len());
+    html! {
+        div.scroll { table #moves {
+            thead { tr {
+                th { "Partition" } th { "From" } th { "To" } th.wide { "Reason" } th { "Progress" }
+                th.num { "Left" } th.num.wide { "Rate" } th.num { "Needs" } th.grow { "Waits for" }
+            } }
+            tbody { @for moving in paging.slice(moves) { (row(moving)) } }
+        } }
+        (paging.links(|page| format!("/moves?page={page}")))
+    }
+}
+
+fn row(moving: &DescribedMove) -> Markup {
+    let copied = moving.total_bytes.saturating_sub(moving.remaining_bytes);
+    let remaining_ms = moving.remaining_ms.and_then(|ms| i64::try_from(ms).ok());
+    html! {
+        tr {
+            td.mono {
+                a href={ (links::topic(&moving.topic)) "?tab=partitions" } {
+                    (moving.topic) ":" (moving.partition.get())
+                }
+            }
+            td.mono { (values::brokers(&moving.from)) }
+            td.mono { (values::brokers(&moving.to)) }
+            td.wide { @if moving.from == moving.to { "cancelled" } @else { (moving.reason) } }
+            td { (ui::meter(copied, moving.total_bytes, Tone::Plain)) }
+            td.num { (values::size(moving.remaining_bytes)) }
+            td.num.wide { (values::size(moving.bytes_per_second)) "/s" }
+            td.num { (ui::age(remaining_ms)) }
+            td.grow { @if let Some(cause) = &moving.waits_for { (ui::badge(Tone::Warn, cause)) } }
+        }
+    }
+}

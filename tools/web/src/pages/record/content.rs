@@ -1,0 +1,210 @@
+//! Renders the bytes of a key, a value or a header: JSON as a tree, other UTF-8 as text, the rest as hex.
+//!
+//! Never converts a number or reorders a field: the page shows the digits that the producer wrote.
+
+use std::fmt::Write as _;
+
+use maud::{Markup, html};
+use thalweg_operations::values;
+use thalweg_schemas::{Decoded, schema_id};
+
+use super::json;
+use crate::pages::ui::{self, Tone};
+
+/// The most bytes of a key or value on the page of a record.
+pub(super) const SHOWN_BYTES_MAX: usize = 64 * 1024;
+
+/// The same for binary data, of which each byte takes four characters.
+const DUMPED_BYTES_MAX: usize = 4 * 1024;
+
+/// The most bytes of a key or value in the row of a table.
+const PREVIEW_BYTES_MAX: usize = 240;
+
+/// The same for binary data.
+const PREVIEW_HEX_BYTES_MAX: usize = 32;
+
+const DUMP_LINE_BYTES: usize = 16;
+
+/// A key, a value, or the name or value of a header.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Content<'a> {
+    bytes: Option<&'a [u8]>,
+    decoded: Option<&'a Decoded>,
+}
+
+impl<'a> Content<'a> {
+    pub(super) const fn new(bytes: Option<&'a [u8]>, decoded: Option<&'a Decoded>) -> Self {
+        Self { bytes, decoded }
+    }
+
+    /// The decoded JSON if there is any, else the bytes if they are text.
+    fn text(self) -> Option<&'a str> {
+        let json = self.decoded.and_then(|it| it.json.as_deref().ok());
+        // A short value in Confluent's framing is often valid UTF-8 by accident.
+        let plain = self.bytes.filter(|bytes| schema_id(bytes).is_none());
+        json.or_else(|| str::from_utf8(plain?).ok())
+    }
+
+    /// The beginning of the content, on one line.
+    pub(super) fn preview(self) -> Markup {
+        match (self.bytes, self.text()) {
+            (None, _) => absent("null"),
+            (Some([]), _) => absent("empty"),
+            (_, Some(text)) => {
+                let start = beginning(text, PREVIEW_BYTES_MAX);
+                let is_json = text.starts_with(['{', '[']);
+                html! {
+                    @if is_json { (json::line(start)) } @else { (ui::name(start)) }
+                    @if start.len() < text.len() { "…" }
+                }
+            }
+            (Some(bytes), None) => {
+                let start = bytes.get(..PREVIEW_HEX_BYTES_MAX).unwrap_or(bytes);
+                html! { span.hex { (hex(start)) } @if start.len() < bytes.len() { "…" } }
+            }
+        }
+    }
+
+    /// The format and the size, such as `JSON, 712 B`.
+    pub(super) fn description(self) -> String {
+        let Some(bytes) = self.bytes else { return String::new() };
+        let schema = self.decoded.map(|it| it.schema).or_else(|| schema_id(bytes));
+        let format = match (self.decoded.and_then(|it| it.format), schema, self.text()) {
+            (Some(format), Some(schema), _) => format!("{format}, schema {schema}"),
+            (None, Some(schema), _) => format!("schema {schema}"),
+            (_, None, Some(text)) if json::is_valid(text) => "JSON".to_owned(),
+            (_, None, Some(_)) => "text".to_owned(),
+            (_, None, None) => "binary".to_owned(),
+        };
+        format!("{format}, {}", values::size(bytes.len() as u64))
+    }
+
+    /// The whole content, or its beginning and a note if it is too large.
+    pub(super) fn full(self) -> Markup {
+        let body = match (self.bytes, self.text()) {
+            (None, _) => absent("null"),
+            (Some([]), _) => absent("empty"),
+            (_, Some(text)) => full_text(text),
+            (Some(bytes), None) => {
+                let start = bytes.get(..DUMPED_BYTES_MAX).unwrap_or(bytes);
+                html! { pre.code.dump { (dump(start)) } (rest(start.len(), bytes.len())) }
+            }
+        };
+        html! { (self.schema_notice()) (body) }
+    }
+
+    fn schema_notice(self) -> Markup {
+        match (self.decoded.map(|it| &it.json), self.bytes.and_then(schema_id)) {
+            (Some(Err(error)), _) => ui::notice(Tone::Warn, &ui::prose(&error.to_string())),
+            (None, Some(schema)) => {
+                let hint = format!(
+                    "These bytes seem to be written with schema {schema}. To see them as JSON, \
+                     start the console with `--schema-registry URL`."
+                );
+                ui::notice(Tone::Plain, &ui::prose(&hint))
+            }
+            _ => html! {},
+        }
+    }
+}
+
+fn absent(word: &str) -> Markup {
+    html! { span.absent { (word) } }
+}
+
+fn full_text(text: &str) -> Markup {
+    let start = beginning(text, SHOWN_BYTES_MAX);
+    let tree = (start.len() == text.len()).then(|| json::tree(text)).flatten();
+    tree.unwrap_or_else(|| {
+        html! {
+            // The element `code` keeps a leading line break, which browsers drop right after `<pre>`.
+            pre.code { code {
+                @for (index, line) in start.split('\n').enumerate() {
+                    @if index > 0 { "\n" }
+                    (ui::name(line))
+                }
+            } }
+            (rest(start.len(), text.len()))
+        }
+    })
+}
+
+fn rest(shown: usize, all: usize) -> Markup {
+    let [shown_size, all_size] = [shown, all].map(|bytes| values::size(bytes as u64));
+    html! { @if shown < all { p.dim { "These are the first " (shown_size) " of " (all_size) "." } } }
+}
+
+/// At most `bytes_max` bytes of whole characters.
+fn beginning(text: &str, bytes_max: usize) -> &str {
+    (0..=bytes_max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
+}
+
+fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(" ")
+}
+
+/// Lines of position, hex digits and printable characters.
+fn dump(bytes: &[u8]) -> String {
+    let mut dump = String::new();
+    for (index, line) in bytes.chunks(DUMP_LINE_BYTES).enumerate() {
+        let letter = |byte: &u8| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '.' };
+        let letters: String = line.iter().map(letter).collect();
+        let (position, width) = (index * DUMP_LINE_BYTES, 3 * DUMP_LINE_BYTES);
+        _ = writeln!(dump, "{position:04x}  {:width$} {letters}", hex(line));
+    }
+    dump
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plain(bytes: &[u8]) -> Content<'_> {
+        Content::new(Some(bytes), None)
+    }
+
+    #[test]
+    fn null_differs_from_empty_and_from_the_word() {
+        let shown = [Content::new(None, None), plain(b""), plain(b"null")].map(Content::preview);
+        let expected =
+            [r#"<span class="absent">null</span>"#, r#"<span class="absent">empty</span>"#, "null"];
+        assert_eq!(shown.map(Markup::into_string), expected);
+    }
+
+    #[test]
+    fn markup_and_controls_are_shown_as_text() {
+        for bytes in ["<b>\u{1b}\u{202e}", "{\"<b>\":\"\u{202e}<b>\"}", "{<b>\u{1b}"] {
+            for shown in [plain(bytes.as_bytes()).preview(), plain(bytes.as_bytes()).full()] {
+                let shown = shown.into_string();
+                assert!(shown.contains("&lt;b&gt;") && !shown.contains("<b>"), "{shown}");
+                assert!(!shown.contains(['\u{1b}', '\u{202e}']), "{shown}");
+            }
+        }
+    }
+
+    #[test]
+    fn bytes_that_are_no_utf8_are_hex() {
+        let content = plain(b"a\xff<");
+        assert_eq!(content.description(), "binary, 3 B");
+        assert!(content.preview().into_string().contains("61 ff 3c"));
+        assert!(content.full().into_string().contains(" a.&lt;\n"));
+    }
+
+    #[test]
+    fn large_text_ends_between_characters() {
+        let text = format!("a{}", "ü".repeat(SHOWN_BYTES_MAX));
+        let content = plain(text.as_bytes());
+        assert!(content.preview().into_string().ends_with("ü…"));
+        let full = content.full().into_string();
+        assert!(
+            full.len() < SHOWN_BYTES_MAX + 200 && full.contains("These are the first 64.0 KiB")
+        );
+    }
+
+    #[test]
+    fn framed_value_names_its_schema() {
+        let content = plain(b"\0\0\0\0\x07\x02a");
+        assert_eq!(content.description(), "schema 7, 7 B");
+        assert!(content.full().into_string().contains("--schema-registry URL"));
+    }
+}

@@ -1,0 +1,57 @@
+//! The page `/topics/T`, which shows one of its tabs.
+
+use axum::response::Response;
+use maud::html;
+use serde::Deserialize;
+
+use super::frame::{Tab, frame};
+use super::search::Search;
+use super::{create, newest, partitions, publish, readers, search, settings, tail};
+use crate::error::HttpError;
+use crate::extract::{Path, Query};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(in crate::pages) fn routes() -> Vec<Route> {
+    let own = vec![Route::get("/topics/{topic}", page)];
+    [own, search::routes(), tail::routes(), publish::routes(), settings::routes(), create::routes()]
+        .into_iter()
+        .flatten()
+        .collect()
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Parameters {
+    tab: Tab,
+    page: Option<usize>,
+    // The fields of the search form. They only fill it in, because a GET never searches.
+    q: String,
+    by: search::By,
+    from: String,
+    until: String,
+    partition: String,
+}
+
+async fn page(
+    viewer: Viewer,
+    Path(name): Path<String>,
+    Query(query): Query<Parameters>,
+) -> Result<Response, HttpError> {
+    let Parameters { tab, page, q, by, from, until, partition } = query;
+    if viewer.is_refresh && matches!(tab, Tab::Records | Tab::Settings) {
+        // Only the head of these tabs is live.
+        return Ok(frame(&viewer, &name, tab, &html! {}));
+    }
+    let topic = viewer.client.admin().describe_topic(&name).await?;
+    let body = match tab {
+        Tab::Records => {
+            let search = Search { q, by, from, until, partition, resume: String::new() };
+            newest::tab(&viewer, &topic, &search).await
+        }
+        Tab::Partitions => partitions::tab(&viewer, &topic, page).await,
+        Tab::Groups => readers::tab(&viewer, &name, page),
+        Tab::Settings => settings::tab(&viewer, &topic),
+    };
+    Ok(frame(&viewer, &name, tab, &body))
+}

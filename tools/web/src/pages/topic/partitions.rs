@@ -1,0 +1,71 @@
+//! The tab with the partitions of a topic, and its charts.
+
+use maud::{Markup, html};
+use thalweg_client::{BrokerId, DescribedPartition, DescribedTopic};
+use thalweg_operations::monitor::{Metric, Rate};
+use thalweg_operations::{topics, values};
+
+use crate::pages::ui::{self, Paging, Tone, links};
+use crate::pages::viewer::Viewer;
+
+pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, page: Option<usize>) -> Markup {
+    let lagging = topics::lagging(&viewer.client.admin(), topic).await;
+    let minimum = topics::insync_replicas_min(topic);
+    let trouble = |partition| (partition, topics::trouble(partition, minimum, &lagging));
+    let mut rows: Vec<_> = topic.partitions.iter().map(trouble).collect();
+    rows.sort_by_key(|(it, trouble)| (it.leader != BrokerId::NONE, trouble.is_empty()));
+    let paging = Paging::new(page, rows.len());
+    let sampled = viewer.snapshot.figures.topic(&topic.name);
+    let rate = |it: &DescribedPartition| {
+        sampled?.partitions.get(usize::try_from(it.partition.get()).ok()?)?.records_per_second
+    };
+    let series = |metric: fn(String) -> Metric| viewer.series(&metric(topic.name.clone()));
+    let table = html! {
+        div.stack {
+            @if let Some(sampled) = sampled { (ui::strip(&[sampled])) }
+            div.scroll { table #partitions {
+                thead { tr {
+                    th.num { "Partition" } th.num { "Leader" } th.wide { "Replicas" } th { "In sync" }
+                    th.num.wide { "Log start" } th.num { "High watermark" } th.num { "Size" }
+                    th.num.wide { "Records/s" } th.grow { "State" }
+                } }
+                tbody { @for (it, trouble) in paging.slice(&rows) { (row(&topic.name, it, trouble, rate(it))) } }
+            } }
+            (paging.links(|page| format!("?tab=partitions&page={page}")))
+            @for line in topics::placement(topic) { p.dim { (ui::prose(&line)) } }
+        }
+    };
+    html! {
+        div #topic-partitions data-live {
+            div.charts {
+                (ui::chart("Records per second", &[("written", series(Metric::TopicRecords))]))
+                (ui::chart("Bytes per second", &[("written", series(Metric::TopicBytes))]))
+            }
+            (ui::section("Partitions", &html! {}, &table))
+        }
+    }
+}
+
+fn row(topic: &str, it: &DescribedPartition, trouble: &str, rate: Option<Rate>) -> Markup {
+    let known = |number: i64| ui::number((number >= 0).then_some(number));
+    let state = match trouble {
+        "" => ui::badge(Tone::Good, "healthy"),
+        _ if it.leader == BrokerId::NONE || it.error.is_some() => ui::badge(Tone::Bad, trouble),
+        _ => ui::badge(Tone::Warn, trouble),
+    };
+    html! {
+        tr {
+            td.num {
+                a href={ (links::topic(topic)) "?partition=" (it.partition.get()) } { (it.partition.get()) }
+            }
+            td.num { (known(it.leader.get().into())) }
+            td.mono.wide { (values::brokers(&it.replicas)) }
+            td.mono { (values::brokers(&it.isr)) }
+            td.num.wide { (known(it.log_start.get())) }
+            td.num { (known(it.high_watermark.get())) }
+            td.num { (ui::size(it.log_bytes)) }
+            td.num.wide { (ui::rate(rate)) }
+            td.grow { (state) }
+        }
+    }
+}

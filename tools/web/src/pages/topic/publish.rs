@@ -1,0 +1,136 @@
+//! The page `/topics/T/publish`: publishes one record, and leads to its page.
+
+use axum::response::{Html, IntoResponse, Redirect, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_client::{Delivered, Isolation};
+use thalweg_operations::publish::Publisher;
+use thalweg_operations::read::{self, Encoding};
+
+use super::draft::Fields;
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::extract::{Form, Path, Query};
+use crate::pages::form;
+use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::get("/topics/{topic}/publish", edit),
+        Route::post("/topics/{topic}/publish", publish),
+        Route::post("/topics/{topic}/publish/command", command).changes_nothing(),
+    ]
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Parameters {
+    /// The record to start from, as `PARTITION/OFFSET`.
+    copy: String,
+}
+
+async fn edit(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Query(query): Query<Parameters>,
+) -> Result<Response, HttpError> {
+    let Some((partition, offset)) = form::optional("copy", &query.copy, place)? else {
+        viewer.client.admin().describe_topic(&topic).await?;
+        return Ok(page(&viewer, &topic, &Fields::default(), &html! {}));
+    };
+    let isolation = Isolation::ReadUncommitted;
+    let record = read::record(&viewer.client, &topic, partition, offset, isolation).await?;
+    let fields = Fields::of(&record);
+    let notice = html! {
+        @if !fields.is_copy_of(&record) {
+            (ui::notice(Tone::Warn, &html! {
+                "The copy differs from the record: this form cannot hold its empty key, or the name of one of its headers."
+            }))
+        }
+    };
+    Ok(page(&viewer, &topic, &fields, &notice))
+}
+
+fn place(text: &str) -> Result<(i32, i64), &'static str> {
+    let numbers = text.split_once('/').and_then(|it| it.0.parse().ok().zip(it.1.parse().ok()));
+    numbers.ok_or("expected a partition and an offset, such as 0/4711")
+}
+
+async fn command(Path(topic): Path<String>, Form(fields): Form<Fields>) -> Html<String> {
+    form::command_fragment(&fields.command(&topic))
+}
+
+async fn publish(
+    viewer: Viewer,
+    caller: Caller,
+    Path(topic): Path<String>,
+    Form(fields): Form<Fields>,
+) -> Response {
+    match send(&caller, &topic, &fields).await {
+        Ok(Delivered { partition, offset, .. }) => {
+            Redirect::to(&links::record(&topic, partition.get(), offset.get())).into_response()
+        }
+        Err(error) => {
+            let error = Some(&error);
+            form::with_status(page(&viewer, &topic, &fields, &form::error(error)), error)
+        }
+    }
+}
+
+async fn send(caller: &Caller, topic: &str, fields: &Fields) -> Result<Delivered, HttpError> {
+    let (partition, draft) = (form::partition(&fields.partition)?, fields.draft()?);
+    let publisher = caller.cached::<Publisher>();
+    Ok(publisher.publish_one(caller.client(), topic, partition, &draft).await?)
+}
+
+fn page(viewer: &Viewer, topic: &str, fields: &Fields, notice: &Markup) -> Response {
+    let href = links::topic(topic);
+    let body = html! {
+        form #publish-form .form method="post" action={ (href) "/publish" } data-command={ (href) "/publish/command" } {
+            (notice)
+            label.field {
+                span { "Key" }
+                input #publish-key .mono name="key" value=(fields.key) placeholder="none" autocomplete="off";
+            }
+            label.field {
+                span { "Value" }
+                textarea #publish-value .mono name="value" rows="10" spellcheck="false" autofocus {
+                    (form::area_text(&fields.value))
+                }
+            }
+            label.check {
+                input type="checkbox" name="tombstone" checked[fields.tombstone];
+                "No value: a tombstone, which deletes the key from a compacted topic"
+            }
+            label.field {
+                span { "Headers" }
+                textarea.mono name="headers" rows="2" spellcheck="false" placeholder="NAME=VALUE on each line" {
+                    (form::area_text(&fields.headers))
+                }
+            }
+            div.fields {
+                label.field {
+                    span { "Partition" }
+                    input name="partition" type="number" min="0" value=(fields.partition) placeholder="chosen by key";
+                }
+                label.field {
+                    span { "Key and values are" }
+                    select name="encoding" {
+                        option value="text" { "Text" }
+                        option value="base64" selected[fields.encoding == Encoding::Base64] { "Base64" }
+                    }
+                }
+            }
+            div.buttons {
+                button #publish-submit .primary disabled[!viewer.may_change] { (ui::icon(Icon::Send)) "Publish" }
+                a.button.quiet href=(href) { "Cancel" }
+                span.dim.wide { kbd { "Ctrl" } " " kbd { "Enter" } " publishes" }
+            }
+            (fields.command(topic).markup())
+        }
+    };
+    let page = Page::new(Section::Topics, "Publish a record").crumb("Topics", "/topics");
+    viewer.page(page.crumb(topic, &href), &body)
+}

@@ -1,0 +1,66 @@
+//! The tab with the groups that read a topic.
+
+use std::cmp::Reverse;
+
+use maud::{Markup, html};
+use thalweg_operations::monitor::Group;
+
+use crate::pages::command_line::CommandLine;
+use crate::pages::ui::{self, Paging, Tone, links};
+use crate::pages::viewer::Viewer;
+
+/// A group with its figures in one topic.
+struct Reader<'a> {
+    group: &'a Group,
+    partitions: usize,
+    /// `None` unless it is known for each partition.
+    lag_records: Option<i64>,
+    lag_ms: Option<i64>,
+}
+
+impl<'a> Reader<'a> {
+    fn of(group: &'a Group, topic: &str) -> Option<Self> {
+        let read: Vec<_> = group.partitions.iter().filter(|it| it.topic == topic).collect();
+        (!read.is_empty()).then(|| Self {
+            group,
+            partitions: read.len(),
+            lag_records: read.iter().map(|it| it.lag_records).sum(),
+            lag_ms: read.iter().filter_map(|it| it.lag_ms).max(),
+        })
+    }
+}
+
+pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Markup {
+    let groups = viewer.snapshot.figures.groups.iter();
+    let mut readers: Vec<_> = groups.filter_map(|group| Reader::of(group, topic)).collect();
+    readers.sort_by_key(|it| Reverse(it.lag_records.unwrap_or(i64::MAX)));
+    let paging = Paging::new(page, readers.len());
+    let unknown = &viewer.snapshot.groups_unknown;
+    html! {
+        div #topic-groups .stack data-live {
+            @if let Some(reason) = unknown.first() { (ui::notice(Tone::Warn, &ui::prose(reason))) }
+            @if !readers.is_empty() {
+                div.scroll { table #groups {
+                    thead { tr {
+                        th.grow { "Group" } th { "State" } th.num.wide { "Members" }
+                        th.num.wide { "Partitions" } th.num { "Lag" } th.num { "Age" }
+                    } }
+                    tbody { @for it in paging.slice(&readers) {
+                        tr {
+                            td.grow { a href=(links::group(&it.group.group)) { (ui::name(&it.group.group)) } }
+                            td { (ui::group_state(it.group.state)) }
+                            td.num.wide { (it.group.members.len()) }
+                            td.num.wide { (it.partitions) }
+                            td.num { (ui::number(it.lag_records)) }
+                            td.num { (ui::age(it.lag_ms)) }
+                        }
+                    } }
+                } }
+                (paging.links(|page| format!("?tab=groups&page={page}")))
+            } @else if unknown.is_empty() {
+                (ui::empty("No group reads this topic", &html! { "A group appears when its first member joins." }))
+                (CommandLine::new("consume", topic).option("--group", "GROUP").flag("--follow").markup())
+            }
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! The live tail: the newest records, then new records as they arrive, at most 50 a second.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use axum::response::Response;
+use futures_util::{StreamExt, stream};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
+use thalweg_operations::read::{self, End, ReadRequest, Reader, Start};
+use thalweg_operations::{Failure, values};
+use thalweg_schemas::Decoder;
+use tokio::time::{sleep_until, timeout, timeout_at};
+
+use super::update::{SILENCE_MAX, State, Update, respond};
+use crate::caller::Caller;
+use crate::clock;
+use crate::error::HttpError;
+use crate::extract::{Path, Query};
+use crate::pages::ui::{self, Tone};
+use crate::pages::{form, record};
+use crate::route::Route;
+use crate::web::Web;
+
+/// The number of records that the table begins with.
+pub(super) const NEWEST_COUNT: usize = 50;
+
+/// The time for which records are collected into one update.
+const INTERVAL: Duration = Duration::from_millis(200);
+
+/// The rows that each interval adds to the allowance: 50 a second.
+const ROWS_PER_INTERVAL: usize = 10;
+
+/// The largest allowance, and so the longest burst that is shown completely.
+const ROWS_MAX: usize = 50;
+
+/// A topic that delivers more in one interval is not read completely: the tail jumps to its end.
+const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// The cost of a record beyond its value, so that empty records count, too.
+const RECORD_OVERHEAD_BYTES: usize = 256;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/topics/{topic}/tail", follow)]
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Parameters {
+    partition: String,
+}
+
+/// The rows of records that are given oldest first.
+pub(super) async fn rows(decoder: &Decoder, records: &[ConsumedRecord]) -> Vec<Markup> {
+    let mut rows = Vec::new();
+    for record in records.iter().rev() {
+        rows.push(record::row(decoder, record, None).await);
+    }
+    rows
+}
+
+async fn follow(
+    web: Web,
+    caller: Caller,
+    Path(topic): Path<String>,
+    Query(query): Query<Parameters>,
+) -> Result<Response, HttpError> {
+    let (client, decoder) = (caller.own_client()?, web.decoder().clone());
+    let request =
+        ReadRequest { partition: form::partition(&query.partition)?, ..ReadRequest::new(&topic) };
+    let newest = read::newest(&client, &request, NEWEST_COUNT).await?;
+    let request = ReadRequest { start: Start::Resume(newest.ends), end: End::Never, ..request };
+    let reader = Reader::open(&client, &request).await?;
+    let rows = rows(&decoder, &newest.records).await;
+    let tail = Tail { client, decoder, request, reader, count: Count::default() };
+    let first = Update { state: State::Live, status: tail.count.status(), rows };
+    let later = stream::unfold(Some(tail), |tail| async move {
+        let mut tail = tail?;
+        let update = tail.next().await.unwrap_or_else(Update::from);
+        let tail = (!update.is_last()).then_some(tail);
+        Some((update, tail))
+    });
+    Ok(respond(&web, stream::iter([first]).chain(later)))
+}
+
+struct Tail {
+    client: Client,
+    decoder: Decoder,
+    request: ReadRequest,
+    reader: Reader,
+    count: Count,
+}
+
+impl Tail {
+    async fn next(&mut self) -> Result<Update, Failure> {
+        let waiting_since = clock::now();
+        let mut next = timeout(SILENCE_MAX, self.reader.next()).await.ok().flatten();
+        self.count.allow(clock::now() - waiting_since + INTERVAL);
+        let deadline = clock::now() + INTERVAL;
+        let (mut kept, mut bytes) = (VecDeque::new(), 0);
+        while let Some(record) = next.take() {
+            let record = match record {
+                Err(error @ ConsumeError::Unreachable { .. }) => {
+                    let status = ui::notice(Tone::Warn, &ui::prose(&error.to_string()));
+                    let rows = rows(&self.decoder, kept.make_contiguous()).await;
+                    return Ok(Update { state: State::Live, status, rows });
+                }
+                other => other?,
+            };
+            bytes += RECORD_OVERHEAD_BYTES + record.value.as_deref().map_or(0, <[u8]>::len);
+            self.count.keep(&mut kept, record);
+            tokio::task::coop::consume_budget().await;
+            if bytes > READ_BYTES_MAX {
+                self.jump_to_end().await?;
+                sleep_until(deadline).await;
+            } else if clock::now() < deadline {
+                next = timeout_at(deadline, self.reader.next()).await.ok().flatten();
+            }
+        }
+        let rows = rows(&self.decoder, kept.make_contiguous()).await;
+        Ok(Update { state: State::Live, status: self.count.status(), rows })
+    }
+
+    async fn jump_to_end(&mut self) -> Result<(), Failure> {
+        self.request.start = Start::At(StartAt::Latest);
+        self.reader = Reader::open(&self.client, &self.request).await?;
+        self.count.has_jumped = true;
+        Ok(())
+    }
+}
+
+/// Limits the rows, and counts the records that are not shown.
+#[derive(Debug)]
+struct Count {
+    /// The number of further rows that may be shown now.
+    allowance: usize,
+    received: u64,
+    skipped: u64,
+    /// Whether records were skipped without being counted.
+    has_jumped: bool,
+}
+
+impl Default for Count {
+    fn default() -> Self {
+        Self { allowance: ROWS_MAX, received: 0, skipped: 0, has_jumped: false }
+    }
+}
+
+impl Count {
+    fn allow(&mut self, elapsed: Duration) {
+        let intervals = usize::try_from(elapsed.as_millis() / INTERVAL.as_millis());
+        let earned = intervals.unwrap_or(ROWS_MAX).min(ROWS_MAX) * ROWS_PER_INTERVAL;
+        self.allowance = (self.allowance + earned).min(ROWS_MAX);
+    }
+
+    /// Adds a record. Beyond the allowance, it displaces the oldest record.
+    fn keep<T>(&mut self, kept: &mut VecDeque<T>, record: T) {
+        self.received += 1;
+        kept.push_back(record);
+        if self.allowance > 0 {
+            self.allowance -= 1;
+        } else {
+            kept.pop_front();
+            self.skipped += 1;
+        }
+    }
+
+    fn status(&self) -> Markup {
+        let bound = if self.has_jumped { "at least " } else { "" };
+        html! {
+            (ui::badge(Tone::Good, "Live")) " " (bound) (values::count(self.received, "new record"))
+            @if self.skipped > 0 || self.has_jumped {
+                ", of which " (bound) (values::grouped(self.skipped)) " are skipped: the tail shows 50 a second"
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flood_keeps_the_newest_records_and_counts_the_others() {
+        let mut count = Count::default();
+        let mut interval = |records: std::ops::Range<u32>, elapsed| {
+            let mut kept = VecDeque::new();
+            count.allow(elapsed);
+            for record in records {
+                count.keep(&mut kept, record);
+            }
+            Vec::from(kept)
+        };
+        assert_eq!(interval(0..60, INTERVAL), Vec::from_iter(10..60));
+        assert_eq!(interval(60..100, INTERVAL), Vec::from_iter(90..100));
+        assert_eq!(interval(100..160, SILENCE_MAX), Vec::from_iter(110..160));
+        assert_eq!((count.received, count.skipped), (160, 50));
+    }
+}

@@ -1,0 +1,86 @@
+//! The stream by which a search or the live tail fills the table of records.
+//!
+//! Each line is JSON with finished HTML. The next update is only computed when the browser has taken the previous update,
+//! so a slow browser holds no more than that.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use futures_util::{Stream, StreamExt};
+use maud::{Markup, html};
+use serde_json::json;
+use thalweg_operations::Failure;
+
+use crate::pages::ui::{self, Tone};
+use crate::web::Web;
+
+/// The longest time without an update. An idle connection would be closed.
+pub(super) const SILENCE_MAX: Duration = Duration::from_secs(5);
+
+/// The meaning of the table's rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum State {
+    Newest,
+    Live,
+    Searching,
+    Complete,
+    Incomplete,
+    Failed,
+}
+
+impl State {
+    pub(super) const fn name(self) -> &'static str {
+        match self {
+            Self::Newest => "newest",
+            Self::Live => "live",
+            Self::Searching => "searching",
+            Self::Complete => "complete",
+            Self::Incomplete => "incomplete",
+            Self::Failed => "failed",
+        }
+    }
+}
+
+/// New rows, newest first, and the status line above the table.
+#[derive(Debug)]
+pub(super) struct Update {
+    pub(super) state: State,
+    pub(super) status: Markup,
+    pub(super) rows: Vec<Markup>,
+}
+
+impl Update {
+    pub(super) const fn without_rows(state: State, status: Markup) -> Self {
+        Self { state, status, rows: Vec::new() }
+    }
+
+    pub(super) fn failed(message: &str) -> Self {
+        Self::without_rows(State::Failed, ui::notice(Tone::Bad, &ui::prose(message)))
+    }
+
+    pub(super) fn joined_rows(&self) -> Markup {
+        html! { @for row in &self.rows { (row) } }
+    }
+
+    pub(super) const fn is_last(&self) -> bool {
+        !matches!(self.state, State::Live | State::Searching)
+    }
+}
+
+impl From<Failure> for Update {
+    fn from(failure: Failure) -> Self {
+        Self::failed(&failure.into_text())
+    }
+}
+
+pub(super) fn respond(web: &Web, updates: impl Stream<Item = Update> + Send + 'static) -> Response {
+    let lines = updates.take_until(web.stopping().clone().cancelled_owned()).map(|update| {
+        let (state, rows) = (update.state.name(), update.joined_rows().into_string());
+        let line = json!({ "state": state, "status": update.status.into_string(), "rows": rows });
+        Ok::<_, Infallible>(format!("{line}\n"))
+    });
+    ([(CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(lines)).into_response()
+}

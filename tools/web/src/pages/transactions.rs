@@ -1,0 +1,75 @@
+//! The page `/transactions`: the transactions that are open, oldest first.
+
+use axum::response::Response;
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::transactions::{self, ShownTransaction};
+
+use super::command_line::CommandLine;
+use super::ui::{self, Page, Paging, Section, Tone};
+use super::viewer::Viewer;
+use crate::error::HttpError;
+use crate::extract::Query;
+use crate::route::Route;
+
+/// Most transactions end within a second or two. An older transaction delays its readers noticeably.
+const OLD_MS_MIN: u64 = 10_000;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![Route::get("/transactions", page)]
+}
+
+#[derive(Debug, Deserialize)]
+struct Parameters {
+    page: Option<usize>,
+}
+
+async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
+    let listing = transactions::list(&viewer.client.admin(), false, None).await?;
+    let effect = html! {
+        "Readers of committed records wait at the first record of the oldest open transaction in their partition."
+    };
+    let body = html! {
+        div #transaction-list .stack data-live {
+            @if let Some(gap) = &listing.gap { (ui::notice(Tone::Warn, &ui::prose(gap))) }
+            @if let Some(oldest) = listing.items.first() {
+                p.dim { (effect) }
+                (table(&listing.items, query.page))
+                @if is_old(oldest) {
+                    p { "This command aborts the oldest transaction, and fences its producer:" }
+                    (CommandLine::new("transaction abort", &oldest.transactional_id).markup())
+                }
+            } @else if listing.gap.is_none() {
+                (ui::empty("No transaction is open", &effect))
+            }
+        }
+    };
+    Ok(viewer.page(Page::new(Section::Transactions, "Open transactions"), &body))
+}
+
+fn is_old(transaction: &ShownTransaction) -> bool {
+    transaction.age_ms >= Some(OLD_MS_MIN)
+}
+
+fn table(transactions: &[ShownTransaction], page: Option<usize>) -> Markup {
+    let paging = Paging::new(page, transactions.len());
+    html! {
+        div.scroll { table #transactions {
+            thead { tr {
+                th { "Transactional id" } th { "State" } th.num { "Age" } th.num.wide { "Timeout" }
+                th.num.wide { "Producer" } th.grow { "Partitions" }
+            } }
+            tbody { @for it in paging.slice(transactions) {
+                tr {
+                    td.mono { (ui::name(&it.transactional_id)) }
+                    td { (ui::badge(if is_old(it) { Tone::Warn } else { Tone::Plain }, it.state)) }
+                    td.num { (it.age()) }
+                    td.num.wide { (it.timeout()) }
+                    td.num.wide { (it.producer) }
+                    td.mono.grow { (it.partition_names()) }
+                }
+            } }
+        } }
+        (paging.links(|page| format!("/transactions?page={page}")))
+    }
+}
