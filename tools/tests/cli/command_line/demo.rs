@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
+use serde_json::Value;
 use thalweg_harness::{run, thalweg, wait};
 
 #[test]
@@ -81,6 +82,38 @@ fn demo_of_a_cluster_fails_when_acknowledged_events_are_lost() {
     let ran = run(demo.env("THALWEG_DEFECT", "ack-before-followers"), b"");
     let summary = ran.failed(1, &["error: "]).json();
     assert!(!summary["complaints"].as_array().unwrap().is_empty(), "{summary}");
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn demo_for_the_console_runs_until_a_signal() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut demo = thalweg()
+        .args(["demo", "--console", "--output", "json"])
+        .env("TMPDIR", folder.path())
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let line = BufReader::new(demo.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let running: Value = serde_json::from_str(&line).unwrap();
+    let brokers = running["brokers"].as_array().unwrap();
+    let address = brokers[0]["address"].as_str().unwrap();
+    let groups = run(thalweg().args(["group", "list", "--broker", address]), b"");
+    // The signal comes before the assertions, so that a failure leaves no broker behind.
+    kill_process(Pid::from_child(&demo), Signal::INT).unwrap();
+    assert_eq!(wait(&mut demo).code(), Some(0));
+
+    assert_eq!(running["console"], format!("http://{}/", brokers[0]["http"].as_str().unwrap()));
+    let groups = groups.good().stdout;
+    for group in ["alerts", "weekly-report"] {
+        assert!(groups.contains(group), "{group} is missing: {groups}");
+    }
+    assert_eq!(brokers.len(), 3);
+    for broker in brokers {
+        let pid = Pid::from_raw(broker["pid"].as_i64().unwrap().try_into().unwrap()).unwrap();
+        assert!(test_kill_process(pid).is_err(), "{broker} was left behind");
+    }
+    assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 0, "a folder was left behind");
 }
 
 fn cluster_demo(folder: &Path) -> Command {
