@@ -16,7 +16,7 @@ mod packaging;
 mod records;
 mod retire;
 mod secured;
-mod security_files;
+pub mod security_files;
 mod serve;
 mod topics;
 mod usage;

@@ -1,0 +1,54 @@
+//! `thalweg console` lends its user's rights to those who have its token.
+
+use serde_json::{Value, json};
+use thalweg_harness::member::Member;
+
+use super::http::Http;
+use crate::access::Secured;
+use crate::command_line::json_output::documented;
+
+fn start(secured: &Secured, options: &str) -> (Member, Value) {
+    let line = format!("console --listen 127.0.0.1:0 --output json {options}");
+    let console = Member::spawn(&mut secured.command(&line));
+    console.wait_for("link", |output| !output.out.is_empty());
+    let ready = serde_json::from_str(&console.output().out[0]).unwrap();
+    (console, ready)
+}
+
+fn with_token(ready: &Value) -> Http {
+    let bearer = format!("Bearer {}", ready["token"].as_str().unwrap());
+    Http::at(ready["address"].as_str().unwrap()).header("Authorization", &bearer)
+}
+
+#[test]
+fn console_admits_only_its_token() {
+    let secured =
+        Secured::start_with(&["access.mode=enforce".to_owned(), "http_api=off".to_owned()]);
+    let (mut console, ready) = start(&secured, "");
+    assert!(ready.as_object().unwrap().keys().eq(&documented("console")), "{ready}");
+    let address = ready["address"].as_str().unwrap();
+    let http = Http::at(address);
+    for path in ["/", "/?token=guessed", "/?token=", "/topics", "/v1/topics"] {
+        http.get(path).failed(401, &["thalweg console"]);
+    }
+    http.header("Authorization", "Bearer guessed").get("/v1/topics").failed(401, &["token"]);
+    with_token(&ready).json("POST", "/v1/topics", &json!({ "topic": "orders" })).good();
+
+    let link = ready["url"].as_str().unwrap().strip_prefix(&format!("http://{address}")).unwrap();
+    let opened = http.get(link);
+    assert_eq!(opened.header("location"), Some("/"));
+    let browser = http.with_cookie_of(&opened);
+    browser.get("/topics").good();
+    browser.header("Origin", "http://foreign.test").delete("/v1/topics/orders").failed(403, &[]);
+    assert!(console.interrupt().success());
+
+    let (_console, read_only) = start(&secured, "--read-only");
+    assert_ne!(read_only["token"], ready["token"]);
+    with_token(&read_only).get("/v1/topics/orders").good();
+    with_token(&read_only).delete("/v1/topics/orders").failed(403, &["--read-only"]);
+
+    let taken = read_only["address"].as_str().unwrap();
+    secured.run(&format!("console --listen {taken}")).failed(1, &["cannot listen on", taken]);
+    secured.write("nobody.password", "guessed");
+    secured.run_as("nobody", "console --listen 127.0.0.1:0").failed(1, &["refused the login"]);
+}
