@@ -49,11 +49,11 @@ fn abort(broker: &Broker, id: &str, value: &str) {
 }
 
 /// `thalweg produce --transaction` while its input has not ended. It is killed on drop.
-struct OpenProduce(Child);
+pub struct OpenProduce(Child);
 
 impl OpenProduce {
     /// Returns when the value is stored in `events`.
-    fn start(broker: &Broker, id: &str, value: &str) -> Self {
+    pub fn start(broker: &Broker, id: &str, value: &str) -> Self {
         let mut command = broker.command(&[
             "produce",
             "events",
