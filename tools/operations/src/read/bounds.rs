@@ -24,13 +24,21 @@ impl<'a> Bounds<'a> {
         partition: Option<i32>,
     ) -> Result<Self, Failure> {
         let admin = client.admin();
-        let starts = admin.list_offsets(topic, OffsetQuery::Earliest);
+        let list = |query| {
+            let admin = &admin;
+            async move {
+                match partition {
+                    // Do not wait for other partitions, which may have no leader.
+                    Some(one) => admin.list_offset(topic, one, query).await.map(|it| vec![it]),
+                    None => admin.list_offsets(topic, query).await,
+                }
+            }
+        };
         let (starts, ends) =
-            try_join(starts, admin.list_offsets(topic, OffsetQuery::Latest)).await?;
+            try_join(list(OffsetQuery::Earliest), list(OffsetQuery::Latest)).await?;
         let ranges =
             starts.iter().zip(ends).map(|(start, end)| (start.partition, start.offset..end.offset));
-        let is_wanted = |at: &PartitionIndex| partition.is_none_or(|wanted| wanted == at.get());
-        Ok(Self { topic, ranges: ranges.filter(|(at, _)| is_wanted(at)).collect() })
+        Ok(Self { topic, ranges: ranges.collect() })
     }
 
     /// Lowers the ends to the last stable offsets. Returns whether an open transaction has lowered any.

@@ -52,10 +52,6 @@ pub(super) async fn select(
     when_full: WhenFull,
 ) -> Result<Newest, Failure> {
     let mut bounds = Bounds::find(client, &request.topic, request.partition).await?;
-    if bounds.ranges.is_empty() {
-        // Name the partition that does not exist.
-        request.check(client).await?;
-    }
     if request.isolation == Isolation::ReadCommitted {
         bounds.end_at_stable(client).await?;
     }
