@@ -2,10 +2,14 @@
 //! not searched.
 
 use std::collections::BTreeSet;
+use std::io::{BufRead, BufReader, read_to_string};
+use std::process::Stdio;
 
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use tempfile::TempDir;
-use thalweg_harness::{Broker, Ran, run, thalweg, until_blocking};
+use thalweg_harness::process::Process;
+use thalweg_harness::{Broker, Ran, run, thalweg, until_blocking, wait};
 
 use crate::access::Secured;
 use crate::command_line::json_output::{compare, documented};
@@ -200,6 +204,34 @@ fn damaged_records_make_the_result_incomplete() {
     let gap = json!({ "partition": 0, "start": 1, "end": 2, "reason": "damaged", "error": null });
     assert_eq!((&end["complete"], &end["gaps"]), (&json!(false), &json!([gap])));
     assert_eq!(end["cursor"], Value::Null);
+}
+
+#[test]
+fn an_interrupted_search_prints_its_cursor() {
+    const RECORDS: usize = 6_400;
+    let (_folder, broker) = broker();
+    line(&broker, "topic create events --partitions 32").good();
+    let lines: Vec<_> = (0..RECORDS).map(|it| format!("{it}:{}", "x".repeat(1_000))).collect();
+    let produce = ["produce", "events", "--key-separator", ":"];
+    broker.run_with(&produce, lines.join("\n").as_bytes()).good();
+
+    // The hits of one partition fill the pipe, so the search waits until its output is read.
+    let search = ["find", "events", "--contains", "x", "-n", "9999", "--output", "json"];
+    let mut command = broker.command(&search);
+    let mut process =
+        Process::spawn(command.stdout(Stdio::piped()).stderr(Stdio::piped())).unwrap();
+    let mut output = BufReader::new(process.stdout.take().unwrap());
+    output.fill_buf().unwrap();
+    process.signal(Signal::INT).unwrap();
+    let stdout = read_to_string(output).unwrap();
+    let stderr = read_to_string(process.stderr.take().unwrap()).unwrap();
+    let ran = Ran { code: wait(&mut process).code().unwrap(), stdout, stderr };
+    let (mut hits, end) = parts(&ran.failed(1, &["ended by SIGINT"]));
+    assert_eq!(end["complete"], false);
+
+    let cursor = end["cursor"].as_str().unwrap();
+    hits.extend(find(&broker, &format!("--contains x -n 9999 --resume {cursor}")).0);
+    assert_eq!((hits.len(), BTreeSet::from_iter(places(&hits)).len()), (RECORDS, RECORDS));
 }
 
 #[test]

@@ -6,5 +6,6 @@ mod exposure;
 mod groups;
 mod http;
 mod logins;
+mod records;
 mod requests;
 mod topics;
