@@ -8,4 +8,5 @@ mod http;
 mod logins;
 mod records;
 mod requests;
+mod tasks;
 mod topics;
