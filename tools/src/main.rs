@@ -31,6 +31,7 @@ mod produce;
 mod reader;
 mod ready;
 mod runtime;
+mod schema_registry;
 mod security;
 mod serve;
 mod signals;

@@ -26,12 +26,12 @@ use thalweg_broker::config::{
 };
 use thalweg_broker::{Broker, HttpApi, Retirement};
 use thalweg_client::BrokerId;
-use thalweg_schemas::Decoder;
 
 use self::beside::InstanceDefaults;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::logging;
+use crate::schema_registry::RegistryArgs;
 use crate::security::Folder;
 use crate::signals::EndSignals;
 use crate::system::open_files_max;
@@ -82,6 +82,10 @@ pub(crate) struct ServeArgs {
     /// Address for the console, the HTTP API, metrics and health checks, or "off" (default 127.0.0.1:9644)
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<String>,
+
+    /// The registry with whose schemas the console and the HTTP API decode Avro, Protobuf and JSON Schema records
+    #[arg(long, value_name = "URL")]
+    schema_registry: Option<String>,
 
     /// Join the cluster of these brokers, or form one with them if all are new and have the same list; without it the first
     /// start forms a cluster. On one machine, ports and folder are chosen
@@ -206,7 +210,7 @@ impl ServeArgs {
             if let Some(folder) = self.secure_folder()? {
                 secure::prepare(&folder, &config)?;
             }
-            let decoder = Decoder::default();
+            let decoder = RegistryArgs::of(&config).decoder()?;
             let routes = |api: HttpApi| {
                 web::routes(&config, &api, decoder.clone()).map_err(Failure::into_text)
             };
@@ -260,6 +264,7 @@ impl ServeArgs {
             ("--listen", "listeners", joined(&self.listen)),
             ("--advertise", "listeners", published),
             ("--http", "http_address", self.http.clone()),
+            ("--schema-registry", "schema_registry.url", self.schema_registry.clone()),
             ("--join", "join", self.join.clone()),
             ("--cluster-secret-file", "cluster_secret_file", secret),
             ("--rack", "rack", self.rack.clone()),

@@ -8,7 +8,6 @@ use axum::middleware::map_request;
 use clap::Args;
 use serde::Serialize;
 use thalweg_broker::config::Address;
-use thalweg_schemas::Decoder;
 use thalweg_web::{Access, Connection, Options};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -17,6 +16,7 @@ use crate::connect::Connect;
 use crate::console::Console;
 use crate::failure::Failure;
 use crate::runtime::runtime;
+use crate::schema_registry::RegistryArgs;
 use crate::signals::EndSignals;
 
 const DEFAULT_PORT: u16 = 9645;
@@ -36,6 +36,9 @@ pub(crate) struct ConsoleArgs {
     read_only: bool,
 
     #[command(flatten)]
+    registry: RegistryArgs,
+
+    #[command(flatten)]
     connect: Connect,
 }
 
@@ -53,7 +56,7 @@ impl ConsoleArgs {
     }
 
     async fn serve(self, console: &mut Console) -> Result<(), Failure> {
-        let (client, decoder) = (self.connect.builder()?, Decoder::default());
+        let (client, decoder) = (self.connect.builder()?, self.registry.decoder()?);
         // A wrong address or password is reported here, with the options that help, and not in the browser.
         client.clone().build()?.admin().list_topics().await?;
         let mut signals = EndSignals::watch()?;

@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_client::ConsumedRecord;
 use thalweg_operations::read::{Encoding, JsonRecord};
+use thalweg_schemas::DecodedRecord;
 
 use crate::timestamp;
 
@@ -138,23 +139,34 @@ impl Printer {
     }
 
     /// Writes one record.
-    pub(crate) fn write(&self, out: &mut dyn Write, record: &ConsumedRecord) -> io::Result<()> {
+    pub(crate) fn write(
+        &self,
+        out: &mut dyn Write,
+        record: &ConsumedRecord,
+        decoded: &DecodedRecord,
+    ) -> io::Result<()> {
         match &self.format {
             Format::Json => {
-                serde_json::to_writer(&mut *out, &JsonRecord::new(record, self.encoding))?;
+                serde_json::to_writer(&mut *out, &JsonRecord::new(record, decoded, self.encoding))?;
                 out.write_all(b"\n")
             }
             Format::Value => {
-                self.raw(out, record.value.as_deref())?;
+                self.piece(out, &Piece::Value, record, decoded)?;
                 out.write_all(b"\n")
             }
             Format::Pattern(pieces) => {
-                pieces.iter().try_for_each(|piece| self.piece(out, piece, record))
+                pieces.iter().try_for_each(|piece| self.piece(out, piece, record, decoded))
             }
         }
     }
 
-    fn piece(&self, out: &mut dyn Write, piece: &Piece, record: &ConsumedRecord) -> io::Result<()> {
+    fn piece(
+        &self,
+        out: &mut dyn Write,
+        piece: &Piece,
+        record: &ConsumedRecord,
+        decoded: &DecodedRecord,
+    ) -> io::Result<()> {
         match piece {
             Piece::Text(text) => out.write_all(text.as_bytes()),
             Piece::Topic => write!(out, "{}", record.topic),
@@ -162,8 +174,12 @@ impl Printer {
             Piece::Offset => write!(out, "{}", record.offset),
             Piece::Timestamp => write!(out, "{}", record.timestamp),
             Piece::Date => write!(out, "{}", timestamp::print(record.timestamp)),
-            Piece::Key => self.raw(out, record.key.as_deref()),
-            Piece::Value => self.raw(out, record.value.as_deref()),
+            Piece::Key => {
+                self.raw(out, decoded.key_json().map(str::as_bytes).or(record.key.as_deref()))
+            }
+            Piece::Value => {
+                self.raw(out, decoded.value_json().map(str::as_bytes).or(record.value.as_deref()))
+            }
             Piece::Headers => {
                 for (place, header) in record.headers.iter().enumerate() {
                     write!(out, "{}{}=", if place > 0 { "," } else { "" }, header.key_text())?;

@@ -20,6 +20,7 @@ use super::format::Printer;
 use super::options::{ConsumeArgs, Subject};
 use crate::console::Console;
 use crate::failure::{Failure, trying_on};
+use crate::schema_registry::WarningDecoder;
 use crate::signals::EndSignals;
 
 /// The interval between commits.
@@ -38,7 +39,10 @@ struct Member<'a> {
     client: &'a Client,
     consumer: Consumer,
     commits: Interval,
+    decoder: WarningDecoder,
     records: u64,
+    /// Whether the consumer has returned a record that was not printed. A commit would skip that record.
+    has_unprinted: bool,
 }
 
 /// The next event.
@@ -54,6 +58,7 @@ pub(super) async fn read(
     group: &str,
     client: &Client,
     printer: &Printer,
+    decoder: WarningDecoder,
     console: &mut Console,
 ) -> Result<u64, Failure> {
     let mut interrupted = pin!(interruption()?);
@@ -64,11 +69,21 @@ pub(super) async fn read(
     let id = consumer.member_id().unwrap_or_default();
     console.note(&format!("group {group}: joined as member {id}"));
     let commits = interval(COMMIT_EVERY);
-    let mut member = Member { args, group, client, consumer, commits, records: 0 };
+    let mut member = Member {
+        args,
+        group,
+        client,
+        consumer,
+        commits,
+        decoder,
+        records: 0,
+        has_unprinted: false,
+    };
     let result = member.print_all(printer, console, interrupted).await;
     let result = match result {
         // Do not commit: the reader of the output is gone, and it is unknown which of the last lines it has read.
         Err(Failure::OutputClosed) => Err(Failure::OutputClosed),
+        result if member.has_unprinted => result,
         result => {
             let done = timeout(CLOSE_MAX, member.done(console)).await;
             let unanswered = |_| {
@@ -136,7 +151,10 @@ impl Member<'_> {
                     }
                 }
                 Step::Event(Some(Ok(Event::Record(record)))) => {
-                    printer.write(console.out(), &record)?;
+                    self.has_unprinted = true;
+                    let decoded = self.decoder.decode(&record).await?;
+                    printer.write(console.out(), &record, &decoded)?;
+                    self.has_unprinted = false;
                     self.records += 1;
                 }
                 Step::Event(Some(Ok(Event::Group(event)))) => tokio::select! {

@@ -14,6 +14,7 @@ use thalweg_operations::read::{
 use super::format::Format;
 use crate::complete;
 use crate::connect::Connect;
+use crate::schema_registry::RegistryArgs;
 use crate::values;
 
 /// The memory for the records of `--last`.
@@ -99,6 +100,9 @@ pub(crate) struct ConsumeArgs {
     /// The rack or zone of this reader: read from replicas in that rack instead of the leaders
     #[arg(long, value_name = "RACK", value_parser = NonEmptyStringValueParser::new())]
     rack: Option<String>,
+
+    #[command(flatten)]
+    pub(super) registry: RegistryArgs,
 
     #[command(flatten)]
     pub(super) connect: Connect,

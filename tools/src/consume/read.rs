@@ -12,6 +12,7 @@ use super::options::{ConsumeArgs, Subject};
 use crate::console::Console;
 use crate::failure::{Failure, trying_on};
 use crate::runtime::runtime;
+use crate::schema_registry::WarningDecoder;
 
 impl ConsumeArgs {
     /// Runs the command.
@@ -26,6 +27,7 @@ impl ConsumeArgs {
     }
 
     async fn read(self, console: &mut Console) -> Result<(), Failure> {
+        let decoder = WarningDecoder::new(self.registry.decoder()?, self.encoding);
         let client = self.connect.client()?;
         let format = self.format.clone().unwrap_or(if console.is_json() {
             Format::Json
@@ -36,9 +38,9 @@ impl ConsumeArgs {
         let result = match &self.group {
             Some(group) => {
                 self.check_for_group(&client).await?;
-                super::member::read(&self, group, &client, &printer, console).await
+                super::member::read(&self, group, &client, &printer, decoder, console).await
             }
-            None => self.read_assigned(&client, &printer, console).await,
+            None => self.read_assigned(&client, &printer, decoder, console).await,
         };
         console.flush()?;
         let subject = self.subject();
@@ -91,6 +93,7 @@ impl ConsumeArgs {
         &self,
         client: &Client,
         printer: &Printer,
+        mut decoder: WarningDecoder,
         console: &mut Console,
     ) -> Result<u64, Failure> {
         let mut records = 0;
@@ -99,7 +102,8 @@ impl ConsumeArgs {
             match next(&mut reader, console).await? {
                 None => break,
                 Some(Ok(record)) => {
-                    printer.write(console.out(), &record)?;
+                    let decoded = decoder.decode(&record).await?;
+                    printer.write(console.out(), &record, &decoded)?;
                     records += 1;
                 }
                 // The consumer keeps retrying. With `--follow`, continue reading after the outage.

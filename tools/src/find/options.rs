@@ -6,9 +6,11 @@ use clap_complete::ArgValueCandidates;
 use thalweg_client::SearchCursor;
 use thalweg_operations::find::{self, FindRequest};
 use thalweg_operations::read::{Encoding, EndBefore, IsolationName, StartFrom};
+use thalweg_schemas::Decoder;
 
 use crate::connect::Connect;
 use crate::consume::Format;
+use crate::schema_registry::RegistryArgs;
 use crate::{complete, values};
 
 /// Options of `thalweg find`.
@@ -88,12 +90,15 @@ pub(crate) struct FindArgs {
     pub(super) encoding: Encoding,
 
     #[command(flatten)]
+    pub(super) registry: RegistryArgs,
+
+    #[command(flatten)]
     pub(super) connect: Connect,
 }
 
 impl FindArgs {
     /// The search that the options describe.
-    pub(super) fn request(&self) -> FindRequest {
+    pub(super) fn request(&self, decoder: Decoder) -> FindRequest {
         FindRequest {
             topic: self.topic.clone(),
             key: self.key.clone().map(Bytes::from).or_else(|| self.key_base64.clone()),
@@ -108,6 +113,7 @@ impl FindArgs {
             resume: self.resume.clone(),
             isolation: self.isolation.into(),
             with_groups: !self.no_groups && self.format.is_none(),
+            decoder,
         }
     }
 }

@@ -3,6 +3,7 @@
 use indicatif::ProgressBar;
 use thalweg_operations::find::{Finder, Hit, Line, PROGRESS_INTERVAL, Summary};
 use thalweg_operations::read::JsonRecord;
+use thalweg_schemas::DecodedRecord;
 
 use super::options::FindArgs;
 use super::text;
@@ -11,6 +12,7 @@ use crate::console::{Console, Paint};
 use crate::consume::Printer;
 use crate::failure::Failure;
 use crate::runtime::runtime;
+use crate::schema_registry::WarningDecoder;
 use crate::signals::EndSignals;
 use crate::values::printable;
 
@@ -42,7 +44,9 @@ impl FindArgs {
         console: &mut Console,
         spinner: &ProgressBar,
     ) -> Result<Ending, Failure> {
-        let mut finder = Finder::start(&self.connect.client()?, &self.request()).await?;
+        let request = self.request(self.registry.decoder()?);
+        let mut decoder = WarningDecoder::new(request.decoder.clone(), self.encoding);
+        let mut finder = Finder::start(&self.connect.client()?, &request).await?;
         let mut signals = EndSignals::watch()?;
         let mut reported: Option<Started> = None;
         let signal = loop {
@@ -52,7 +56,7 @@ impl FindArgs {
                 hits = finder.next() => hits?,
             };
             let Some(hits) = hits else { break None };
-            spinner.suspend(|| self.print_hits(console, &hits))?;
+            self.print_hits(console, spinner, &mut decoder, &hits).await?;
             spinner.set_message(finder.progress().to_string());
             let is_due = reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL);
             if is_due && self.prints_json(console) {
@@ -61,29 +65,46 @@ impl FindArgs {
                 reported = Some(Started::now());
             }
         };
-        spinner.suspend(|| self.print_hits(console, &finder.take_held()))?;
+        self.print_hits(console, spinner, &mut decoder, &finder.take_held()).await?;
         Ok(Ending { summary: finder.summary(), signal })
     }
 
-    fn print_hits(&self, console: &mut Console, hits: &[Hit]) -> Result<(), Failure> {
+    async fn print_hits(
+        &self,
+        console: &mut Console,
+        spinner: &ProgressBar,
+        decoder: &mut WarningDecoder,
+        hits: &[Hit],
+    ) -> Result<(), Failure> {
         let printer = self.format.clone().map(|format| Printer::new(format, self.encoding));
+        // `suspend` holds the lock that `is_hidden` takes.
+        let is_hidden = spinner.is_hidden();
         for hit in hits {
-            match &printer {
-                Some(printer) => printer.write(console.out(), &hit.record)?,
-                None => self.print_hit(console, hit)?,
-            }
+            let decoded = decoder.decode(&hit.record).await?;
+            spinner.suspend(|| {
+                match &printer {
+                    Some(printer) => printer.write(console.out(), &hit.record, &decoded)?,
+                    None => self.print_hit(console, hit, &decoded)?,
+                }
+                if is_hidden { Ok(()) } else { console.flush().map_err(Failure::from) }
+            })?;
         }
         Ok(console.flush()?)
     }
 
-    fn print_hit(&self, console: &mut Console, hit: &Hit) -> Result<(), Failure> {
+    fn print_hit(
+        &self,
+        console: &mut Console,
+        hit: &Hit,
+        decoded: &DecodedRecord,
+    ) -> Result<(), Failure> {
         if console.is_json() {
-            let record = &JsonRecord::new(&hit.record, self.encoding);
+            let record = &JsonRecord::new(&hit.record, decoded, self.encoding);
             return console.json(&Line::Hit { record, groups: hit.groups.as_deref() });
         }
         let heading = console.paint(Paint::Bold, &text::heading(hit));
         writeln!(console.out(), "{heading}")?;
-        for (label, text) in text::details(hit, self.encoding) {
+        for (label, text) in text::details(hit, decoded, self.encoding) {
             writeln!(console.out(), "  {label:<7}{text}")?;
         }
         Ok(())
@@ -101,7 +122,8 @@ impl FindArgs {
             console.note(&text::summary(summary, self.count, signal.is_some()));
         }
         let failures = text::failures(&self.topic, &summary.gaps);
+        let undecoded = summary.undecoded.as_ref().map(|it| printable(&it.to_string()));
         let interruption = signal.map(|signal| format!("ended by {signal}"));
-        failures.or(interruption).map_or(Ok(()), |text| Err(Failure::failed(text)))
+        failures.or(undecoded).or(interruption).map_or(Ok(()), |text| Err(Failure::failed(text)))
     }
 }

@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_operations::find::{Gap, GroupPosition, Hit, Reason, Summary};
 use thalweg_operations::read::Encoding;
+use thalweg_schemas::DecodedRecord;
 
 use crate::timestamp;
 use crate::values::{grouped, printable};
@@ -18,17 +19,23 @@ pub(super) fn heading(Hit { record, .. }: &Hit) -> String {
 }
 
 /// The other lines of a hit, each with its label.
-pub(super) fn details(hit: &Hit, encoding: Encoding) -> Vec<(&'static str, String)> {
+pub(super) fn details(
+    hit: &Hit,
+    decoded: &DecodedRecord,
+    encoding: Encoding,
+) -> Vec<(&'static str, String)> {
     let show = |bytes: Option<&[u8]>| match (bytes, encoding) {
         (None, _) => "(none)".to_owned(),
         (Some(bytes), Encoding::Text) => escaped(bytes),
         (Some(bytes), Encoding::Base64) => STANDARD.encode(bytes),
     };
-    let mut lines = vec![("key", show(hit.record.key.as_deref()))];
+    let key = decoded.key_json().map(str::as_bytes).or(hit.record.key.as_deref());
+    let value = decoded.value_json().map(str::as_bytes).or(hit.record.value.as_deref());
+    let mut lines = vec![("key", show(key))];
     for header in &hit.record.headers {
         lines.push(("header", format!("{}={}", escaped(header.key), show(header.value))));
     }
-    lines.push(("value", show(hit.record.value.as_deref())));
+    lines.push(("value", show(value)));
     lines.extend(hit.groups.iter().flatten().map(|group| ("group", position(group))));
     lines
 }

@@ -1,12 +1,15 @@
 //! Runs a search, and adds the positions of the groups to its hits.
 
+use std::sync::Arc;
+
 use thalweg_client::{
     Admin, Client, ConfigError, ConsumedRecord, FoundRecord, LeaderEpoch, Search, SearchPage,
     TopicName,
 };
 
+use super::decoding::{DecodingFilter, Undecoded};
 use super::groups::{GroupOffsets, GroupPosition};
-use super::report::{Progress, Summary};
+use super::report::{Progress, Summary, UndecodedValues};
 use super::request::FindRequest;
 use crate::Failure;
 
@@ -24,6 +27,7 @@ pub struct Hit {
 pub struct Finder {
     topic: TopicName,
     search: Search,
+    decoding: Option<Arc<DecodingFilter>>,
     /// `None` if the groups are not wanted.
     admin: Option<Admin>,
     /// Fetched at the first hit, so that a search without hits does not wait for the coordinators.
@@ -36,9 +40,17 @@ impl Finder {
     /// Checks the request, and finds the partitions to search.
     pub async fn start(client: &Client, request: &FindRequest) -> Result<Self, Failure> {
         let topic = TopicName::new(&request.topic).map_err(ConfigError::from)?;
-        let search = request.search(client).start().await?;
+        let filter = request.filter();
+        let decoding = DecodingFilter::new(&request.decoder, &filter);
+        let search = match decoding.clone() {
+            Some(decoding) => request
+                .search(client, filter.pass_framed())
+                .refine(move |records| Arc::clone(&decoding).keep(records)),
+            None => request.search(client, filter),
+        };
+        let search = search.start().await?;
         let admin = request.with_groups.then(|| client.admin());
-        Ok(Self { topic, search, admin, groups: None, held: Vec::new() })
+        Ok(Self { topic, search, decoding, admin, groups: None, held: Vec::new() })
     }
 
     /// The hits of the next step, possibly none; `None` at the end of the search. Cancel-safe.
@@ -86,12 +98,15 @@ impl Finder {
 
     /// The result so far, apart from the hits.
     pub fn summary(&self) -> Summary {
+        let undecoded = self.decoding.as_ref().map(|it| it.undecoded().clone());
+        let Undecoded { count, first_error } = undecoded.unwrap_or_default();
         Summary {
-            complete: self.search.is_complete(),
+            complete: self.search.is_complete() && count == 0,
             progress: self.progress(),
             gaps: self.search.gaps().into_iter().map(Into::into).collect(),
             cursor: self.search.cursor().map(|cursor| cursor.to_string()),
             groups_error: self.groups.as_ref().and_then(|groups| groups.error.clone()),
+            undecoded: first_error.map(|error| UndecodedValues { count, error: error.to_string() }),
         }
     }
 }

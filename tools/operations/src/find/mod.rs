@@ -3,6 +3,7 @@
 //! [`Finder`] runs a search and adds the groups to its hits, and [`Line`] has its results as JSON. Every result ends with a
 //! [`Summary`] that says whether it is complete.
 
+mod decoding;
 mod finder;
 mod groups;
 mod report;
@@ -10,5 +11,5 @@ mod request;
 
 pub use finder::{Finder, Hit};
 pub use groups::{GroupOffsets, GroupPosition};
-pub use report::{Gap, Line, PROGRESS_INTERVAL, Progress, Reason, Summary};
+pub use report::{Gap, Line, PROGRESS_INTERVAL, Progress, Reason, Summary, UndecodedValues};
 pub use request::{FindRequest, bytes_max, key_base64};

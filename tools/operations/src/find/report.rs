@@ -75,6 +75,24 @@ pub struct Summary {
     pub cursor: Option<String>,
     /// Why the hits may lack groups.
     pub groups_error: Option<String>,
+    /// Present if values were not searched because they could not be decoded with their schema.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub undecoded: Option<UndecodedValues>,
+}
+
+/// Values that could not be decoded with their schema, and may be further hits.
+#[derive(Debug, Serialize, JsonSchema)]
+pub struct UndecodedValues {
+    pub count: u64,
+    /// The reason for the first of these values.
+    pub error: String,
+}
+
+impl fmt::Display for UndecodedValues {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let values = count(self.count, "value");
+        write!(f, "{values} could not be decoded, so hits may be missing: {}", self.error)
+    }
 }
 
 /// Offsets that were not searched.

@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use thalweg_client::{Client, Isolation, RecordFilter, SearchBuilder, SearchCursor, StartAt};
+use thalweg_schemas::Decoder;
 
 use crate::values;
 
@@ -29,6 +30,8 @@ pub struct FindRequest {
     pub isolation: Isolation,
     /// Whether to look up which groups have passed the hits.
     pub with_groups: bool,
+    /// With a registry, fields and texts are searched in the JSON of values that have a schema.
+    pub decoder: Decoder,
 }
 
 impl FindRequest {
@@ -48,12 +51,13 @@ impl FindRequest {
             resume: None,
             isolation: Isolation::ReadCommitted,
             with_groups: true,
+            decoder: Decoder::default(),
         }
     }
 
-    pub(super) fn search(&self, client: &Client) -> SearchBuilder {
+    pub(super) fn search(&self, client: &Client, filter: RecordFilter) -> SearchBuilder {
         let mut search = client
-            .search(&self.topic, self.filter())
+            .search(&self.topic, filter)
             .start_at(self.from)
             .stop_before(self.until)
             .isolation(self.isolation)
@@ -68,7 +72,7 @@ impl FindRequest {
         search
     }
 
-    fn filter(&self) -> RecordFilter {
+    pub(super) fn filter(&self) -> RecordFilter {
         let mut filter = RecordFilter::new();
         filter.key.clone_from(&self.key);
         filter.texts.clone_from(&self.contains);

@@ -12,7 +12,7 @@ use thalweg_client::TimestampMs;
 use super::draft::{Draft, Header};
 use crate::{text, timestamp};
 
-/// The fields of a record. Topic and partition are accepted but ignored.
+/// The fields of a record. Topic, partition and schemas are accepted but ignored.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Printed<'a> {
@@ -35,6 +35,10 @@ struct Printed<'a> {
     key_base64: Option<String>,
     value_base64: Option<String>,
     headers_base64: Option<Vec<(String, Option<String>)>>,
+    #[serde(rename = "key_schema")]
+    _key_schema: Option<IgnoredAny>,
+    #[serde(rename = "value_schema")]
+    _value_schema: Option<IgnoredAny>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::ConsumedRecord;
+use thalweg_schemas::{Decoded, DecodedRecord, Decoder, SchemaFormat};
 
 use crate::values::exact;
 
@@ -19,6 +20,16 @@ pub enum Encoding {
     Text,
     /// In Base64, which keeps every byte
     Base64,
+}
+
+impl Encoding {
+    /// Decodes a key and a value that have a schema. Base64 asks for the bytes, so then nothing is decoded.
+    pub async fn decode(self, decoder: &Decoder, record: &ConsumedRecord) -> DecodedRecord {
+        match self {
+            Self::Text => decoder.record(record.key.as_deref(), record.value.as_deref()).await,
+            Self::Base64 => DecodedRecord::NONE,
+        }
+    }
 }
 
 /// One record in JSON.
@@ -34,13 +45,40 @@ pub struct JsonRecord<'a> {
     /// The encoding of key, value and headers; `None` for text.
     #[serde(skip_serializing_if = "Option::is_none")]
     encoding: Option<&'static str>,
-    /// The exact bytes in Base64, if the field without this suffix is not valid UTF-8 and so contains U+FFFD.
+    /// The exact bytes in Base64, if the field without this suffix is decoded with a schema, or is not valid UTF-8 and so
+    /// contains U+FFFD.
     #[serde(skip_serializing_if = "Option::is_none")]
     key_base64: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     value_base64: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     headers_base64: Option<Vec<JsonHeader<'a>>>,
+    /// The schema of the key, if a registry is in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key_schema: Option<RecordSchema>,
+    /// The schema of the value, if a registry is in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value_schema: Option<RecordSchema>,
+}
+
+/// The schema of a key or value. Without an `error`, the key or value is the text of its JSON.
+#[derive(Debug, Serialize, JsonSchema)]
+struct RecordSchema {
+    id: u32,
+    /// `avro`, `protobuf` or `json`; null if the schema is missing.
+    format: Option<&'static str>,
+    /// The reason why the bytes were not decoded.
+    error: Option<String>,
+}
+
+impl From<&Decoded> for RecordSchema {
+    fn from(decoded: &Decoded) -> Self {
+        Self {
+            id: decoded.schema.get(),
+            format: decoded.format.map(SchemaFormat::name),
+            error: decoded.json.as_ref().err().map(ToString::to_string),
+        }
+    }
 }
 
 /// Name and value of a header.
@@ -48,7 +86,7 @@ type JsonHeader<'a> = (Cow<'a, str>, Option<Cow<'a, str>>);
 
 impl<'a> JsonRecord<'a> {
     /// The record in the form for JSON, which `produce --format json` can read.
-    pub fn new(record: &'a ConsumedRecord, encoding: Encoding) -> Self {
+    pub fn new(record: &'a ConsumedRecord, decoded: &'a DecodedRecord, encoding: Encoding) -> Self {
         let is_text = encoding == Encoding::Text;
         let show =
             |bytes: &'a [u8]| if is_text { String::from_utf8_lossy(bytes) } else { base64(bytes) };
@@ -58,18 +96,26 @@ impl<'a> JsonRecord<'a> {
             headers.map(|header| (header.key_text(), header.value.map(show))).collect()
         };
         let has_exact_headers = record.headers.iter().any(|header| exact(header.value).is_some());
+        let part = |bytes: Option<&'a [u8]>, json: Option<&'a str>| match json {
+            Some(json) => (Some(json.into()), bytes.map(|bytes| STANDARD.encode(bytes))),
+            None => (bytes.map(show), exact(bytes)),
+        };
+        let (key, key_base64) = part(record.key.as_deref(), decoded.key_json());
+        let (value, value_base64) = part(record.value.as_deref(), decoded.value_json());
         Self {
             topic: record.topic.as_str(),
             partition: record.partition.get(),
             offset: record.offset.get(),
             timestamp: record.timestamp.get(),
-            key: record.key.as_deref().map(show),
-            value: record.value.as_deref().map(show),
+            key,
+            value,
             headers: headers(&show),
             encoding: (!is_text).then_some("base64"),
-            key_base64: exact(record.key.as_deref()),
-            value_base64: exact(record.value.as_deref()),
+            key_base64,
+            value_base64,
             headers_base64: has_exact_headers.then(|| headers(&|bytes| base64(bytes))),
+            key_schema: decoded.key.as_ref().map(Into::into),
+            value_schema: decoded.value.as_ref().map(Into::into),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Searches a topic, and streams hits, progress and the summary as JSON lines.
 
+use std::collections::VecDeque;
+
 use axum::response::Response;
 use bytes::Bytes;
 use schemars::JsonSchema;
@@ -7,10 +9,11 @@ use serde::Deserialize;
 use thalweg_client::SearchCursor;
 use thalweg_operations::clock::Started;
 use thalweg_operations::find::{
-    FindRequest, Finder, Line, PROGRESS_INTERVAL, bytes_max, key_base64,
+    FindRequest, Finder, Hit, Line, PROGRESS_INTERVAL, bytes_max, key_base64,
 };
 use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, StartFrom};
 use thalweg_operations::{Failure, values};
+use thalweg_schemas::Decoder;
 
 use super::parameter::{at_most_one, optional, repeated};
 use super::stream::{Chunk, Framing, SILENCE_MAX, Source, respond};
@@ -101,14 +104,23 @@ pub(super) async fn find(
     Query(query): Query<FindQuery>,
 ) -> Result<Response, HttpError> {
     let encoding = query.encoding.unwrap_or_default();
-    let request = query.request(&topic)?;
+    let request = FindRequest { decoder: web.decoder().clone(), ..query.request(&topic)? };
     let finder = Finder::start(&caller.own_client()?, &request).await?;
-    let search = Search { finder, encoding, reported: None };
+    let search = Search {
+        finder,
+        hits: VecDeque::new(),
+        decoder: request.decoder,
+        encoding,
+        reported: None,
+    };
     respond(Chunk::new(Framing::Lines), search, SILENCE_MAX, web.stopping().clone()).await
 }
 
 struct Search {
     finder: Finder,
+    /// The hits that did not fit into the last chunk. Decoded, they can be much larger than their response.
+    hits: VecDeque<Hit>,
+    decoder: Decoder,
     encoding: Encoding,
     /// The time of the last line of progress.
     reported: Option<Started>,
@@ -116,12 +128,18 @@ struct Search {
 
 impl Source for Search {
     async fn fill(&mut self, chunk: &mut Chunk) -> Result<bool, Failure> {
-        let Some(hits) = self.finder.next().await? else {
-            chunk.push(&Line::End(&self.finder.summary()))?;
-            return Ok(false);
-        };
-        for hit in &hits {
-            let record = &JsonRecord::new(&hit.record, self.encoding);
+        if self.hits.is_empty() {
+            let Some(hits) = self.finder.next().await? else {
+                chunk.push(&Line::End(&self.finder.summary()))?;
+                return Ok(false);
+            };
+            self.hits = hits.into();
+        }
+        while !chunk.is_full()
+            && let Some(hit) = self.hits.pop_front()
+        {
+            let decoded = self.encoding.decode(&self.decoder, &hit.record).await;
+            let record = &JsonRecord::new(&hit.record, &decoded, self.encoding);
             chunk.push(&Line::Hit { record, groups: hit.groups.as_deref() })?;
         }
         if self.reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {

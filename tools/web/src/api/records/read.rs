@@ -16,6 +16,7 @@ use thalweg_operations::read::{
     Encoding, End, EndBefore, IsolationName, JsonRecord, ReadRequest, Reader, Start, StartFrom,
     record,
 };
+use thalweg_schemas::Decoder;
 
 use super::parameter::{at_most_one, optional};
 use super::stream::{Chunk, Framing, SILENCE_MAX, Source, respond};
@@ -125,6 +126,7 @@ pub(super) async fn read(
     opening.identify(|| positions.to_string());
     let records = Records {
         reader,
+        decoder: web.decoder().clone(),
         encoding: query.encoding.unwrap_or_default(),
         left: query.count.unwrap_or(u64::MAX),
         follows: query.follow,
@@ -135,6 +137,7 @@ pub(super) async fn read(
 
 struct Records {
     reader: Reader,
+    decoder: Decoder,
     encoding: Encoding,
     /// The number of records that may still be returned.
     left: u64,
@@ -154,7 +157,8 @@ impl Source for Records {
             };
             match next {
                 Some(Ok(record)) => {
-                    chunk.push(&JsonRecord::new(&record, self.encoding))?;
+                    let decoded = self.encoding.decode(&self.decoder, &record).await;
+                    chunk.push(&JsonRecord::new(&record, &decoded, self.encoding))?;
                     self.left -= 1;
                 }
                 // The reader keeps retrying, and continues after the outage.

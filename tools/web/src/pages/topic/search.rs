@@ -159,8 +159,9 @@ async fn search(
     Path(topic): Path<String>,
     Form(search): Form<Search>,
 ) -> Result<Response, HttpError> {
-    let finder = Finder::start(&caller.own_client()?, &search.request(&topic)?).await?;
-    let running = Running { topic, finder, decoder: web.decoder().clone() };
+    let request = FindRequest { decoder: web.decoder().clone(), ..search.request(&topic)? };
+    let finder = Finder::start(&caller.own_client()?, &request).await?;
+    let running = Running { topic, finder, decoder: request.decoder };
     let updates = stream::unfold(Some(running), |running| async move {
         let mut running = running?;
         let update = running.next().await.unwrap_or_else(Update::from);
@@ -219,6 +220,9 @@ fn result(topic: &str, summary: &Summary) -> Update {
                     @if gaps.len() > GAPS_MAX { li { "and " (gaps.len() - GAPS_MAX) " more" } }
                 }
             }))
+        }
+        @if let Some(undecoded) = &summary.undecoded {
+            (ui::notice(Tone::Warn, &html! { (undecoded.to_string()) }))
         }
         @if let Some(error) = &summary.groups_error {
             (ui::notice(Tone::Warn, &html! { "Groups may be missing: " (ui::prose(error)) }))

@@ -1,0 +1,92 @@
+//! The options for a schema registry, and the warnings about records that cannot be decoded.
+
+use std::collections::HashSet;
+use std::path::PathBuf;
+
+use clap::Args;
+use thalweg_broker::config::BrokerConfig;
+use thalweg_client::ConsumedRecord;
+use thalweg_operations::read::Encoding;
+use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, RegistryOptions, SchemaId};
+
+use crate::failure::Failure;
+use crate::stderr::note;
+use crate::values::printable;
+
+/// The most warnings of one command. Binary values may seem to have any number of schemas.
+const WARNINGS_MAX: usize = 10;
+
+/// The options of a client command. Their variables are those of the broker's settings.
+#[derive(Debug, Args)]
+pub(crate) struct RegistryArgs {
+    /// Decode Avro, Protobuf and JSON Schema records into JSON, with the schemas of this registry
+    #[arg(id = "schema_registry", long = "schema-registry", value_name = "URL")]
+    #[arg(env = "THALWEG_SCHEMA_REGISTRY__URL", hide_env_values = true)]
+    url: Option<String>,
+
+    /// A file with USER:PASSWORD or a bearer token for the registry
+    #[arg(id = "schema_registry_login_file", long = "schema-registry-login-file")]
+    #[arg(value_name = "FILE", env = "THALWEG_SCHEMA_REGISTRY__LOGIN_FILE")]
+    #[arg(requires = "schema_registry")]
+    login_file: Option<PathBuf>,
+
+    /// The CAs that have signed the registry's certificate (default: the CAs of the system)
+    #[arg(id = "schema_registry_ca_file", long = "schema-registry-ca-file")]
+    #[arg(value_name = "FILE", env = "THALWEG_SCHEMA_REGISTRY__CA_FILE")]
+    #[arg(requires = "schema_registry")]
+    ca_file: Option<PathBuf>,
+}
+
+impl RegistryArgs {
+    /// The settings of a broker.
+    pub(crate) fn of(config: &BrokerConfig) -> Self {
+        let settings = config.schema_registry.clone();
+        let url = settings.url.map(|url| url.0);
+        Self { url, login_file: settings.login_file, ca_file: settings.ca_file }
+    }
+
+    /// Without a URL, the decoder decodes nothing.
+    pub(crate) fn decoder(&self) -> Result<Decoder, Failure> {
+        let Some(url) = self.url.clone() else { return Ok(Decoder::default()) };
+        let (login_file, ca_file) = (self.login_file.clone(), self.ca_file.clone());
+        Decoder::new(&RegistryOptions { url, login_file, ca_file })
+            .map_err(|error| Failure::usage(error.to_string()))
+    }
+}
+
+/// Decodes the records that a command prints, and warns once for each schema that fails.
+pub(crate) struct WarningDecoder {
+    decoder: Decoder,
+    encoding: Encoding,
+    warned: HashSet<SchemaId>,
+}
+
+impl WarningDecoder {
+    pub(crate) fn new(decoder: Decoder, encoding: Encoding) -> Self {
+        Self { decoder, encoding, warned: HashSet::new() }
+    }
+
+    /// Fails if the registry is unavailable: bytes in the place of all JSON would break a pipeline.
+    pub(crate) async fn decode(
+        &mut self,
+        record: &ConsumedRecord,
+    ) -> Result<DecodedRecord, Failure> {
+        let decoded = self.encoding.decode(&self.decoder, record).await;
+        for (name, part) in [("key", &decoded.key), ("value", &decoded.value)] {
+            let Some(part) = part else { continue };
+            let Err(error) = &part.json else { continue };
+            if matches!(error, DecodeError::Unavailable { .. }) {
+                return Err(Failure::failed(printable(&error.to_string())));
+            }
+            if self.warned.len() < WARNINGS_MAX && self.warned.insert(part.schema) {
+                let ConsumedRecord { topic, partition, offset, .. } = record;
+                note(&format!(
+                    "warning: the {name} at {topic}:{partition} offset {offset} is printed as bytes, and later records may \
+                     be too: {}",
+                    printable(&error.to_string())
+                ));
+            }
+        }
+        Ok(decoded)
+    }
+}
