@@ -28,6 +28,25 @@ fn certificate_alone_requires_tls() {
 }
 
 #[test]
+fn http_api_is_on_no_network_by_default() {
+    for (settings, obstacle) in [
+        ("", None),
+        ("listeners = ['localhost:1', '[::1]:2']", None),
+        ("http_address = '0.0.0.0:9644'", Some("0.0.0.0:9644")),
+        ("listeners = ['127.0.0.1:1', '10.0.0.1:2']", Some("10.0.0.1:2")),
+        ("tls.cert_file = 'a.pem'\nlisteners = ['127.0.0.1:1?tls=off']", Some("its own settings")),
+        ("http_address = '0.0.0.0:9644'\nhttp_api = 'read'", None),
+        ("http_api = 'off'", Some("\"off\"")),
+    ] {
+        let refusal = load(&file(settings)).http_api_refusal();
+        assert_eq!(refusal.is_some(), obstacle.is_some(), "{settings}: {refusal:?}");
+        assert!(refusal.unwrap_or_default().contains(obstacle.unwrap_or_default()), "{settings}");
+    }
+    let error = BrokerConfig::load(&file("http_hosts = ['a.test:443']")).unwrap_err();
+    assert!(error.to_string().contains("without scheme, port"), "{error}");
+}
+
+#[test]
 fn listener_overrides_mode_and_certificate() {
     let config = load(&file(
         "listeners = ['a:1', 'a:2?tls=off', 'a:3?advertised=b:3&tls=mutual',
