@@ -157,10 +157,10 @@ impl Task {
             End::Broken(reason) => reason.clone(),
         };
         let in_flight = self.state.inflight.len();
-        if in_flight > 0 {
-            tracing::warn!(%address, %reason, in_flight, "connection lost");
-        }
         if !matches!(end, End::Unused) {
+            if in_flight > 0 {
+                tracing::warn!(%address, %reason, in_flight, "connection lost");
+            }
             let (address, reason) = (address.clone(), reason.clone());
             self.state.events.tell(ConnectionEvent::Lost { address, reason, in_flight });
         }
