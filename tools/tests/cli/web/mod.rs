@@ -8,5 +8,6 @@ mod http;
 mod logins;
 mod records;
 mod requests;
+mod schemas;
 mod tasks;
 mod topics;

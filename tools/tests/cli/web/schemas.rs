@@ -1,0 +1,165 @@
+//! Records with a schema appear as JSON in `consume`, `find`, the API and the console, with a stand-in for the registry.
+
+use std::collections::BTreeSet;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use thalweg_harness::member::Member;
+use thalweg_harness::schemas::{Registry, avro_bytes, avro_long, framed};
+use thalweg_harness::{Broker, Ran};
+
+use super::http::Http;
+use crate::command_line::json_output::documented;
+
+const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [
+    {"name": "id", "type": "long"}, {"name": "note", "type": "string"}]}"#;
+
+/// No `f64` has this value.
+const LARGE: i64 = (1 << 53) + 1;
+
+struct Setup {
+    _folder: TempDir,
+    broker: Broker,
+    registry: Registry,
+}
+
+fn order(id: i64, note: &str) -> Vec<u8> {
+    framed(1, &[avro_long(id), avro_bytes(note)].concat())
+}
+
+impl Setup {
+    /// The topic `orders` has these values in one partition, each with the Avro key `"k"`.
+    fn new(values: &[Vec<u8>]) -> Self {
+        let (folder, registry) = (tempfile::tempdir().unwrap(), Registry::start());
+        registry.add(1, "AVRO", ORDER);
+        registry.add(2, "AVRO", r#""string""#);
+        let setting = format!("schema_registry.url={}", registry.url());
+        let broker = Broker::start_set(&folder.path().join("data"), &[&setting], &[]);
+        let key = STANDARD.encode(framed(2, &avro_bytes("k")));
+        let line =
+            |value| json!({"key": key, "value": STANDARD.encode(value), "encoding": "base64"});
+        let lines: Vec<_> = values.iter().map(|value| line(value).to_string()).collect();
+        let setup = Self { _folder: folder, broker, registry };
+        setup.publish("orders", &lines.join("\n"));
+        setup
+    }
+
+    fn publish(&self, topic: &str, lines: &str) {
+        self.plain(&format!("topic create {topic} --partitions 1")).good();
+        self.broker.run_with(&["produce", topic, "--format", "json"], lines.as_bytes()).good();
+    }
+
+    fn plain(&self, words: &str) -> Ran {
+        self.broker.run(&words.split(' ').collect::<Vec<_>>())
+    }
+
+    fn decoding(&self, words: &str) -> Ran {
+        self.plain(&format!("{words} --schema-registry {}", self.registry.url()))
+    }
+}
+
+/// The offsets of the hits, and the end of a search.
+fn result(mut lines: Vec<Value>) -> (Vec<i64>, Value) {
+    let end = lines.pop().unwrap();
+    (lines.iter().filter_map(|line| line["offset"].as_i64()).collect(), end)
+}
+
+fn names(object: &Value) -> BTreeSet<String> {
+    object.as_object().unwrap().keys().cloned().collect()
+}
+
+#[test]
+fn consume_prints_json_and_keeps_the_bytes() {
+    let setup =
+        Setup::new(&[order(LARGE, "é\n"), b"plain".to_vec(), framed(9, b"a"), framed(9, b"b")]);
+    let first = format!(r#"{{"id":{LARGE},"note":"é\n"}}"#);
+    let ran = setup.decoding("consume orders --format %k=%v").good();
+    let expected = format!("\"k\"={first}\n\"k\"=plain\n\"k\"=\0\0\0\0\ta\n\"k\"=\0\0\0\0\tb\n");
+    assert_eq!(ran.stdout, expected);
+    assert_eq!(ran.stderr.matches("warning").count(), 1, "{ran:?}");
+    assert!(ran.stderr.contains("orders:0 offset 2") && ran.stderr.contains("schema 9"), "{ran:?}");
+
+    let ran = setup.decoding("consume orders --format json").good();
+    let records = ran.json_lines();
+    assert_eq!(records[0]["value"], first);
+    assert_eq!(records[0]["value_schema"], json!({"id": 1, "format": "avro", "error": null}));
+    assert_eq!(names(&records[0]["value_schema"]), documented("key_schema, value_schema"));
+    assert!(records[2]["value_schema"]["error"].as_str().unwrap().contains("404"));
+    assert_eq!(Http::of(&setup.broker).get("/v1/topics/orders/records").json_lines(), records);
+
+    setup.publish("copy", &ran.stdout);
+    let bytes = "--encoding base64 --format %k=%v";
+    let original = setup.plain(&format!("consume orders {bytes}")).good().stdout;
+    assert_eq!(setup.decoding(&format!("consume copy {bytes}")).good().stdout, original);
+}
+
+#[test]
+fn member_skips_no_record_when_the_registry_fails() {
+    let setup = Setup::new(&[order(1, "a"), framed(3, &avro_long(2))]);
+    setup.registry.respond("/schemas/ids/3", 503, "");
+    let consume = "consume orders --group billing";
+    let ran = setup.decoding(consume).failed(1, &["cannot ask the schema registry", "503"]);
+    assert_eq!(ran.stdout.lines().count(), 1);
+    setup.registry.add(3, "AVRO", r#""long""#);
+    assert_eq!(setup.decoding(consume).good().stdout.lines().last(), Some("2"));
+    setup.plain("consume orders --schema-registry registry.test").failed(2, &["such as http://"]);
+}
+
+#[test]
+fn find_tests_decoded_values_and_resumes_exactly() {
+    let mut values: Vec<_> = (0..30).map(|it| order(LARGE + it % 3, "<b>")).collect();
+    values.push(format!(r#"{{"id":{LARGE}}}"#).into_bytes());
+    let setup = Setup::new(&values);
+    let expected: Vec<i64> = (0..=30).rev().filter(|offset| offset % 3 == 0).collect();
+    let find = format!("find orders --field id={LARGE} --output json");
+
+    let (mut hits, end) = result(setup.decoding(&format!("{find} --count 4")).good().json_lines());
+    assert_eq!((hits.len(), &end["complete"]), (4, &json!(false)));
+    let resume = format!("{find} --resume {}", end["cursor"].as_str().unwrap());
+    let (rest, end) = result(setup.decoding(&resume).good().json_lines());
+    hits.extend(rest);
+    assert_eq!((&hits, &end["complete"]), (&expected, &json!(true)));
+    assert_eq!(result(setup.plain(&find).good().json_lines()).0, [30]);
+
+    // The name of a field is in the schema, not in the bytes.
+    let text = setup.decoding("find orders --contains note --count 1").good().stdout;
+    assert!(text.contains(&format!(r#"value  {{"id":{},"note":"<b>"}}"#, LARGE + 2)), "{text}");
+
+    let http = Http::of(&setup.broker);
+    let found = http.send("POST", &format!("/v1/topics/orders/find?field=id%3D{LARGE}"), b"");
+    assert_eq!(result(found.good().json_lines()).0, expected);
+    let fields = [("by", "field"), ("q", "note=<b>")];
+    let page = http.form("/topics/orders/search", &fields).good().text();
+    assert!(page.contains("30 hits") && page.contains("&lt;b&gt;"), "{page}");
+    let page = http.get("/topics/orders/0/0").good().text();
+    assert!(page.contains(&LARGE.to_string()) && page.contains("Avro, schema 1"), "{page}");
+}
+
+#[test]
+fn search_with_undecoded_values_is_incomplete() {
+    let setup = Setup::new(&[order(1, "x"), framed(9, b"y"), framed(1, b""), framed(9, b"x")]);
+    let find = "find orders --contains x --output json";
+    let ran = setup.decoding(find).failed(1, &["2 values could not be decoded"]);
+    let (hits, end) = result(ran.json_lines());
+    assert_eq!((hits, &end["complete"]), (vec![3, 0], &json!(false)));
+    assert_eq!(names(&end["undecoded"]), documented("undecoded"));
+    let fields = [("by", "contains"), ("q", "x")];
+    let page = Http::of(&setup.broker).form("/topics/orders/search", &fields).good().text();
+    assert!(page.contains("Incomplete") && page.contains("2 values could not"), "{page}");
+}
+
+#[test]
+fn local_console_uses_its_own_registry() {
+    let (setup, other) = (Setup::new(&[framed(7, b"true")]), Registry::start());
+    other.add(7, "JSON", "{}");
+    let options = ["console", "--listen", "127.0.0.1:0", "--output", "json"];
+    let mut command = setup.broker.command(&options);
+    let console = Member::spawn(command.env("THALWEG_SCHEMA_REGISTRY__URL", other.url()));
+    console.wait_for("link", |output| !output.out.is_empty());
+    let ready: Value = serde_json::from_str(&console.output().out[0]).unwrap();
+    let bearer = format!("Bearer {}", ready["token"].as_str().unwrap());
+    let http = Http::at(ready["address"].as_str().unwrap()).header("Authorization", &bearer);
+    assert_eq!(http.get("/v1/topics/orders/records").good().json()["value"], "true");
+}
