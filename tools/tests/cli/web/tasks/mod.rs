@@ -3,6 +3,7 @@
 
 mod groups;
 mod html;
+mod overview;
 mod records;
 mod rights;
 mod topics;

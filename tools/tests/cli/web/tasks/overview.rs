@@ -1,0 +1,73 @@
+//! The overview, the lists of topics and groups, and the login.
+
+use thalweg_harness::until_blocking;
+
+use super::html::{attributes, element, text};
+use super::{Http, line, publish_numbers, started};
+use crate::access::{ADMIN_PASSWORD, Secured};
+
+fn links(page: &str, table: &str) -> Vec<String> {
+    let all = attributes(element(page, table), "href");
+    all.into_iter().filter(|it| !it.contains('?')).collect()
+}
+
+#[test]
+fn overview_and_lists_show_the_cluster() {
+    let (_folder, broker, http) = started();
+    line(&broker, "topic create audit --partitions 2").good();
+    publish_numbers(&broker, 3);
+    line(&broker, "group reset <b>/.. --topic events --to-earliest --execute").good();
+    let group = "/groups/%3Cb%3E%2F..";
+    let page = |path: &str| http.get(path).good().text();
+    let overview = until_blocking("the overview has the group", || {
+        Some(page("/")).filter(|it| it.contains(group))
+    });
+    assert!(text(&overview, "verdict").starts_with("The cluster is healthy"), "{overview}");
+    assert!(text(&overview, "groups").contains("<b>/..no members"), "{overview}");
+    assert!(text(&overview, "brokers").contains(&broker.address), "{overview}");
+
+    let topics = |query: &str| links(&page(&format!("/topics?{query}")), "topics");
+    assert_eq!(topics("sort=name"), ["/topics/audit", "/topics/events"]);
+    assert_eq!(topics("sort=records&page=9"), ["/topics/events", "/topics/audit"]);
+    assert_eq!(topics("q=AUD"), ["/topics/audit"]);
+    assert_eq!(topics("q=offsets&internal=true"), ["/topics/__consumer_offsets"]);
+    assert_eq!(links(&page("/groups"), "groups"), [group]);
+    assert_eq!(attributes(&page("/jump?q=evts"), "href"), ["/topics/events"]);
+    assert!(text(&http.get("/topics?sort=luck").failed(400, &[]).text(), "error").contains("luck"));
+
+    let style = attributes(&overview, "href").into_iter().find(|it| it.contains("console.css"));
+    let style = http.get(&style.unwrap()).good();
+    assert!(style.header("cache-control").unwrap().contains("immutable"));
+    assert_eq!(http.get("/assets/0/console.css").header("cache-control"), Some("no-store"));
+}
+
+#[test]
+fn each_user_has_a_sample_of_permitted_things() {
+    let secured = Secured::start();
+    secured.run("topic create events --partitions 1").good();
+    secured.run("topic create hidden-topic --partitions 1").good();
+    secured.run("group reset hidden-group --topic events --to-latest --execute").good();
+    secured.add("reader", "--read events");
+    let stranger = Http::secured(&secured);
+    assert_eq!(stranger.get("/groups").header("location"), Some("/login?next=%2Fgroups"));
+    let refused = stranger.form("/login", &[("user", "reader"), ("password", "wrong")]);
+    assert_eq!(refused.status, 401);
+    assert!(!text(&refused.text(), "login-error").is_empty());
+
+    let admin = stranger.logged_in("admin", ADMIN_PASSWORD);
+    until_blocking("the admin sees everything", || {
+        let page = admin.get("/").good().text();
+        page.contains("hidden-topic") && page.contains("hidden-group")
+    });
+    let password = std::fs::read_to_string(secured.path("reader.password")).unwrap();
+    let reader = stranger.logged_in("reader", password.trim());
+    until_blocking("the reader sees the topic", || {
+        reader.get("/topics").good().text().contains("/topics/events")
+    });
+    for path in ["/", "/topics?internal=true", "/groups", "/jump"] {
+        assert!(!reader.get(path).good().text().contains("hidden-"), "{path}");
+    }
+    let overview = reader.get("/").text();
+    assert!(text(&overview, "verdict").starts_with("You may not see the health"), "{overview}");
+    assert!(!overview.contains(&secured.broker.address), "{overview}");
+}
