@@ -118,6 +118,18 @@ pub struct Group {
     pub partitions: Vec<Followed>,
 }
 
+impl Group {
+    /// The greatest known age of an unread record. A coordinator knows the ages only in the partitions that it leads.
+    pub fn age_ms(&self) -> Option<i64> {
+        self.lag_ms.filter(|ms| *ms > 0 || self.lag_records == Some(0))
+    }
+
+    /// The time in which the unread records would be written at the present rate.
+    pub fn estimated_age_ms(&self) -> Option<i64> {
+        self.lag_records?.saturating_mul(10_000).checked_div(self.written_per_second?.tenths())
+    }
+}
+
 #[derive(Debug, Serialize)]
 pub struct Member {
     pub member: String,

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use thalweg_operations::monitor::{Group, Metric};
 use thalweg_operations::values::{count, grouped};
 
+use super::group;
 use super::ui::{self, Listing, Page, Paging, Section, Tone, links};
 use super::viewer::Viewer;
 use crate::extract::Query;
@@ -55,10 +56,15 @@ impl Sort {
             Self::Members => groups.sort_by_key(|it| Reverse(it.members.len())),
             Self::Read => groups.sort_by_key(|it| Reverse(it.read_per_second)),
             Self::Lag => groups.sort_by_key(|it| Reverse(it.lag_records)),
-            // Groups that are behind only until their next commit keep their places.
-            Self::Behind => groups.sort_by_key(|it| Reverse(it.lag_ms.map(|ms| ms / 10_000))),
+            Self::Behind => groups.sort_by_key(|it| Reverse(urgency(it))),
         }
     }
+}
+
+/// Coarse, so that groups which are behind only until their next commit keep their places. An unknown age counts as high.
+fn urgency(group: &Group) -> i64 {
+    let unknown = if group.partitions.is_empty() { 0 } else { i64::MAX };
+    group.age_ms().or_else(|| group.estimated_age_ms()).unwrap_or(unknown) / 10_000
 }
 
 async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Response {
@@ -108,24 +114,24 @@ fn table(viewer: &Viewer, listing: &Listing<'_>, groups: &[&Group]) -> Markup {
         div.scroll { table #groups {
             thead { tr {
                 th.grow { (heading("Group", Sort::Name)) }
-                th.wide { "State" }
+                th { "Status" }
                 th.wide { "Topics" }
                 th.num.wide { (heading("Members", Sort::Members)) }
                 th.num.wide { (heading("Read/s", Sort::Read)) }
                 th.wide {}
-                th.num { (heading("Lag", Sort::Lag)) }
+                th.num.wide { (heading("Lag", Sort::Lag)) }
                 th.num { (heading("Behind", Sort::Behind)) }
             } }
             tbody { @for it in groups {
                 tr {
                     td.grow { a href=(links::group(&it.group)) { (ui::name(&it.group)) } }
-                    td.wide { (ui::group_state(it.state)) }
+                    td { (group::status(viewer, it)) }
                     td.wide.dim { (topics(it)) }
                     td.num.wide { (grouped(it.members.len())) }
                     td.num.wide { (ui::rate(it.read_per_second)) }
                     td.wide { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
-                    td.num { (ui::number(it.lag_records)) }
-                    td.num { (ui::age(it.lag_ms)) }
+                    td.num.wide { (ui::number(it.lag_records)) }
+                    td.num { (ui::behind(it)) }
                 }
             } }
         } }

@@ -10,7 +10,7 @@ use thalweg_operations::values::{self, count, grouped};
 use super::snapshot::Snapshot;
 use super::ui::{self, Page, Section, Tone, links};
 use super::viewer::Viewer;
-use super::{groups, topics};
+use super::{group, groups, topics};
 use crate::route::Route;
 
 /// The number of topics and of groups in the short lists.
@@ -100,7 +100,7 @@ fn stats(snapshot: &Snapshot, topics: &[&Topic]) -> Markup {
     let rates = topics.iter().filter_map(|it| it.records_per_second.zip(it.bytes_per_second));
     let (records, bytes) = rates.reduce(|a, b| (a.0 + b.0, a.1 + b.1)).unzip();
     ui::stats(&[
-        ("Records per second", ui::rate(records)),
+        ("Records/s", ui::rate(records)),
         ("Throughput", ui::byte_rate(bytes)),
         ("Stored", ui::size(topics.iter().map(|it| it.log_bytes).sum())),
         ("Topics", grouped(topics.len())),
@@ -143,11 +143,14 @@ fn busiest(viewer: &Viewer, topics: &[&Topic]) -> Markup {
             thead { tr { th.grow { "Topic" } th {} th.num { "Records/s" } th.num.wide { "Size" } } }
             tbody { @for it in topics.iter().take(ROWS_MAX) {
                 tr {
-                    td.grow {
-                        a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) }
-                        @if ui::topic_tone(it) != Tone::Good { " " (ui::topic_health(it)) }
+                    td.grow { a href=(links::topic(&it.topic)) { (ui::name(&it.topic)) } }
+                    td {
+                        @if ui::topic_tone(it) == Tone::Good {
+                            (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone()))))
+                        } @else {
+                            (ui::topic_health(it))
+                        }
                     }
-                    td { (ui::sparkline(&viewer.series(&Metric::TopicRecords(it.topic.clone())))) }
                     td.num { (ui::rate(it.records_per_second)) }
                     td.num.wide { (ui::size(it.log_bytes)) }
                 }
@@ -162,16 +165,13 @@ fn slowest(viewer: &Viewer, groups: &[&Group]) -> Markup {
     }
     html! {
         div.scroll { table #groups {
-            thead { tr { th.grow { "Group" } th {} th.num.wide { "Lag" } th.num { "Behind" } } }
+            thead { tr { th.grow { "Group" } th { "Status" } th.wide {} th.num { "Behind" } } }
             tbody { @for it in groups.iter().take(ROWS_MAX) {
                 tr {
-                    td.grow {
-                        a href=(links::group(&it.group)) { (ui::name(&it.group)) }
-                        @if it.state != "stable" { span.wide { " " (ui::group_state(it.state)) } }
-                    }
-                    td { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
-                    td.num.wide { (ui::number(it.lag_records)) }
-                    td.num { (ui::age(it.lag_ms)) }
+                    td.grow { a href=(links::group(&it.group)) { (ui::name(&it.group)) } }
+                    td { (group::status(viewer, it)) }
+                    td.wide { (ui::sparkline(&viewer.series(&Metric::GroupLag(it.group.clone())))) }
+                    td.num { (ui::behind(it)) }
                 }
             } }
         } }
@@ -184,7 +184,7 @@ fn brokers(viewer: &Viewer) -> Markup {
             thead { tr {
                 th { "Broker" } th { "State" } th.grow.wide { "Address" } th.num.wide { "Leaders" }
                 th.num.wide { "Replicas" } th.num.wide { "Connections" } th.num.wide { "Records/s" }
-                th.num { "Free disk" }
+                th.num { "Disk" }
             } }
             tbody { @for it in viewer.snapshot.brokers() { (broker(&viewer.snapshot, it)) } }
         } }
@@ -220,7 +220,7 @@ fn broker(snapshot: &Snapshot, it: &Broker) -> Markup {
                     (ui::number(None))
                 } @else {
                     @if is_nearly_full { (ui::badge(Tone::Warn, "nearly full")) " " }
-                    (values::size(it.free_bytes)) " "
+                    (values::size(it.free_bytes)) " free "
                     (ui::meter(used, it.total_bytes, if is_nearly_full { Tone::Warn } else { Tone::Plain }))
                 }
             }

@@ -1,11 +1,12 @@
 //! Explains the cause of a group's lag, and what helps.
 
 use maud::{Markup, html};
-use thalweg_operations::monitor::{Followed, Group};
+use thalweg_operations::monitor::{Followed, Group, Metric};
 use thalweg_operations::values;
 
-use super::cause::Cause;
+use super::cause::{Cause, trend};
 use crate::pages::ui::{self, Tone, links};
+use crate::pages::viewer::Viewer;
 
 pub(super) fn diagnosis(group: &Group, cause: Cause<'_>) -> Markup {
     let (tone, headline) = headline(cause);
@@ -14,6 +15,28 @@ pub(super) fn diagnosis(group: &Group, cause: Cause<'_>) -> Markup {
             (ui::verdict(tone, &headline, &detail(group, cause)))
         }
     }
+}
+
+/// The diagnosis in a word or two, for lists.
+pub(in crate::pages) fn status(viewer: &Viewer, group: &Group) -> Markup {
+    if viewer.snapshot.silence.is_some() {
+        return ui::badge(Tone::Unknown, "unknown");
+    }
+    let lags = viewer.series(&Metric::GroupLag(group.group.clone()));
+    let cause = Cause::of(group, trend(&lags.points));
+    let words = match cause {
+        Cause::NoOffsets => "not started",
+        Cause::NoLeader(_) => "no leader",
+        Cause::CaughtUp | Cause::KeepingUp => "keeps up",
+        Cause::NoMembers => "no members",
+        Cause::Rebalancing => "rebalancing",
+        Cause::StuckPartition(_) => "stuck",
+        Cause::CatchingUp { .. } => "catching up",
+        Cause::HotPartition(_) => "hot partition",
+        Cause::Measuring => "behind",
+        Cause::SlowConsumers => "too slow",
+    };
+    ui::badge(headline(cause).0, words)
 }
 
 fn headline(cause: Cause<'_>) -> (Tone, String) {

@@ -6,4 +6,5 @@ mod page;
 mod plan;
 mod reset;
 
+pub(super) use diagnosis::status;
 pub(super) use page::routes;

@@ -97,7 +97,7 @@ fn overview(viewer: &Viewer, group: &Group) -> Markup {
         }
         (ui::stats(&[
             ("Lag", format!("{} records", ui::number(group.lag_records))),
-            ("Age of the next record", ui::age(group.lag_ms)),
+            ("Behind", ui::behind(group)),
             ("Written", format!("{} /s", ui::rate(group.written_per_second))),
             ("Read", format!("{} /s", ui::rate(group.read_per_second))),
             ("Members", group.members.len().to_string()),

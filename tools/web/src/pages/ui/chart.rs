@@ -39,7 +39,7 @@ pub(crate) fn chart(title: &str, lines: &[(&str, Series)]) -> Markup {
                 svg role="img" aria-label=(title) {
                     (axes(period, scale, unit))
                     @for (index, points) in points.iter().enumerate().rev() {
-                        g class={ "line-" (index) } { (line(points, scale, index == 0)) }
+                        g class={ "line-" (index) } { (line(points, scale, index == 0 && lines.len() <= 2)) }
                     }
                     @if highest.is_none() {
                         text x="50%" y="40%" text-anchor="middle" { "No samples yet" }
@@ -94,9 +94,9 @@ fn line(points: &Points, scale: Scale, has_area: bool) -> Markup {
 
 /// A small chart without labels, for a row of a table.
 pub(crate) fn sparkline(series: &Series) -> Markup {
-    let points = Period::of(series).thin(series, SPARKLINE_POINTS_MAX);
+    let points = Period::tight(series).thin(series, SPARKLINE_POINTS_MAX);
     let highest = points.iter().filter_map(|it| it.1).max().unwrap_or(0);
-    let paths = Paths::of(&points, Scale::tight(highest));
+    let paths = Paths::of(&points, Scale::tight(highest.saturating_add(highest / 8)));
     html! {
         svg.sparkline.idle[highest == 0] viewBox=(VIEW_BOX) preserveAspectRatio="none" {
             @if highest > 0 { path.area d=(paths.area) {} }

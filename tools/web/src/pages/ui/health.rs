@@ -91,7 +91,7 @@ pub(crate) fn strip(topics: &[&Topic]) -> Markup {
         .filter_map(|cell| cell.iter().max_by_key(|(_, it)| (Health::of(it), tenths(it))));
     let present = |health: &Health| all.iter().any(|(_, it)| Health::of(it) == *health);
     let troubles = [Health::Leaderless, Health::UnderReplicated, Health::Unknown];
-    html! {
+    html! { div {
         div.strip.dense[all.len() > CELLS_MAX / 5] {
             @for (topic, it) in cells {
                 @let health = Health::of(it);
@@ -112,5 +112,5 @@ pub(crate) fn strip(topics: &[&Topic]) -> Markup {
             }
             @if per_cell > 1 { span { "Each cell shows the worst of " (per_cell) " partitions." } }
         }
-    }
+    } }
 }

@@ -78,10 +78,6 @@ pub(crate) fn stats(items: &[(&str, String)]) -> Markup {
     }
 }
 
-pub(crate) fn facts(items: &[(&str, Markup)]) -> Markup {
-    html! { dl.facts { @for (label, value) in items { div { dt { (label) } dd { (value) } } } } }
-}
-
 /// Stands in for a list without rows, and says how it gets some.
 pub(crate) fn empty(title: &str, hint: &Markup) -> Markup {
     html! { div.empty { h3 { (name(title)) } div { (hint) } } }

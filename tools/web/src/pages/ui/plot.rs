@@ -12,8 +12,8 @@ pub(super) const EXTENT: i64 = 1_000;
 const SECOND_MS: i64 = 1_000;
 const MINUTE_MS: i64 = 60 * SECOND_MS;
 
-/// The periods that a chart may show, each with the number of parts into which its labels divide it.
-const SPANS: [(i64, i64); 7] = [(1, 2), (2, 2), (3, 3), (6, 3), (10, 2), (15, 3), (30, 3)];
+/// The periods that a chart may show, in minutes. Each can be divided into two or three parts with round labels.
+const SPANS: [i64; 14] = [1, 2, 3, 4, 6, 8, 10, 12, 15, 18, 21, 24, 27, 30];
 
 /// The horizontal scale: the shortest period that contains all samples, up to the newest sample.
 #[derive(Clone, Copy, Debug)]
@@ -26,11 +26,17 @@ pub(super) struct Period {
 impl Period {
     /// All series of a timeline have the same times.
     pub(super) fn of(series: &Series) -> Self {
+        let Self { end_ms, span_ms, .. } = Self::tight(series);
+        let fitting = SPANS.into_iter().find(|minutes| minutes * MINUTE_MS >= span_ms);
+        let minutes = fitting.unwrap_or(SPANS[SPANS.len() - 1]);
+        Self { end_ms, span_ms: minutes * MINUTE_MS, parts: if minutes % 3 == 0 { 3 } else { 2 } }
+    }
+
+    /// A period without labels, which begins with the first sample.
+    pub(super) fn tight(series: &Series) -> Self {
         let time = |point: Option<&(i64, _)>| point.map_or(0, |it| it.0);
         let (start_ms, end_ms) = (time(series.points.first()), time(series.points.last()));
-        let fitting = SPANS.into_iter().find(|it| it.0 * MINUTE_MS >= end_ms - start_ms);
-        let (minutes, parts) = fitting.unwrap_or(SPANS[SPANS.len() - 1]);
-        Self { end_ms, span_ms: minutes * MINUTE_MS, parts }
+        Self { end_ms, span_ms: (end_ms - start_ms).max(10 * SECOND_MS), parts: 1 }
     }
 
     /// Averages the samples of each of `count` intervals, and gives the times as coordinates. The intervals are fixed in
