@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use axum::response::Response;
 use maud::{Markup, html};
 use thalweg_operations::monitor::{Broker, Group, Metric, Topic};
-use thalweg_operations::values::{self, count, grouped};
+use thalweg_operations::values::{self, grouped};
 
 use super::snapshot::Snapshot;
 use super::ui::{self, Page, Section, Tone, links};
@@ -68,12 +68,14 @@ fn verdict(snapshot: &Snapshot) -> Markup {
         } @else if all > 0 {
             @if all == 1 { "The broker answers. " }
             @else if answering == all { "All " (all) " brokers answer. " }
-            @else { "Brokers that answer: " (answering) " of " (all) ". " }
+            @else { (answering) " of " (all) " brokers " @if answering == 1 { "answers. " } @else { "answer. " } }
             @match (figures.partitions_leaderless, figures.partitions_under_replicated) {
                 (0, 0) if answering == all => { "Every partition has a leader, and every replica is in sync." }
                 (0, 0) => {}
-                (0, under) => { "Every partition has a leader; " (count(under, "partition")) " under-replicated." }
-                (none, under) => { (count(none, "partition")) " without a leader, " (grouped(under)) " under-replicated." }
+                (none, under) => {
+                    "Partitions, internal ones included: " (grouped(none)) " without a leader, "
+                    (grouped(under)) " under-replicated."
+                }
             }
         }
     };
