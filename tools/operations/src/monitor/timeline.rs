@@ -130,9 +130,10 @@ impl Timeline {
 fn current(monitor: &Monitor) -> BTreeMap<Metric, Option<i64>> {
     let figures = &monitor.figures;
     let tenths = |rate: Option<Rate>| rate.map(Rate::tenths);
+    let without_topics = figures.topics.is_empty().then_some(0);
     let mut values = BTreeMap::from([
-        (Metric::Records, tenths(figures.records_per_second())),
-        (Metric::Bytes, tenths(figures.bytes_per_second())),
+        (Metric::Records, tenths(figures.records_per_second()).or(without_topics)),
+        (Metric::Bytes, tenths(figures.bytes_per_second()).or(without_topics)),
     ]);
     for it in &figures.topics {
         values.insert(Metric::TopicRecords(it.topic.clone()), tenths(it.records_per_second));

@@ -27,7 +27,7 @@ const WATCHED: Duration = Duration::from_secs(30);
 
 /// The pause at other times. It grows with the cost of a round, which keeps an idle broker idle.
 const IDLE_PAUSE_MIN: Duration = Duration::from_secs(10);
-const IDLE_PAUSE_PER_PARTITION: Duration = Duration::from_millis(10);
+const IDLE_PAUSE_PER_PARTITION: Duration = Duration::from_millis(20);
 
 /// The time after its last visit at which a user's sampler ends.
 const UNVISITED_MAX: Duration = Duration::from_hours(1);

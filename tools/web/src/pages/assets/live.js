@@ -94,6 +94,8 @@ function morphChildren(parent, fresh) {
     return child ?? wanted;
   });
   for (const child of [...unused.values()].flat()) child.remove();
+  // Rows keep their order below the pointer, so that a click opens the row at which it was aimed.
+  if (parent.matches("tbody:hover") && children.every((it) => it.parentNode === parent)) return;
   let next = parent.firstChild;
   for (const child of children) {
     if (child === next) next = next.nextSibling;
