@@ -140,6 +140,11 @@ fn tail_continues_after_the_newest_records() {
     let mut updates = std::iter::repeat_with(next).inspect(|(rows, _)| assert!(rows.len() <= 50));
     let (_, status) = updates.find(|(rows, _)| rows.first() == Some(&1_001)).unwrap();
     assert!(status.contains("1,000 new records") && status.contains("are skipped"), "{status}");
+    // Records of 1 KB, so that a few of them exceed the bytes that the tail reads at a time.
+    let flood = format!("{}\n", "x".repeat(1_000)).repeat(3_000);
+    broker.run_with(&["produce", "events"], flood.as_bytes()).good();
+    let (_, status) = updates.find(|(rows, _)| rows.first() == Some(&4_001)).unwrap();
+    assert!(status.contains("at least"), "{status}");
 }
 
 #[test]

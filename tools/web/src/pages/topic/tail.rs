@@ -7,7 +7,7 @@ use axum::response::Response;
 use futures_util::{StreamExt, stream};
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
+use thalweg_client::{Client, ConsumeError, ConsumedRecord};
 use thalweg_operations::read::{self, End, ReadRequest, Reader, Start};
 use thalweg_operations::{Failure, values};
 use thalweg_schemas::Decoder;
@@ -35,8 +35,8 @@ const ROWS_PER_INTERVAL: usize = 10;
 /// The largest allowance, and so the longest burst that is shown completely.
 const ROWS_MAX: usize = 50;
 
-/// A topic that delivers more in one interval is not read completely: the tail jumps to its end.
-const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// A topic that delivers more in one interval is not read completely. The tail jumps to its end, so that it never falls behind.
+const READ_BYTES_MAX: usize = 512 * 1024;
 
 /// The cost of a record beyond its value, so that empty records count, too.
 const RECORD_OVERHEAD_BYTES: usize = 256;
@@ -98,7 +98,7 @@ impl Tail {
         let mut next = timeout(SILENCE_MAX, self.reader.next()).await.ok().flatten();
         self.count.allow(clock::now() - waiting_since + INTERVAL);
         let deadline = clock::now() + INTERVAL;
-        let (mut kept, mut bytes) = (VecDeque::new(), 0);
+        let (mut kept, mut bytes, skipped_before) = (VecDeque::new(), 0, self.count.skipped);
         while let Some(record) = next.take() {
             let record = match record {
                 Err(error @ ConsumeError::Unreachable { .. }) => {
@@ -111,8 +111,8 @@ impl Tail {
             bytes += RECORD_OVERHEAD_BYTES + record.value.as_deref().map_or(0, <[u8]>::len);
             self.count.keep(&mut kept, record);
             tokio::task::coop::consume_budget().await;
-            if bytes > READ_BYTES_MAX {
-                self.jump_to_end().await?;
+            if bytes > READ_BYTES_MAX && self.count.skipped > skipped_before {
+                kept = self.jump_to_end(kept.len()).await?.into();
                 sleep_until(deadline).await;
             } else if clock::now() < deadline {
                 next = timeout_at(deadline, self.reader.next()).await.ok().flatten();
@@ -122,11 +122,13 @@ impl Tail {
         Ok(Update { state: State::Live, status: self.count.status(), rows })
     }
 
-    async fn jump_to_end(&mut self) -> Result<(), Failure> {
-        self.request.start = Start::At(StartAt::Latest);
+    /// Returns the `count` records before the new position.
+    async fn jump_to_end(&mut self, count: usize) -> Result<Vec<ConsumedRecord>, Failure> {
+        let newest = read::newest(&self.client, &self.request, count).await?;
+        self.request.start = Start::Resume(newest.ends);
         self.reader = Reader::open(&self.client, &self.request).await?;
         self.count.has_jumped = true;
-        Ok(())
+        Ok(newest.records)
     }
 }
 
@@ -170,7 +172,7 @@ impl Count {
         let bound = if self.has_jumped { "at least " } else { "" };
         html! {
             (ui::badge(Tone::Good, "Live")) " " (bound) (values::count(self.received, "new record"))
-            @if self.skipped > 0 || self.has_jumped {
+            @if self.skipped > 0 {
                 ", of which " (bound) (values::grouped(self.skipped)) " are skipped: the tail shows 50 a second"
             }
         }
