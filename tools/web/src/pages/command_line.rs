@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::ui;
+use super::viewer::Viewer;
 
 /// A command of `thalweg` about one topic or group.
 #[derive(Debug)]
@@ -40,7 +41,8 @@ impl<'a> CommandLine<'a> {
         self
     }
 
-    fn text(&self) -> String {
+    /// Always names the broker: the context in use may belong to another cluster.
+    fn text(&self, broker: &str) -> String {
         let mut words = Vec::new();
         if !self.input.is_empty() {
             words.push(r"printf '%s\n'");
@@ -48,7 +50,8 @@ impl<'a> CommandLine<'a> {
             words.push("|");
         }
         words.extend(["thalweg", self.subcommand]);
-        let (name, options) = (ui::quote(self.name), self.options.iter().map(String::as_str));
+        let (name, broker) = (ui::quote(self.name), ui::quote(broker));
+        let options = self.options.iter().map(String::as_str).chain(["--broker", broker.as_str()]);
         if self.name.starts_with('-') {
             words.extend(options.chain(["--", name.as_str()]));
         } else {
@@ -59,8 +62,8 @@ impl<'a> CommandLine<'a> {
     }
 
     /// The script replaces this element's content while the user types in a form with `data-command`.
-    pub(super) fn markup(&self) -> Markup {
-        html! { div.equivalent { (ui::command_line(&self.text())) } }
+    pub(super) fn markup(&self, viewer: &Viewer) -> Markup {
+        html! { div.equivalent { (ui::command_line(&self.text(&viewer.broker_address))) } }
     }
 }
 
@@ -71,13 +74,16 @@ mod tests {
     #[test]
     fn words_are_quoted_and_empty_options_left_out() {
         let command = CommandLine::new("produce", "a").option("--key", "$(b) c");
-        let text = command.option("--partition", "").input("d;e").text();
-        assert_eq!(text, r"printf '%s\n' 'd;e' | thalweg produce a --key '$(b) c'");
+        let text = command.option("--partition", "").input("d;e").text("f:1");
+        assert_eq!(text, r"printf '%s\n' 'd;e' | thalweg produce a --key '$(b) c' --broker f:1");
     }
 
     #[test]
     fn leading_hyphen_makes_no_option() {
         let command = CommandLine::new("group reset", "--execute").option("--shift-by", "-5");
-        assert_eq!(command.text(), "thalweg group reset --shift-by=-5 -- --execute");
+        assert_eq!(
+            command.text("f:1"),
+            "thalweg group reset --shift-by=-5 --broker f:1 -- --execute"
+        );
     }
 }

@@ -11,6 +11,7 @@ use thalweg_operations::values;
 
 use super::command_line::CommandLine;
 use super::ui::{self, Icon, Tone};
+use super::viewer::Viewer;
 use crate::error::HttpError;
 
 /// Parses a field that may be left empty.
@@ -72,8 +73,8 @@ pub(super) fn warnings(warnings: &[String]) -> Markup {
 }
 
 /// The response to the script's request for the command of a form.
-pub(super) fn command_fragment(command: &CommandLine<'_>) -> Html<String> {
-    Html(command.markup().into_string())
+pub(super) fn command_fragment(viewer: &Viewer, command: &CommandLine<'_>) -> Html<String> {
+    Html(command.markup(viewer).into_string())
 }
 
 /// The field of a form that deletes something.

@@ -37,7 +37,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
                 (table(&listing.items, query.page))
                 @if is_old(oldest) {
                     p { "This command aborts the oldest transaction, and fences its producer:" }
-                    (CommandLine::new("transaction abort", &oldest.transactional_id).markup())
+                    (CommandLine::new("transaction abort", &oldest.transactional_id).markup(&viewer))
                 }
             } @else if listing.gap.is_none() {
                 (ui::empty("No transaction is open", &effect))

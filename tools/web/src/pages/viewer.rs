@@ -22,6 +22,8 @@ use crate::web::Web;
 pub(crate) struct Viewer {
     pub(crate) client: Client,
     pub(crate) decoder: Decoder,
+    /// The value of `--broker` in shown commands.
+    pub(crate) broker_address: String,
     pub(crate) snapshot: Arc<Snapshot>,
     pub(crate) may_change: bool,
     /// Whether the script asks, to update the live parts of an open page. It ignores all other parts.
@@ -78,6 +80,7 @@ impl FromRequestParts<Web> for Viewer {
         Ok(Self {
             client: caller.client().clone(),
             decoder: web.decoder().clone(),
+            broker_address: web.broker_address().to_owned(),
             snapshot: sampler.snapshot(),
             may_change: web.allows_changes(),
             is_refresh: parts.headers.contains_key("thalweg-refresh"),

@@ -37,8 +37,9 @@ fn publish_numbers(broker: &Broker, count: usize) {
 /// Runs the last command that a page shows, in a shell.
 fn run_shown(broker: &Broker, page: &str) -> Ran {
     let command = html::attributes(page, "data-copy").pop().expect("a command");
+    assert!(command.contains(&format!("--broker {}", broker.address)), "{command}");
     let folder = built("thalweg").parent().unwrap().display().to_string();
     let mut shell = Command::new("/bin/sh");
-    shell.env("PATH", folder).env("THALWEG_BROKER", &broker.address);
+    shell.env("PATH", folder).env_remove("THALWEG_BROKER");
     run(shell.env("XDG_CONFIG_HOME", "no-such-folder").args(["-c", &command]), b"")
 }

@@ -59,7 +59,7 @@ async fn page(
                 summary { "Delete the group" }
                 (Confirmation::form(&format!("{href}/delete"), "group", &name, &html! {
                     p { "This deletes the committed offsets. The group must have no members." }
-                    (CommandLine::new("group delete", &name).markup())
+                    (CommandLine::new("group delete", &name).markup(&viewer))
                 }))
             }
         }

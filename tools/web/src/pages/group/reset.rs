@@ -52,7 +52,7 @@ async fn preview(
                     (form::warnings(&planned.warnings))
                     (plan::table(&planned.result.partitions))
                     (confirmation(&viewer, &planned.result))
-                    (wanted.command(&group, *to).markup())
+                    (wanted.command(&group, *to).markup(&viewer))
                 }
             }))
         }
@@ -81,7 +81,7 @@ async fn commit(
                 a.button.primary href=(links::group(&group)) { "Show the group" }
                 @if !former.is_empty() { button #reset-undo { (ui::icon(Icon::Undo)) "Undo" } }
             }))
-            @if !former.is_empty() { (undo_help(&group, &former, offsets.len() - former.len())) }
+            @if !former.is_empty() { (undo_help(&viewer, &group, &former, offsets.len() - former.len())) }
         }
     };
     Ok(viewer.page(head(&group), &body))
@@ -187,7 +187,7 @@ fn offsets_form(group: &str, offsets: &Offsets, buttons: &Markup) -> Markup {
 }
 
 /// `new` is the number of partitions that had no offset.
-fn undo_help(group: &str, former: &Offsets, new: usize) -> Markup {
+fn undo_help(viewer: &Viewer, group: &str, former: &Offsets, new: usize) -> Markup {
     let command = CommandLine::new("group reset", group).flag("--from-file - --execute");
     let command = groups::print_offsets(former).lines().skip(1).fold(command, CommandLine::input);
     html! {
@@ -196,6 +196,6 @@ fn undo_help(group: &str, former: &Offsets, new: usize) -> Markup {
             @if new > 0 { "Partitions that had no offset keep the new offset. " }
             "To undo the reset later, keep this command:"
         }
-        (command.markup())
+        (command.markup(viewer))
     }
 }

@@ -132,7 +132,7 @@ async fn body(
                 (ui::section("Headers", &html! {}, &headers(record)))
             }
         }
-        (command.markup())
+        (command.markup(viewer))
     }
 }
 

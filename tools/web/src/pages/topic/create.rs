@@ -35,8 +35,8 @@ async fn blank(viewer: Viewer) -> Response {
     NewTopic::default().page(&viewer, None)
 }
 
-async fn command(Form(new): Form<NewTopic>) -> Html<String> {
-    form::command_fragment(&new.command())
+async fn command(viewer: Viewer, Form(new): Form<NewTopic>) -> Html<String> {
+    form::command_fragment(&viewer, &new.command())
 }
 
 async fn create(viewer: Viewer, Form(new): Form<NewTopic>) -> Response {
@@ -117,7 +117,7 @@ impl NewTopic {
                     }
                     a.button.quiet href="/topics" { "Cancel" }
                 }
-                (self.command().markup())
+                (self.command().markup(viewer))
             }
         };
         form::with_status(viewer.page(head(), &body), error)

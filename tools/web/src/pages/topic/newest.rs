@@ -36,7 +36,7 @@ pub(super) async fn tab(viewer: &Viewer, topic: &DescribedTopic, search: &Search
         }
     };
     html! {
-        (search.form(topic, &tail))
+        (search.form(viewer, topic, &tail))
         div #records-status role="status" data-state=(update.state.name()) { (update.status) }
         (record::table(&update.joined_rows()))
     }

@@ -58,8 +58,12 @@ fn place(text: &str) -> Result<(i32, i64), &'static str> {
     numbers.ok_or("expected a partition and an offset, such as 0/4711")
 }
 
-async fn command(Path(topic): Path<String>, Form(fields): Form<Fields>) -> Html<String> {
-    form::command_fragment(&fields.command(&topic))
+async fn command(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Form(fields): Form<Fields>,
+) -> Html<String> {
+    form::command_fragment(&viewer, &fields.command(&topic))
 }
 
 async fn publish(
@@ -128,7 +132,7 @@ fn page(viewer: &Viewer, topic: &str, fields: &Fields, notice: &Markup) -> Respo
                 a.button.quiet href=(href) { "Cancel" }
                 span.dim.wide { kbd { "Ctrl" } " " kbd { "Enter" } " publishes" }
             }
-            (fields.command(topic).markup())
+            (fields.command(topic).markup(viewer))
         }
     };
     let page = Page::new(Section::Topics, "Publish a record").crumb("Topics", "/topics");

@@ -59,7 +59,7 @@ pub(super) fn tab(viewer: &Viewer, topic: &str, page: Option<usize>) -> Markup {
                 (paging.links(|page| format!("?tab=groups&page={page}")))
             } @else if unknown.is_empty() {
                 (ui::empty("No group reads this topic", &html! { "A group appears when its first member joins." }))
-                (CommandLine::new("consume", topic).option("--group", "GROUP").flag("--follow").markup())
+                (CommandLine::new("consume", topic).option("--group", "GROUP").flag("--follow").markup(viewer))
             }
         }
     }

@@ -20,6 +20,7 @@ use crate::error::HttpError;
 use crate::extract::{Form, Path};
 use crate::pages::command_line::CommandLine;
 use crate::pages::ui::{self, Icon, Tone, links};
+use crate::pages::viewer::Viewer;
 use crate::pages::{form, record};
 use crate::route::Route;
 use crate::web::Web;
@@ -119,7 +120,7 @@ impl Search {
     }
 
     /// `buttons` follow the fields.
-    pub(super) fn form(&self, topic: &DescribedTopic, buttons: &Markup) -> Markup {
+    pub(super) fn form(&self, viewer: &Viewer, topic: &DescribedTopic, buttons: &Markup) -> Markup {
         let href = links::topic(&topic.name);
         let bound = "A time (2018-02-01T12:30:00Z), how long ago (1h), or an offset";
         html! {
@@ -143,14 +144,18 @@ impl Search {
                     button #search-submit .primary { "Search" }
                     (buttons)
                 }
-                (self.command(&topic.name).markup())
+                (self.command(&topic.name).markup(viewer))
             }
         }
     }
 }
 
-async fn command(Path(topic): Path<String>, Form(search): Form<Search>) -> Html<String> {
-    form::command_fragment(&search.command(&topic))
+async fn command(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Form(search): Form<Search>,
+) -> Html<String> {
+    form::command_fragment(&viewer, &search.command(&topic))
 }
 
 async fn search(

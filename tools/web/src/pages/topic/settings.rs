@@ -38,8 +38,12 @@ pub(super) fn tab(viewer: &Viewer, topic: &DescribedTopic) -> Markup {
     body(viewer, topic, &setting.unwrap_or_default(), &html! {})
 }
 
-async fn command(Path(topic): Path<String>, Form(setting): Form<Setting>) -> Html<String> {
-    form::command_fragment(&setting.command(&topic))
+async fn command(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Form(setting): Form<Setting>,
+) -> Html<String> {
+    form::command_fragment(&viewer, &setting.command(&topic))
 }
 
 async fn alter(
@@ -77,7 +81,7 @@ fn body(viewer: &Viewer, topic: &DescribedTopic, setting: &Setting, result: &Mar
         topic.partitions.iter().map(|it| it.high_watermark.since(it.log_start)).sum();
     let effect = html! {
         p { "This deletes the topic with its " (values::count(records, "record")) ". It cannot be undone." }
-        (CommandLine::new("topic delete", &topic.name).markup())
+        (CommandLine::new("topic delete", &topic.name).markup(viewer))
     };
     let action = format!("{}/delete", links::topic(&topic.name));
     html! {
@@ -97,7 +101,7 @@ fn body(viewer: &Viewer, topic: &DescribedTopic, setting: &Setting, result: &Mar
         }
         @if viewer.may_change && !topic.internal {
             div.columns {
-                (ui::section("Change a setting", &html! {}, &setting.form(topic)))
+                (ui::section("Change a setting", &html! {}, &setting.form(viewer, topic)))
                 (ui::section("Delete the topic", &html! {}, &Confirmation::form(&action, "topic", &topic.name, &effect)))
             }
         }
@@ -123,7 +127,7 @@ impl Setting {
         }
     }
 
-    fn form(&self, topic: &DescribedTopic) -> Markup {
+    fn form(&self, viewer: &Viewer, topic: &DescribedTopic) -> Markup {
         let action = format!("{}/settings", links::topic(&topic.name));
         html! {
             form #alter-form .form method="post" action=(action) data-command={ (action) "/command" } {
@@ -140,7 +144,7 @@ impl Setting {
                     }
                 }
                 div.buttons { button #alter-submit { "Change the setting" } }
-                (self.command(&topic.name).markup())
+                (self.command(&topic.name).markup(viewer))
             }
         }
     }
