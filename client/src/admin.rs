@@ -168,16 +168,33 @@ impl Admin {
 
     /// Describes a topic: partitions with offsets and sizes, options with their origin.
     pub async fn describe_topic(&self, name: &str) -> Result<DescribedTopic, AdminError> {
+        let mut topic = self.describe_topic_metadata(name).await?;
+        let request = DescribeTopicsRequest { names: Some(vec![name.to_owned()]) };
+        self.ask_leaders(&request, std::slice::from_mut(&mut topic)).await;
+        Ok(topic)
+    }
+
+    /// Like [`Self::describe_topic`], but asks only one broker, whose offsets and sizes may be old or
+    /// unknown. Producers and consumers that this client creates afterwards know the described
+    /// partitions, even if the topic has just grown or was created again.
+    pub async fn describe_topic_metadata(&self, name: &str) -> Result<DescribedTopic, AdminError> {
         let operation = format!("describe topic {name}");
         let request = DescribeTopicsRequest { names: Some(vec![name.to_owned()]) };
-        let mut topic = self
+        let topic = self
             .router
             .ask_cluster(&operation, self.any(), &request, |answer, _| {
                 let topic = only(answer.topics)?;
                 topic.error.clone().map_or(Ok(topic), Err)
             })
             .await?;
-        self.ask_leaders(&request, std::slice::from_mut(&mut topic)).await;
+        let image = self.router.image();
+        let cached = TopicName::new(name).ok().and_then(|name| image.topics.get(&name).cloned());
+        if cached
+            .is_some_and(|it| it.id != topic.id || it.partitions.len() < topic.partitions.len())
+        {
+            // If the refresh fails, the periodic refresh follows.
+            let _ = self.router.refresh(image.version).await;
+        }
         Ok(topic)
     }
 

@@ -30,7 +30,7 @@ pub(super) struct TopicRules {
 impl TopicRules {
     /// Fails if the topic or the partition does not exist.
     pub(super) async fn fetch(client: &Client, shape: &Shape) -> Result<Self, Failure> {
-        let topic = client.admin().describe_topic(&shape.topic).await?;
+        let topic = client.admin().describe_topic_metadata(&shape.topic).await?;
         let partitions = topic.partitions.len();
         if let Some(partition) = shape.partition
             && !usize::try_from(partition).is_ok_and(|index| index < partitions)
