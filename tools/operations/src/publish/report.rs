@@ -48,7 +48,7 @@ pub struct StoredRecords {
 pub struct FailedLines {
     #[serde(skip)]
     pub kind: FailureKind,
-    /// The name of the error. With `outcome_unknown` the records may be stored; all others are not.
+    /// The name of the error. With `outcome_unknown` or `not_enough_replicas_after_append` the records may be stored.
     pub error: String,
     /// The message for the first of the records.
     pub message: String,
