@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-search bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
+.PHONY: help demo demo-cluster demo-console run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -152,6 +152,10 @@ bench-moves: ## the rates of moves, backups and restores, and what moves cost li
 
 bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; ten minutes
 	@scripts/bench-search.sh
+
+bench-http: ## JSON lines by HTTP against thalweg produce, and the console's pages with 10,000 partitions; needs Python
+	@$(if $(THALWEG),,$(CARGO) build --release --package thalweg)
+	@THALWEG=$(or $(THALWEG),target/release/thalweg) python3 -B scripts/console/bench.py
 
 bench-hostile: ## what malformed frames, stalled readers and a consumer of old records cost a producer; needs a quiet machine
 	$(CARGO) bench --package thalweg --bench hostile -- $(ONLY)
