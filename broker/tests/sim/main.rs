@@ -137,6 +137,8 @@ fn rare_histories_lose_nothing() {
     run(1_713, Setup::with_moves());
     // A replica starts over inside the first batch of a transaction.
     run(31, Setup::with_transactions());
+    // A replica restarts with a high watermark inside a merged batch.
+    run(3_907, Setup::with_transactions());
 }
 
 #[test]

@@ -215,7 +215,13 @@ impl Replica<'_> {
         while from < below {
             let read = reader.read_committed(from, 500, below, true);
             let read = read.map_err(|error| format!("cannot read at offset {from}: {error}"))?;
-            ensure(read.next() > from, || format!("a read at offset {from} returned nothing"))?;
+            if read.next() <= from {
+                // After a restart, the high watermark can lie inside a batch that compaction has merged.
+                let batch = reader.read(from, 1, reader.log_end(), true);
+                let is_inside = batch.is_ok_and(|it| it.next() > below);
+                ensure(is_inside, || format!("a read at offset {from} returned nothing"))?;
+                break;
+            }
             let (visible, _) = visible_records(read.bytes().clone(), read.aborted(), from);
             found.extend(visible.iter().map(|(offset, _)| usize::try_from(*offset).unwrap()));
             from = read.next();
