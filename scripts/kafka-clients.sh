@@ -126,7 +126,7 @@ done
 echo "kafka-clients: $failed of ${#clients[@]} clients FAILED, $total checks passed"
 
 # With all clients, the document has to have these figures. That also finds clients and checks that did not run.
-documented() { grep -oE '^\| [^|]+ \| [0-9.]+ \| [0-9]+ \|' docs/kafka-compatibility.md; }
+documented() { grep -oE '^\| [^|]+ \| [0-9]+\.[0-9.]+ \| [0-9]+ \|' docs/kafka-compatibility.md; }
 if [[ $# = 0 && -z ${ONLY_LOGINS:-} ]] && ! diff <(documented | sort) <(printf %s "$rows" | sort) >"$work/differences.txt"; then
     failed=$((failed + 1))
     echo "docs/kafka-compatibility.md (<) differs from this run (>):"
