@@ -7,9 +7,8 @@ use std::time::Duration;
 use rustix::process::Signal;
 use thalweg_harness::poll;
 use thalweg_harness::process::{self, Process};
+use thalweg_operations::failure::Failure;
 use tokio::task::spawn_blocking;
-
-use crate::failure::Failure;
 
 /// Much more time than a broker needs to start with an empty folder.
 const START_MAX: Duration = Duration::from_secs(20);

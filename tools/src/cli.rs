@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{CommandFactory, Parser, Subcommand};
 use clap_complete::CompleteEnv;
+use thalweg_operations::failure::Failure;
 
 use crate::access::{AclCommand, QuotaCommand, UserCommand};
 use crate::backup::BackupCommand;
@@ -14,7 +15,6 @@ use crate::console::{Console, OutputFormat};
 use crate::consume::ConsumeArgs;
 use crate::context::ContextCommand;
 use crate::demo::DemoArgs;
-use crate::failure::Failure;
 use crate::find::FindArgs;
 use crate::group::GroupCommand;
 use crate::log::LogCommand;

@@ -3,9 +3,10 @@
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-use crate::failure::Failure;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::shell_word;
+
 use crate::private_file;
-use crate::values::shell_word;
 
 /// Stands for a password that is not shown.
 const PLACEHOLDER: &str = "PASSWORD";

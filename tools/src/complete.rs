@@ -10,10 +10,10 @@ use clap::ValueEnum;
 use clap_complete::engine::CompletionCandidate;
 use clap_complete::env::{Bash, Elvish, EnvCompleter, Fish, Powershell, Zsh};
 use thalweg_client::{Admin, Client};
+use thalweg_operations::failure::Failure;
 
 use crate::console::Console;
 use crate::context::{self, Credentials, Prompt};
-use crate::failure::Failure;
 use crate::runtime::runtime;
 
 /// Set by the scripts that shells load.

@@ -2,8 +2,9 @@
 
 use std::io::{self, BufRead};
 
+use thalweg_operations::failure::Failure;
+
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// Asks the user to type the name of the item to delete.
 pub(crate) fn confirm(

@@ -5,13 +5,14 @@ use std::time::Duration;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Client, ClientBuilder};
+use thalweg_operations::failure::{self, Failure};
+use thalweg_operations::{advertised, values};
 use tokio::runtime::Handle;
 use tokio::time::interval;
 
 use crate::context::{Context, Credentials, Prompt};
-use crate::failure::{self, Failure};
 use crate::stderr::note;
-use crate::{advertised, complete, context, values};
+use crate::{complete, context};
 
 /// Time without an answer after which the command prints that it is still trying.
 const PATIENCE: Duration = Duration::from_secs(2);

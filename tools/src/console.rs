@@ -4,8 +4,8 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use std::task::{Context, Poll};
 
 use serde::Serialize;
+use thalweg_operations::failure::Failure;
 
-use crate::failure::Failure;
 use crate::reader::OutputReader;
 use crate::stderr::note;
 use crate::table::Table;

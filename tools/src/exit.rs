@@ -2,7 +2,8 @@
 
 use std::process::ExitCode;
 
-use crate::failure::{Failure, with_connection_hint};
+use thalweg_operations::failure::{Failure, with_connection_hint};
+
 use crate::stderr::note;
 
 /// Prints the message on standard error, and returns the exit code.

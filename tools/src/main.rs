@@ -48,7 +48,6 @@ mod wrap;
 use std::process::ExitCode;
 
 use clap::Parser;
-use thalweg_operations::{advertised, broker_state, clock, failure, text, timestamp, values};
 
 use crate::cli::Cli;
 use crate::console::Console;

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::failure::Failure;
+use thalweg_operations::failure::Failure;
 
 /// Writes a page for the command and for each of its subcommands, such as `thalweg-topic-create.1`.
 pub(crate) fn write_pages(command: clap::Command, folder: &Path) -> Result<(), Failure> {

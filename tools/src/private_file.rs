@@ -6,8 +6,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
 use tempfile::NamedTempFile;
-
-use crate::failure::Failure;
+use thalweg_operations::failure::Failure;
 
 /// Writes the file in one step, so that a broker which reloads it reads the old or the new content.
 pub(crate) fn replace(path: &Path, content: impl AsRef<[u8]>) -> Result<(), Failure> {

@@ -9,9 +9,9 @@ use clap::Args;
 use serde::{Deserialize, Serialize};
 use thalweg_broker::config::Address;
 use thalweg_harness::http;
+use thalweg_operations::failure::Failure;
 
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::serve;
 

@@ -1,8 +1,7 @@
 //! The async runtime of all commands that are clients.
 
+use thalweg_operations::failure::Failure;
 use tokio::runtime::{Builder, Runtime};
-
-use crate::failure::Failure;
 
 pub(crate) fn runtime() -> Result<Runtime, Failure> {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();

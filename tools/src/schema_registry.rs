@@ -6,12 +6,12 @@ use std::path::PathBuf;
 use clap::Args;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::ConsumedRecord;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::read::Encoding;
+use thalweg_operations::values::printable;
 use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, RegistryOptions, SchemaId};
 
-use crate::failure::Failure;
 use crate::stderr::note;
-use crate::values::printable;
 
 /// The most warnings of one command. Binary values may seem to have any number of schemas.
 const WARNINGS_MAX: usize = 10;

@@ -26,16 +26,16 @@ use thalweg_broker::config::{
 };
 use thalweg_broker::{Broker, HttpApi, Retirement};
 use thalweg_client::BrokerId;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::text;
 
 use self::beside::InstanceDefaults;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::logging;
 use crate::schema_registry::RegistryArgs;
 use crate::security::Folder;
 use crate::signals::EndSignals;
 use crate::system::open_files_max;
-use crate::text;
 
 /// The time in which a broker must complete its start after a signal. It may be waiting for other brokers without end.
 const START_MAX: Duration = Duration::from_secs(5);

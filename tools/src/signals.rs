@@ -4,9 +4,9 @@ use std::future::poll_fn;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
+use thalweg_operations::failure::Failure;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::failure::Failure;
 use crate::system::ignores_hangup;
 
 /// Whether the command handles signals itself; stays true until the process ends.

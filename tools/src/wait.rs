@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use thalweg_operations::values::duration;
+
 use crate::stderr::note;
-use crate::values::duration;
 
 /// Like [`duration`], but notes that a small number does not mean seconds.
 pub(crate) fn parse(text: &str) -> Result<Duration, String> {

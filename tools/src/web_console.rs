@@ -8,13 +8,13 @@ use axum::middleware::map_request;
 use clap::Args;
 use serde::Serialize;
 use thalweg_broker::config::Address;
+use thalweg_operations::failure::Failure;
 use thalweg_web::{Access, Connection, Options};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::schema_registry::RegistryArgs;
 use crate::signals::EndSignals;

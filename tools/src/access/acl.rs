@@ -6,15 +6,15 @@ use std::net::IpAddr;
 use clap::{Args, Subcommand};
 use thalweg_client::access::{Acl, AclFilter, Operation, PatternFilter, WILDCARD};
 use thalweg_operations::access::{pattern, shown};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::change::{additions, alter, print_acls, removals};
 use super::resources::{self, Resources};
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::table::Table;
-use crate::values;
 
 /// The subcommands of `thalweg acl`.
 #[derive(Debug, Subcommand)]

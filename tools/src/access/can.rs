@@ -7,12 +7,12 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::access::{Operation, Pattern, ResourceKind};
 use thalweg_operations::access::ShownAcl;
+use thalweg_operations::failure::Failure;
 
 use super::resources::{self, Resources};
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// Options of `thalweg user can`.
 #[derive(Debug, Args)]

@@ -4,9 +4,9 @@ use serde::Serialize;
 use thalweg_client::access::{Acl, AclFilter};
 use thalweg_client::{AccessChange, Admin};
 use thalweg_operations::access::{ShownAcl, shown};
+use thalweg_operations::failure::Failure;
 
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// The result of a change of ACLs in JSON.
 #[derive(Serialize)]

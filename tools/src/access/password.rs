@@ -7,11 +7,11 @@ use serde::Serialize;
 use thalweg_client::Addresses;
 use thalweg_client::access::{Acl, Operation, PatternKind, Permission, ResourceKind, WILDCARD};
 use thalweg_operations::access::{ShownAcl, shown};
+use thalweg_operations::failure::Failure;
 
 use crate::client_settings::ClientSettings;
 use crate::console::Console;
 use crate::context::{Context, read_password};
-use crate::failure::Failure;
 
 /// The source of a new password, and its destination.
 #[derive(Debug, Args)]

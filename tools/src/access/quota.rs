@@ -4,15 +4,15 @@ use clap::{Args, Subcommand, ValueEnum};
 use serde::Serialize;
 use thalweg_client::AccessChange;
 use thalweg_client::access::{Quota, QuotaEntity, QuotaKey, QuotaName, QuotaValue, WILDCARD};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::change::alter;
 use super::resources;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::table::Table;
-use crate::values;
 
 /// The subcommands of `thalweg quota`.
 #[derive(Debug, Subcommand)]

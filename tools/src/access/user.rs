@@ -4,6 +4,7 @@ use clap::{Args, Subcommand};
 use thalweg_client::access::{ADMIN, ANONYMOUS, Acl, AclFilter, check_user_name};
 use thalweg_client::{AccessChange, Admin};
 use thalweg_operations::access::{blocking, is_own_prefix};
+use thalweg_operations::failure::Failure;
 
 use super::can::CanArgs;
 use super::change::{additions, alter, print_acls, removals};
@@ -13,7 +14,6 @@ use super::{resources, user_list};
 use crate::confirm::confirm;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 
 const NO_ROLE: &str = "name a role: --write, --read, --group, --manage, --monitor or --admin";

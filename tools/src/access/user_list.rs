@@ -1,12 +1,12 @@
 //! `thalweg user list`: all users that have a password or an ACL.
 
 use thalweg_operations::access;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 pub(super) async fn run(connect: &Connect, console: &mut Console) -> Result<(), Failure> {
     let users = access::users(&connect.client()?.admin()).await?;

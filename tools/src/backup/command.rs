@@ -1,12 +1,12 @@
 //! The commands of `thalweg backup`.
 
 use clap::Subcommand;
+use thalweg_operations::failure::Failure;
 
 use super::create::CreateArgs;
 use super::restore::RestoreArgs;
 use super::verify::VerifyArgs;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// The subcommands of `thalweg backup`.
 #[derive(Debug, Subcommand)]

@@ -22,6 +22,8 @@ use thalweg_client::{
     Admin, AdminError, BatchPosition, DescribedPartition, LeaderEpoch, Offset, OffsetQuery,
     StoredBatches,
 };
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::{Attributes, offsets_only};
 use tokio::runtime::Handle;
@@ -34,8 +36,6 @@ use super::manifest::{Partition, Segment, Topic};
 use super::merge::{first_to_merge, merge};
 use super::progress::Progress;
 use super::segment::{SegmentWriter, read_segment};
-use crate::clock::Started;
-use crate::failure::Failure;
 
 /// The size of one fetch.
 const FETCH_BYTES: u32 = 2 << 20;

@@ -6,6 +6,9 @@ use std::path::PathBuf;
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{ClusterId, TopicName};
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::{count, printable, size};
 
 use super::copy::{Run, Source};
 use super::decided::await_markers;
@@ -15,13 +18,10 @@ use super::journal::Journal;
 use super::manifest::{Manifest, Partition, Topic};
 use super::progress::Progress;
 use super::summary::Summary;
-use crate::clock::wall_clock;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
-use crate::values::{count, printable, size};
 
 /// The number of topics or groups that an error names.
 const NAMED_MAX: usize = 10;

@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use thalweg_client::{Admin, ErrorCode, TimestampMs, TransactionState};
-
-use crate::clock::Started;
-use crate::failure::Failure;
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 

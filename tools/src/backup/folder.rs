@@ -21,12 +21,13 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use thalweg_broker::cluster::ExportedAccess;
 use thalweg_client::Offset;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::text;
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::{FileKind, FileName};
 
 use super::manifest::{AccessFile, Manifest, REPLACE_HINT};
-use crate::failure::Failure;
-use crate::{private_file, text};
+use crate::private_file;
 
 /// Also marks the folder as a backup before it has a manifest.
 const LOCK_FILE: &str = "backup.lock";

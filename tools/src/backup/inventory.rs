@@ -8,10 +8,10 @@ use thalweg_client::{
     Admin, AdminError, CallError, ConfigSource, DescribedConfig, DescribedGroup, DescribedTopic,
     ErrorCode, Offset, TopicId, TopicName,
 };
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::printable;
 
 use super::manifest::{Group, GroupOffset, Topic};
-use crate::failure::Failure;
-use crate::values::printable;
 
 /// The number of groups that are described at a time, which limits the size of responses.
 const GROUPS_AT_ONCE: usize = 100;

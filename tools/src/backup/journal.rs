@@ -9,11 +9,11 @@ use std::io::Write;
 
 use serde::{Deserialize, Serialize};
 use thalweg_client::{ClusterId, PartitionIndex, TopicId};
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 
 use super::folder::{Folder, cannot, last_run};
 use super::manifest::{Manifest, Segment, as_text};
-use crate::failure::Failure;
 use crate::private_file;
 
 /// A complete file, which has neither compacted batches nor lost ranges.

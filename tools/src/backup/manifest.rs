@@ -6,9 +6,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use thalweg_client::{ClusterId, PartitionIndex, TopicId, TopicName};
+use thalweg_operations::values::printable;
 use thalweg_protocol::TopicPartition;
-
-use crate::values::printable;
 
 /// The version of the format of backups.
 const FORMAT: u32 = 1;

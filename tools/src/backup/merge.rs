@@ -3,12 +3,12 @@
 //! A file is merged only with later files that are together at least as large. So a record is rewritten only a few times, and
 //! the number of small files grows with the logarithm of their total size.
 
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 
 use super::folder::Folder;
 use super::manifest::{Partition, Segment};
 use super::segment::{SegmentWriter, read_segment};
-use crate::failure::Failure;
 
 /// Fewer files are not worth a merge.
 const FILES_MIN: usize = 8;

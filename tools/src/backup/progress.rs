@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_broker::base::parallel_for_each;
+use thalweg_operations::failure::Failure;
 
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::stderr;
 
 /// The number of partitions that are worked on at a time. Some wait for a sync or a response while others copy.

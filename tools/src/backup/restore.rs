@@ -8,6 +8,8 @@ use thalweg_broker::cluster::{Factor, RestoredTopic};
 use thalweg_broker::coordinator::{CommittedOffset, Name};
 use thalweg_broker::{Restoration, RestoreError};
 use thalweg_client::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::shell_word;
 use thalweg_protocol::TopicPartition;
 use thalweg_storage::AppendError;
 
@@ -17,8 +19,6 @@ use super::progress::Progress;
 use super::segment::read_segment;
 use super::summary::Summary;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values::shell_word;
 
 /// Options of `thalweg backup restore`.
 #[derive(Debug, Args)]

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use crc_fast::{CrcAlgorithm, Digest};
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::batch::{Batch, BatchReader};
 
 use super::folder::{Folder, cannot, create_file, create_folder, damaged, sync_folder};
 use super::manifest::Segment;
-use crate::failure::Failure;
 
 /// The size from which the next batches go to a new file. Only whole files are removed when their records expire.
 const SEGMENT_BYTES: u64 = 256 << 20;

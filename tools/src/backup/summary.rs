@@ -3,12 +3,12 @@
 use serde::Serialize;
 use thalweg_broker::cluster::ExportedAccess;
 use thalweg_client::TimestampMs;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::timestamp;
+use thalweg_operations::values::{count, size};
 
 use super::manifest::Manifest;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::timestamp;
-use crate::values::{count, size};
 
 #[derive(Serialize)]
 pub(super) struct Summary {

@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::count;
 
 use super::folder::Folder;
 use super::progress::Progress;
 use super::segment::read_segment;
 use super::summary::Summary;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values::count;
 
 /// Options of `thalweg backup verify`.
 #[derive(Debug, Args)]

@@ -1,6 +1,7 @@
 //! The sub-commands of `thalweg bench`.
 
 use clap::Subcommand;
+use thalweg_operations::failure::Failure;
 
 use super::groups::GroupsArgs;
 use super::machine::MachineArgs;
@@ -11,7 +12,6 @@ use super::run::run;
 use super::show::show;
 use super::transactions::TransactionsArgs;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::signals::until_interrupted;
 

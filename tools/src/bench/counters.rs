@@ -1,9 +1,9 @@
 //! Counters of a broker, read from its `/metrics`.
 
 use thalweg_harness::Metrics;
+use thalweg_operations::failure::Failure;
 
 use super::http_port::HttpPort;
-use crate::failure::Failure;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) struct Counters {

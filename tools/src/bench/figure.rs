@@ -3,13 +3,13 @@
 use std::io;
 
 use serde::Serialize;
+use thalweg_operations::values::grouped;
 
 use super::latency::Latencies;
 use super::machine::{Machine, machine_line};
 use super::number::rounded;
 use crate::console::{Console, Paint};
 use crate::table::Table;
-use crate::values::grouped;
 
 #[derive(Debug, Serialize)]
 pub(super) struct Figure {

@@ -3,8 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
-
-use crate::failure::Failure;
+use thalweg_operations::failure::Failure;
 
 /// Creates a temporary folder in `parent`, by default on the disk of the current folder.
 pub(super) fn folder(parent: Option<&Path>) -> Result<TempDir, Failure> {

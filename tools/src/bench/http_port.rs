@@ -10,13 +10,13 @@ use base64::engine::general_purpose::STANDARD;
 use thalweg_broker::config::Address;
 use thalweg_client::Addresses;
 use thalweg_harness::http::get_over;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::printable;
 use thalweg_tls::{ClientConfig, FileError, Identity, Stream, Trust, client_config, server_name};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::context::{Context, Credentials, Login};
-use crate::failure::Failure;
-use crate::values::printable;
 
 const RESPONSE_TIME_MAX: Duration = Duration::from_secs(5);
 

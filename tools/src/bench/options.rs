@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::payload::Kind;
 use super::plan::{Durability, Limit, Plan, Workload};
 use super::stamp::STAMP_BYTES;
 use super::target::TargetArgs;
-use crate::failure::Failure;
 use crate::produce::{AcksName, CompressionName};
-use crate::values;
 
 const DURATION_DEFAULT: Duration = Duration::from_secs(10);
 

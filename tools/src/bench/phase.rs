@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use thalweg_broker::base::own_cpu;
 use thalweg_client::{Offset, OffsetQuery};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 
 use super::chain::{ChainEnd, Verdict};
 use super::latency::Latencies;
@@ -18,8 +20,6 @@ use super::progress::Progress;
 use super::read::{Pass, ReadOutcome, Start, read_once};
 use super::target::{Target, Usage};
 use super::write::Writers;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 /// The number of bytes written for the readers without `--records`. They stay in memory, and below the amount of dirty pages
 /// at which the kernel starts to write to disk.

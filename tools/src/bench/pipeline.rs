@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use thalweg_client::Consumer;
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use tokio::sync::watch;
 
 use super::arrivals::Arrivals;
@@ -12,8 +14,6 @@ use super::plan::{Limit, Plan, Workload};
 use super::read::{self, ReadOutcome, Start};
 use super::target::Target;
 use super::write::Writers;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 /// The same clients serve warm-up and measurement.
 pub(super) struct Pipeline {

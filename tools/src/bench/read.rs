@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{ConsumeError, ConsumedBatch, Consumer, Offset, StartAt};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use tokio::sync::watch;
 
 use super::arrivals::Arrivals;
@@ -15,8 +17,6 @@ use super::number::wide;
 use super::plan::{Limit, Plan};
 use super::stamp::Stamp;
 use super::target::Target;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 /// This many consecutive errors end a reader.
 const FAILURES_MAX: u32 = 16;

@@ -2,6 +2,8 @@
 
 use std::io;
 
+use thalweg_operations::failure::Failure;
+
 use super::folder::folder;
 use super::machine::{Controls, FinishedRun, Machine, touch_memory};
 use super::options::WorkloadArgs;
@@ -11,7 +13,6 @@ use super::plan::Plan;
 use super::progress::Progress;
 use super::report::Report;
 use super::target::{BROKERS, Target};
-use crate::failure::Failure;
 use crate::stderr::note;
 
 /// Executes a plan, then measures its controls.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::clock::Started;
+use thalweg_operations::clock::Started;
 
 /// Evenly spaced send times, at which the writers take turns.
 #[derive(Clone, Copy, Debug)]

@@ -2,13 +2,14 @@
 
 use std::io;
 
+use thalweg_operations::values::grouped;
+
 use super::chain::Verdict;
 use super::latency::Percentiles;
 use super::machine::{Control, Pauses, Waits, machine_line};
 use super::report::Report;
 use crate::console::{Console, Paint};
 use crate::table::Table;
-use crate::values::grouped;
 
 pub(super) fn show(console: &mut Console, report: &Report) -> io::Result<()> {
     let mut table = Table::new(&["measured", "#value", "#control", "of"]);

@@ -7,14 +7,14 @@ use clap::Args;
 use thalweg_broker::base::process_cpu;
 use thalweg_client::{Client, ClientBuilder, DescribedTopic, NewTopic};
 use thalweg_harness::process::ANY_PORT;
+use thalweg_operations::advertised;
+use thalweg_operations::failure::Failure;
 
 use super::counters::Counters;
 use super::http_port::HttpPort;
 use super::plan::Plan;
-use crate::advertised;
 use crate::broker::Broker;
 use crate::context::{self, Credentials, Prompt};
-use crate::failure::Failure;
 
 /// The setting with which embedded brokers leave some space on the disk.
 const FREE_BYTES_MIN: &str = "storage.free_bytes_min=1GiB";

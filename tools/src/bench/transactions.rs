@@ -8,6 +8,9 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{Client, NewTopic, Producer, Record, TransactionalProducer};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::figure::{Figure, show_figures};
 use super::folder::folder;
@@ -18,12 +21,9 @@ use super::payload::{Kind, Payload};
 use super::plan::Durability;
 use super::progress::Progress;
 use super::target::{Target, TargetArgs};
-use crate::clock::Started;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::signals::until_interrupted;
-use crate::values;
 
 const PARTITIONS: i32 = 2;
 

@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{Producer, SendError};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use tokio::runtime::Handle;
 
 use super::arrivals::{ArrivalWaiter, Arrivals};
@@ -18,8 +20,6 @@ use super::plan::{Limit, Plan};
 use super::schedule::{Schedule, wait_until};
 use super::source::Source;
 use super::target::Target;
-use crate::clock::Started;
-use crate::failure::Failure;
 use crate::system::disable_timer_slack;
 
 /// This many consecutive failures end a writer.

@@ -7,11 +7,11 @@ use serde::Serialize;
 use thalweg_client::{
     Admin, AdminError, BrokerId, CallError, ClientBuilder, ClusterCheck, Finding,
 };
+use thalweg_operations::failure::Failure;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// The pause between two checks with `--wait`.
 const PAUSE: Duration = Duration::from_millis(500);

@@ -1,6 +1,7 @@
 //! The commands of `thalweg cluster`.
 
 use clap::Subcommand;
+use thalweg_operations::failure::Failure;
 
 use super::check::CheckArgs;
 use super::elect::ElectArgs;
@@ -14,7 +15,6 @@ use super::stray::StrayArgs;
 use super::upgrade::UpgradeArgs;
 use super::voters::VotersArgs;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 
 /// The subcommands of `thalweg cluster`.

@@ -5,12 +5,12 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_broker::cluster::OPERATIONS_SINCE;
 use thalweg_client::{Admin, AdminError, BrokerId, DescribedPartition, ErrorCode, LeaderChoice};
+use thalweg_operations::failure::Failure;
 
 use crate::complete;
 use crate::confirm::agree;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// Options of `thalweg cluster elect`.
 #[derive(Debug, Args)]

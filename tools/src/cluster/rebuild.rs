@@ -3,11 +3,11 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::BrokerId;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::count;
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values::count;
 
 /// Options of `thalweg cluster rebuild`.
 #[derive(Debug, Args)]

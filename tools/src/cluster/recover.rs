@@ -8,12 +8,13 @@ use serde::Serialize;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::{CopiedMetadata, NewCluster, StoppedBroker};
 use thalweg_client::TimestampMs;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::timestamp;
+use thalweg_operations::values::{self, count, grouped};
 
 use crate::confirm::ask_people;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values::{self, count, grouped};
-use crate::{serve, timestamp};
+use crate::serve;
 
 const KEEPS_ID: &str = "warning: --unsafe-alone keeps the cluster's id. If the other brokers still run anywhere, they stop as soon \
     as this broker reaches them, and do not start again. For a backup, or another copy of a cluster that still exists, use \

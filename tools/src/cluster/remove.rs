@@ -6,13 +6,13 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, BrokerRemoval, LastCopy, LeaderChoice};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::{self, count};
 
 use super::elect::{Chosen, end};
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values::{self, count};
 
 /// Options of `thalweg cluster remove`.
 #[derive(Debug, Args)]

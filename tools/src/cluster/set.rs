@@ -5,13 +5,13 @@ use clap_complete::ArgValueCandidates;
 use clap_complete::engine::CompletionCandidate;
 use serde::Serialize;
 use thalweg_client::{AlterCluster, ClusterSetting};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
 use crate::topic::note_seconds;
-use crate::values;
 
 /// The names for completion. Only the controller decides which names and values are valid.
 const KEYS: [&str; 3] = ["balance", "heal_after_ms", "replica_catch_up_bytes_per_second_max"];

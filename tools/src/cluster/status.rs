@@ -8,12 +8,12 @@ use thalweg_operations::cluster::{
     CatchUp, ClusterStatus, Inspection, Trouble, Versions, balancer_summary, describe_drain,
     inspect, obstacle_lines,
 };
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 /// Options of `thalweg cluster status`.
 #[derive(Debug, Args)]

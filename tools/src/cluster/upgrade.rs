@@ -3,11 +3,11 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::ClusterUpgrade;
+use thalweg_operations::failure::Failure;
 
 use crate::confirm::ask_people;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// Options of `thalweg cluster upgrade`.
 #[derive(Debug, Args)]

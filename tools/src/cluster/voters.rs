@@ -3,12 +3,12 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, ClusterSurvey, DescribedVoter, VoterChoice, Voters};
+use thalweg_operations::broker_state::BrokerState;
+use thalweg_operations::failure::Failure;
 
-use crate::broker_state::BrokerState;
 use crate::confirm::ask;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
 
 /// Options of `thalweg cluster voters`.

@@ -7,9 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_client::ConsumedRecord;
 use thalweg_operations::read::{Encoding, JsonRecord};
+use thalweg_operations::timestamp;
 use thalweg_schemas::DecodedRecord;
-
-use crate::timestamp;
 
 /// The output format of each record.
 #[derive(Clone, Debug, PartialEq, Eq)]

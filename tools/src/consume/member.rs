@@ -14,12 +14,12 @@ use thalweg_client::{
     Client, CommitError, ConsumeError, Consumer, Event, GroupEvent, GroupPartition, GroupState,
     Offset,
 };
+use thalweg_operations::failure::{Failure, trying_on};
 use tokio::time::{Interval, interval, timeout};
 
 use super::format::Printer;
 use super::options::{ConsumeArgs, Subject};
 use crate::console::Console;
-use crate::failure::{Failure, trying_on};
 use crate::schema_registry::WarningDecoder;
 use crate::signals::EndSignals;
 

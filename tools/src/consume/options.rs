@@ -10,12 +10,12 @@ use thalweg_client::Isolation;
 use thalweg_operations::read::{
     Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
 };
+use thalweg_operations::values;
 
 use super::format::Format;
 use crate::complete;
 use crate::connect::Connect;
 use crate::schema_registry::RegistryArgs;
-use crate::values;
 
 /// The memory for the records of `--last`.
 const NEWEST_BYTES_MAX: usize = 512 * 1024 * 1024;

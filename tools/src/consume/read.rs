@@ -5,12 +5,12 @@ use std::pin::pin;
 use std::task::Poll;
 
 use thalweg_client::{Client, ConsumeError, ConsumedRecord, Isolation, StartAt};
+use thalweg_operations::failure::{Failure, trying_on};
 use thalweg_operations::read::{Bounds, Reader, Start};
 
 use super::format::{Format, Printer};
 use super::options::{ConsumeArgs, Subject};
 use crate::console::Console;
-use crate::failure::{Failure, trying_on};
 use crate::runtime::runtime;
 use crate::schema_registry::WarningDecoder;
 

@@ -1,7 +1,8 @@
 //! Stores the context of a broker or cluster that another command has just secured.
 
+use thalweg_operations::failure::Failure;
+
 use super::file::{Context, Contexts};
-use crate::failure::Failure;
 
 /// The changes that may be made to the user's contexts.
 #[derive(Clone, Copy)]

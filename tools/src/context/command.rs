@@ -4,12 +4,12 @@ use clap::{Args, Subcommand};
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::Client;
+use thalweg_operations::failure::Failure;
 
 use super::credentials::Credentials;
 use super::file::{Context, Contexts};
 use crate::complete;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
 
 /// The subcommands of `thalweg context`.

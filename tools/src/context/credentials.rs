@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use thalweg_client::{ClientBuilder, PasswordMechanism, Tls};
+use thalweg_operations::failure::Failure;
 use thalweg_tls::KeyFile;
 use tokio::task::spawn_blocking;
 
-use crate::failure::Failure;
 use crate::stderr::note;
 
 const HEADING: &str = "TLS and login";

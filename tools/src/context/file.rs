@@ -17,10 +17,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::text;
 
 use super::credentials::Credentials;
-use crate::failure::Failure;
-use crate::text;
 
 /// The address if no option, variable or context specifies one.
 const DEFAULT_BROKER: &str = "127.0.0.1:9092";

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use serde::Deserialize;
-
-use crate::failure::Failure;
+use thalweg_operations::failure::Failure;
 
 /// One JSON object per line; `data/README.md` names the source.
 const LINES: &str = include_str!("../../data/earthquakes.jsonl");

@@ -7,6 +7,9 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{AdminError, Client, DescribedGroup, DescribedOffset, GroupState};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::{self, grouped};
 use thalweg_storage::MutexExt;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStderr, Command};
@@ -14,11 +17,8 @@ use tokio::time::{interval, timeout};
 
 use super::narrate::{detail, good};
 use super::publish::{Round, TOPIC, Tally, reached};
-use crate::clock::Started;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values::{self, grouped};
 
 const GROUP: &str = "demo";
 const MEMBERS: usize = 3;

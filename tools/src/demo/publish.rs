@@ -7,11 +7,11 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Delivered, Producer, Receipt, Record};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::events::Event;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 pub(super) const TOPIC: &str = "earthquakes";
 

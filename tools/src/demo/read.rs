@@ -7,6 +7,8 @@ use std::time::Duration;
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Consumer, Delivered, Offset, PartitionIndex, StartAt,
 };
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -14,8 +16,6 @@ use tokio::time::timeout;
 
 use super::events::Event;
 use super::publish::{EventId, TOPIC, micros};
-use crate::clock::Started;
-use crate::failure::Failure;
 
 /// How long to wait for events that are stored.
 const READ_MAX: Duration = Duration::from_secs(20);

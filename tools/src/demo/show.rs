@@ -6,11 +6,11 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 use thalweg_client::{Offset, PartitionIndex};
+use thalweg_operations::values;
 
 use super::events::Event;
 use super::read::Seen;
 use crate::table::Table;
-use crate::values;
 
 /// The events of one network.
 #[derive(Debug)]

@@ -8,6 +8,9 @@ use std::time::Duration;
 use clap::Args;
 use tempfile::TempDir;
 use thalweg_client::{Client, Delivered, NewTopic, Producer};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::{self, grouped};
 use tokio::time::{interval, timeout};
 
 use super::check::complaints;
@@ -21,12 +24,9 @@ use super::read::{self, Live};
 use super::show::{self, Latencies};
 use super::summary::{Summary, conclude};
 use crate::broker::Broker;
-use crate::clock::Started;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::signals::EndSignals;
-use crate::values::{self, grouped};
 
 /// Lets the system choose a free port.
 const FREE: &str = "127.0.0.1:0";

@@ -1,13 +1,13 @@
 //! The demo's result, as JSON or as its last lines.
 
 use serde::Serialize;
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::group::Summed;
 use super::show::Latencies;
-use crate::clock::Started;
 use crate::console::{Console, Paint};
-use crate::failure::Failure;
-use crate::values;
 
 /// The result as JSON.
 #[derive(Debug, Serialize)]

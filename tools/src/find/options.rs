@@ -6,12 +6,13 @@ use clap_complete::ArgValueCandidates;
 use thalweg_client::SearchCursor;
 use thalweg_operations::find::{self, FindRequest};
 use thalweg_operations::read::{Encoding, EndBefore, IsolationName, StartFrom};
+use thalweg_operations::values;
 use thalweg_schemas::Decoder;
 
+use crate::complete;
 use crate::connect::Connect;
 use crate::consume::Format;
 use crate::schema_registry::RegistryArgs;
-use crate::{complete, values};
 
 /// Options of `thalweg find`.
 #[derive(Debug, Args)]

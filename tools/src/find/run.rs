@@ -1,20 +1,20 @@
 //! Runs `thalweg find`: prints hits as they arrive, the progress, and the summary.
 
 use indicatif::ProgressBar;
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::find::{Finder, Hit, Line, PROGRESS_INTERVAL, Summary};
 use thalweg_operations::read::JsonRecord;
+use thalweg_operations::values::printable;
 use thalweg_schemas::DecodedRecord;
 
 use super::options::FindArgs;
 use super::text;
-use crate::clock::Started;
 use crate::console::{Console, Paint};
 use crate::consume::Printer;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::schema_registry::WarningDecoder;
 use crate::signals::EndSignals;
-use crate::values::printable;
 
 /// The end of a search.
 struct Ending {

@@ -4,10 +4,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_operations::find::{Gap, GroupPosition, Hit, Reason, Summary};
 use thalweg_operations::read::Encoding;
+use thalweg_operations::timestamp;
+use thalweg_operations::values::{grouped, printable};
 use thalweg_schemas::DecodedRecord;
-
-use crate::timestamp;
-use crate::values::{grouped, printable};
 
 /// The most gaps that an error names.
 const GAPS_NAMED_MAX: usize = 10;

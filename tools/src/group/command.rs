@@ -1,13 +1,13 @@
 //! The commands of `thalweg group`.
 
 use clap::Subcommand;
+use thalweg_operations::failure::Failure;
 
 use super::delete::{DeleteArgs, DeleteOffsetsArgs};
 use super::describe::DescribeArgs;
 use super::list::ListArgs;
 use super::reset::ResetArgs;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 
 /// The subcommands of `thalweg group`.

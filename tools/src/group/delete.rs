@@ -2,14 +2,14 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, OffsetDeletion, TopicScope};
+use thalweg_operations::values::count;
 
 use crate::complete;
 use crate::confirm::confirm;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values::count;
 
 /// Options of `thalweg group delete`.
 #[derive(Debug, Args)]

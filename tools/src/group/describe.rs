@@ -6,19 +6,19 @@ use std::time::Duration;
 use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{DescribedGroup, TimestampMs};
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{
     self, GroupDescription, Lag, Names, behind, committed, owns, subscribed,
 };
+use thalweg_operations::timestamp;
+use thalweg_operations::values::{self, grouped};
 
 use super::file;
-use crate::clock::wall_clock;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::timestamp;
-use crate::values::{self, grouped};
 
 /// Options of `thalweg group describe`.
 #[derive(Debug, Args)]

@@ -3,11 +3,11 @@
 use std::io::{self, Write};
 use std::path::Path;
 
+use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{Offsets, parse_offsets, print_offsets};
+use thalweg_operations::{text, values};
 
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::{text, values};
 
 /// Writes the file, and says so; `-` is standard output.
 pub(super) fn export(path: &Path, offsets: &Offsets, console: &Console) -> Result<(), Failure> {

@@ -2,11 +2,11 @@
 
 use clap::{Args, ValueEnum};
 use thalweg_client::GroupState;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, GroupSummary};
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
 
 /// Options of `thalweg group list`.

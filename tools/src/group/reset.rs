@@ -6,15 +6,15 @@ use std::time::Duration;
 use clap::{Args, ValueHint};
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Offset, ResetTo, StartAt, TimestampMs};
+use thalweg_operations::failure::Failure;
 use thalweg_operations::groups::{self, ResetPlan, ResetTarget, TopicScope, moment, offset, shift};
+use thalweg_operations::values::{self, grouped};
 
 use super::file;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values::{self, grouped};
 
 /// Options of `thalweg group reset`.
 #[derive(Debug, Args)]

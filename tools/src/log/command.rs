@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use thalweg_operations::failure::Failure;
 
 use super::dump::Dump;
 use super::verify::verify;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// The subcommands of `thalweg log`.
 #[derive(Debug, Subcommand)]

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::batch::Scratch;
 use thalweg_storage::{AbortedFile, EpochTable, FileKind, Identity, PartitionMetadata};
 
@@ -16,7 +17,6 @@ use super::producers;
 use super::segment::{Found, Segment, Step};
 use super::verify::is_kafkas;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// Maximum number of bytes to which one batch may decompress.
 const UNCOMPRESSED_BYTES_MAX: usize = 1024 * 1024 * 1024;

@@ -4,9 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
+use thalweg_operations::failure::Failure;
 use thalweg_storage::{EPOCH_FILE, FileKind, FileName, KEY_INDEX_SUFFIX, METADATA_FILE};
-
-use crate::failure::Failure;
 
 /// Files up to this size are read into memory at once. A larger file does not have the type that its name suggests.
 const SMALL_BYTES_MAX: u64 = 128 * 1024 * 1024;

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_broker::cluster::check_voter_log;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 use thalweg_protocol::Offset;
 use thalweg_storage::{AbortedFile, EpochTable, FileKind, FolderName, Identity, PartitionMetadata};
 
@@ -16,9 +18,7 @@ use super::metadata::{self, Content};
 use super::partition::{self, Partition};
 use super::producers;
 use crate::console::{Console, Paint};
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 /// Checks all files of the paths.
 pub(super) fn verify(paths: &[PathBuf], console: &mut Console) -> Result<(), Failure> {

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
+use thalweg_operations::failure::Failure;
+use thalweg_operations::text::{STANDARD_INPUT, cleaned, decoded, is_odd, lines, name};
 use tokio::sync::mpsc;
 
 use super::source::{Source, Stopped};
-use crate::failure::Failure;
-use crate::text::{STANDARD_INPUT, cleaned, decoded, is_odd, lines, name};
 
 /// Maximum number of bytes of one read.
 const READ_BYTES: usize = 128 * 1024;

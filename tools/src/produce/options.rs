@@ -10,20 +10,20 @@ use clap_complete::ArgValueCandidates;
 use thalweg_client::{
     Acks, Admin, Client, Compression, Producer, ProducerBuilder, TransactionState,
 };
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::publish::{self, FieldPath, Format, KeySource, Shape};
+use thalweg_operations::values;
 
 use super::lines::{Input, total_bytes};
 use super::progress::{Audience, Progress};
 use super::run::Run;
 use super::summary::Summary;
-use crate::clock::Started;
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::signals::EndSignals;
-use crate::values;
 
 /// Options of `thalweg produce`.
 #[derive(Debug, Args)]

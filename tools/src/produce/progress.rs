@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_client::{Producer, ProducerStats};
+use thalweg_operations::clock::Started;
+use thalweg_operations::values;
 use tokio::time::{Interval, MissedTickBehavior, interval};
 
-use crate::clock::Started;
 use crate::stderr;
-use crate::values;
 
 /// The interval between two checks of the number of delivered records.
 const LOOK: Duration = Duration::from_millis(250);

@@ -4,16 +4,16 @@ use std::collections::VecDeque;
 use std::pin::pin;
 
 use thalweg_client::{Delivered, Receipt, SendError};
+use thalweg_operations::failure::{Failure, undelivered};
 use thalweg_operations::publish::Shape;
+use thalweg_operations::{text, values};
 
 use super::lines::{EXACT_HINT, Input, LinePosition, Piece};
 use super::progress::Progress;
 use super::refusal::{culprit, is_of};
 use super::sink::Sink;
 use super::summary::Counts;
-use crate::failure::{Failure, undelivered};
 use crate::signals::EndSignals;
-use crate::{text, values};
 
 /// A record that was sent, and its line.
 struct Sent {

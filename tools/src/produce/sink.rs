@@ -1,8 +1,7 @@
 //! The target of the records: a producer, or one transaction.
 
 use thalweg_client::{Producer, Receipt, Record, Transaction};
-
-use crate::failure::undelivered;
+use thalweg_operations::failure::undelivered;
 
 /// Errors are texts for the user.
 pub(super) trait Sink {

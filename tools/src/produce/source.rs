@@ -70,7 +70,7 @@ mod tests {
     use std::os::fd::OwnedFd;
 
     use super::*;
-    use crate::text::decoded;
+    use thalweg_operations::text::decoded;
 
     /// Regression: the bytes that were read to detect the encoding were lost in a stop.
     #[test]

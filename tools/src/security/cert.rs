@@ -5,14 +5,15 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, value_parser};
 use serde::Serialize;
+use thalweg_operations::clock;
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::check_user_name;
 use thalweg_tls::{Date, Identity, KeyFile};
 
 use super::folder::{CERTIFICATE_DAYS, Folder, Issuer};
 use crate::client_settings::file_stem;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::{clock, private_file};
+use crate::private_file;
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("subject").required(true))]

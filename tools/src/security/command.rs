@@ -1,12 +1,12 @@
 //! The subcommands of `thalweg security`.
 
 use clap::Subcommand;
+use thalweg_operations::failure::Failure;
 
 use super::cert::CertArgs;
 use super::init::InitArgs;
 use super::status::StatusArgs;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 
 #[derive(Debug, Subcommand)]

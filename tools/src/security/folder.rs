@@ -12,14 +12,15 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use thalweg_operations::clock;
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::ADMIN;
 use thalweg_tls::issuing::{Authority, IssueError, Pem};
 use thalweg_tls::{Date, KeyFile};
 
 use crate::client_settings::ClientSettings;
 use crate::context::{Context, Credentials};
-use crate::failure::Failure;
-use crate::{clock, private_file};
+use crate::private_file;
 
 /// The longest time that Apple's systems accept for the certificate of a server.
 pub(crate) const CERTIFICATE_DAYS: u32 = 825;

@@ -9,15 +9,15 @@ use std::path::PathBuf;
 use clap::{Args, value_parser};
 use serde::Serialize;
 use thalweg_broker::config::Address;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::shell_word;
 use thalweg_sasl::generate_password;
 
 use super::folder::{CERTIFICATE_DAYS, Folder};
 use crate::client_settings::file_stem;
 use crate::console::Console;
 use crate::context::{self, Adoption};
-use crate::failure::Failure;
 use crate::private_file;
-use crate::values::shell_word;
 
 const DEFAULT_PORT: u16 = 9092;
 const DEFAULT_HTTP_PORT: usize = 9644;

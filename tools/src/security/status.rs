@@ -3,14 +3,14 @@
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::{BrokerSecurity, SecurityStatus, TimestampMs};
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::failure::{self, Failure};
+use thalweg_operations::timestamp;
+use thalweg_operations::values::printable;
 
-use crate::clock::wall_clock;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::{self, Failure};
 use crate::table::Table;
-use crate::timestamp;
-use crate::values::printable;
 
 /// A certificate that ends within this time is worth advice: 30 days, as for the alert.
 const EXPIRY_WARNING_MS: i64 = 30 * 24 * 3600 * 1000;

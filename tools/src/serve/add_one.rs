@@ -4,8 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use thalweg_broker::config::{Address, BrokerConfig, Protocol, TlsMode};
-
-use crate::values::shell_word;
+use thalweg_operations::values::shell_word;
 
 /// Returns the command, or says what is missing. Without a secret, brokers accept each other over loopback only.
 /// `secure` is the folder of `--secure`.

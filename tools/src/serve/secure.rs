@@ -7,13 +7,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use thalweg_broker::config::{AccessMode, Address, BrokerConfig, Listener, Protocol, TlsMode};
+use thalweg_operations::clock;
+use thalweg_operations::failure::Failure;
 use thalweg_sasl::generate_password;
 use thalweg_tls::{Identity, KeyFile};
 
 use crate::context::{self, Adoption};
-use crate::failure::Failure;
+use crate::private_file;
 use crate::security::{CERTIFICATE_DAYS, Folder};
-use crate::{clock, private_file};
 
 const CONTEXT: &str = "secure-local";
 

@@ -12,11 +12,10 @@ use futures_util::future::BoxFuture;
 use thalweg_broker::config::{AccessMode, Address, BrokerConfig, HttpApiMode, Protocol, TlsMode};
 use thalweg_broker::{HttpApi, HttpCaller, HttpRefusal};
 use thalweg_client::{Client, ClientBuilder, PasswordMechanism};
+use thalweg_operations::failure::Failure;
 use thalweg_protocol::access::ScramHash;
 use thalweg_schemas::Decoder;
 use thalweg_web::{Access, Connection, HttpError, Login, Logins, Options};
-
-use crate::failure::Failure;
 
 /// The default of the commands' `--timeout`.
 const API_TIMEOUT: Duration = Duration::from_secs(10);

@@ -4,16 +4,17 @@ use std::io::{IsTerminal, stdin, stdout};
 use std::time::Duration;
 
 use clap::Args;
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::monitor::poll;
+use thalweg_operations::values;
 use tokio::sync::mpsc;
 
 use super::{once, terminal};
-use crate::clock::Started;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
+use crate::logging;
 use crate::runtime::runtime;
-use crate::{logging, values};
 
 /// Maximum time until the live view reports that a broker does not answer.
 const SILENCE: Duration = Duration::from_secs(3);

@@ -1,11 +1,11 @@
 //! Prints one snapshot as plain text, for scripts and if there is no terminal.
 
+use thalweg_operations::failure::Failure;
 use thalweg_operations::monitor::{RoundResult, Sample};
 
 use super::model::{Key, Model};
 use super::pages::Page;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
 
 /// Prints the figures that result from two samples.

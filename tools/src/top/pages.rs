@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use thalweg_client::DescribedMove;
 use thalweg_operations::monitor::{Figures, Followed, Group, Rate, Topic, short};
-
-use crate::values;
+use thalweg_operations::values;
 
 /// The value by which a cell is sorted.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEventKind, KeyModifiers};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::monitor::RoundResult;
 use tokio::sync::mpsc;
 use tokio::time::interval;
 
 use super::model::{Key, Model};
 use super::view;
-use crate::clock::Started;
-use crate::failure::Failure;
 use crate::signals::EndSignals;
 
 /// How often the screen is redrawn to update the age of old figures.

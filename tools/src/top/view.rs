@@ -8,10 +8,10 @@ use ratatui::style::{Color, Modifier, Style};
 use ratatui::text::Line;
 use ratatui::widgets::{Cell, Paragraph, Row, Table, TableState};
 use thalweg_operations::monitor::Rate;
+use thalweg_operations::values;
 
 use super::model::{Model, Route};
 use super::pages::{Column, Page};
-use crate::values;
 
 /// The gap between two columns.
 const SPACING: u16 = 2;

@@ -3,14 +3,14 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{Admin, DescribedTopic};
+use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{self, Factor, TopicChange, TopicDone, insync_replicas_min};
+use thalweg_operations::values;
 
 use crate::complete;
 use crate::confirm::{ask, can_ask};
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values;
 
 /// Options of `thalweg topic alter`.
 #[derive(Debug, Args)]

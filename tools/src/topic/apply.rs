@@ -5,7 +5,9 @@ use std::path::PathBuf;
 use clap::{Args, ValueHint};
 use serde::Serialize;
 use thalweg_client::Admin;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::moved_keys_note;
+use thalweg_operations::values;
 
 use super::difference::{Change, Difference};
 use super::seconds::note_seconds;
@@ -13,9 +15,7 @@ use super::wanted::{self, WantedTopic};
 use crate::confirm::ask;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 /// Options of `thalweg topic apply`.
 #[derive(Debug, Args)]

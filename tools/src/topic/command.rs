@@ -1,6 +1,7 @@
 //! The subcommands of `thalweg topic`.
 
 use clap::Subcommand;
+use thalweg_operations::failure::Failure;
 
 use super::alter::AlterArgs;
 use super::apply::ApplyArgs;
@@ -10,7 +11,6 @@ use super::delete::{DeleteArgs, DeleteRecordsArgs};
 use super::describe::DescribeArgs;
 use super::list::ListArgs;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 
 /// The subcommands of `thalweg topic`.

@@ -6,13 +6,13 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::CompactionStatus;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 /// The interval at which the progress of the compaction is requested.
 const ASK_AGAIN: Duration = Duration::from_millis(200);

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use thalweg_operations::Warned;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{self, TopicCreation, TopicRequest};
+use thalweg_operations::values;
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values;
 
 /// Options of `thalweg topic create`.
 #[derive(Debug, Args)]

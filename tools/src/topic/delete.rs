@@ -3,16 +3,16 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Offset;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::topics;
+use thalweg_operations::values;
 
 use super::alter::done;
 use crate::complete;
 use crate::confirm::confirm;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 /// Options of `thalweg topic delete`.
 #[derive(Debug, Args)]

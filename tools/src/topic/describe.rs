@@ -3,16 +3,16 @@
 use clap::Args;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::{BrokerId, ConfigSource, DescribedTopic, PartitionIndex};
+use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{
     MINIMUM, TopicDescription, insync_replicas_min, lagging, placement, source, trouble,
 };
+use thalweg_operations::values;
 
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 /// Options of `thalweg topic describe`.
 #[derive(Debug, Args)]

@@ -1,11 +1,11 @@
 //! `thalweg topic list`: lists topics.
 
 use clap::Args;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::topics::{self, TopicSummary};
 
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
 
 /// Options of `thalweg topic list`.

@@ -7,11 +7,10 @@ use std::path::Path;
 use serde::Deserialize;
 use thalweg_broker::config::TopicOverrides;
 use thalweg_client::TopicName;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::text;
 use toml::de::{DeTable, DeValue};
 use toml::{Table, Value};
-
-use crate::failure::Failure;
-use crate::text;
 
 /// The requested state of a topic. Settings that the file does not mention stay unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,14 +4,14 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::TransactionState;
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::transactions::ShownTransaction;
 
-use crate::clock::wall_clock;
 use crate::complete;
 use crate::confirm::ask;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 
 /// Options of `thalweg transaction abort`.
 #[derive(Debug, Args)]

@@ -1,12 +1,12 @@
 //! The commands of `thalweg transaction`.
 
 use clap::Subcommand;
+use thalweg_operations::failure::Failure;
 
 use super::abort::AbortArgs;
 use super::describe::DescribeArgs;
 use super::list::ListArgs;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 
 /// The subcommands of `thalweg transaction`.

@@ -6,14 +6,15 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use futures_util::future::join_all;
 use thalweg_client::{Admin, Offset, OffsetQuery, TimestampMs};
+use thalweg_operations::clock::wall_clock;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::transactions::{Ends, ShownTransaction, TransactionPartition};
+use thalweg_operations::{timestamp, values};
 
-use crate::clock::wall_clock;
+use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::{complete, timestamp, values};
 
 /// Options of `thalweg transaction describe`.
 #[derive(Debug, Args)]

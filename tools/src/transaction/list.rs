@@ -2,12 +2,12 @@
 
 use clap::Args;
 use clap_complete::ArgValueCandidates;
+use thalweg_operations::failure::Failure;
 use thalweg_operations::transactions::{self, ShownTransaction};
 
 use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
 
 /// Options of `thalweg transaction list`.

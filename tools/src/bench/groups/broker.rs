@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use thalweg_client::{Client, NewTopic};
 use thalweg_harness::process::ANY_PORT;
+use thalweg_operations::failure::Failure;
 
 use super::super::counters::Counters;
 use super::super::http_port::HttpPort;
 use crate::broker::Broker;
-use crate::failure::Failure;
 
 /// Settings that allow many members to connect from one address at the same time.
 const SETTINGS: [&str; 4] = [

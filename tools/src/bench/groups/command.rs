@@ -1,6 +1,7 @@
 //! Runs the measurements of `thalweg bench groups`, and prints its report.
 
 use serde::Serialize;
+use thalweg_operations::failure::Failure;
 
 use super::super::figure::{Figure, show_figures};
 use super::super::folder::folder;
@@ -10,7 +11,6 @@ use super::super::progress::Progress;
 use super::options::{GroupsArgs, Question};
 use super::{commits, heartbeats, joining, loading, stall};
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::runtime::runtime;
 use crate::signals::until_interrupted;
 

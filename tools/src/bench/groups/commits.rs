@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use thalweg_client::{CommitOffset, Consumer, Offset};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 
 use super::super::figure::Figure;
 use super::super::latency::Latencies;
@@ -13,8 +15,6 @@ use super::super::number::{float, share};
 use super::broker::GroupBroker;
 use super::member;
 use super::options::GroupsArgs;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 const TOPIC: &str = "committed";
 const PARTITIONS: i32 = 8;

@@ -3,13 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+
 use super::super::figure::Figure;
 use super::super::number::share;
 use super::broker::GroupBroker;
 use super::member;
 use super::options::GroupsArgs;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 const TOPIC: &str = "quiet";
 

@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::try_join_all;
 use thalweg_client::{GroupEvent, GroupState};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_storage::MutexExt;
 use tokio::task::JoinHandle;
 
@@ -12,8 +14,6 @@ use super::super::figure::Figure;
 use super::broker::{GroupBroker, wait_until};
 use super::member;
 use super::options::GroupsArgs;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 /// The sizes of the measured groups, each with its target in seconds.
 const SIZES: [(u16, f64); 3] = [(10, 1.0), (100, 1.0), (1_000, 5.0)];

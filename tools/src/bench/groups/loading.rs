@@ -4,14 +4,14 @@ use std::path::Path;
 
 use futures_util::stream::{StreamExt, TryStreamExt, iter};
 use thalweg_client::{CommitOffset, Offset};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 
 use super::super::figure::Figure;
 use super::super::number::wide;
 use super::broker::{GroupBroker, wait_until};
 use super::member::group_name;
 use super::options::GroupsArgs;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 const TOPIC: &str = "offsets";
 

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use thalweg_client::{Consumer, ConsumerBuilder};
+use thalweg_operations::failure::Failure;
 
 use super::broker::{GroupBroker, wait_until};
-use crate::failure::Failure;
 
 /// Long, so that fetches from empty partitions cause almost no load.
 const FETCH_WAIT: Duration = Duration::from_mins(1);

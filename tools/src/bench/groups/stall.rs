@@ -10,6 +10,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use thalweg_client::{Event, GroupEvent, PartitionIndex, Producer, Record};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval};
@@ -20,8 +22,6 @@ use super::super::number::{float, wide};
 use super::broker::GroupBroker;
 use super::member;
 use super::options::GroupsArgs;
-use crate::clock::Started;
-use crate::failure::Failure;
 
 const TOPIC: &str = "steady";
 const GROUP: &str = "readers";

@@ -11,12 +11,12 @@ use std::thread;
 use std::time::Duration;
 
 use thalweg_client::{Compression, TimestampMs};
+use thalweg_operations::clock::Started;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, NO_HEADERS, verify_checksum};
 
 use super::super::number::wide;
 use super::super::payload::{Cursor, Payload};
 use super::segments::Segments;
-use crate::clock::Started;
 
 /// Batches in flight on one connection.
 const IN_FLIGHT_MAX: usize = 8;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use serde::Serialize;
 use thalweg_client::Compression;
+use thalweg_operations::failure::Failure;
 
 use super::super::figure::{Figure, show_figures};
 use super::super::folder::folder;
@@ -20,7 +21,6 @@ use super::echo::Echo;
 use super::pauses::Pauses;
 use super::{copy, disk, stream};
 use crate::console::Console;
-use crate::failure::Failure;
 
 const KIB: usize = 1024;
 const MIB: usize = 1024 * 1024;

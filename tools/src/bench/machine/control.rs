@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 use thalweg_broker::base::own_cpu;
 use thalweg_client::Acks;
+use thalweg_operations::clock::Started;
 
 use super::super::latency::{Latencies, Percentiles};
 use super::super::number::{GB, float, length, rate, rounded, share, wide};
@@ -20,7 +21,6 @@ use super::disk::{self, free_bytes};
 use super::echo::Echo;
 use super::pauses::Pauses;
 use super::stream::stream;
-use crate::clock::Started;
 use crate::system::sync_file_system;
 
 /// Each control ends after this time.

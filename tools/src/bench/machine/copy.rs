@@ -3,8 +3,9 @@
 use std::hint::black_box;
 use std::time::Duration;
 
+use thalweg_operations::clock::Started;
+
 use super::super::number::wide;
-use crate::clock::Started;
 
 const BATCH_BYTES: usize = 64 * 1024;
 

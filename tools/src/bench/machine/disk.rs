@@ -4,9 +4,10 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use thalweg_operations::clock::Started;
+
 use super::super::number::wide;
 use super::segments::Segments;
-use crate::clock::Started;
 
 /// Maximum number of bytes written by `touch_memory`, and its time limit on a slow disk.
 const TOUCHED_BYTES_MAX: u64 = 2 * 1024 * 1024 * 1024;

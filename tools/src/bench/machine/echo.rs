@@ -6,10 +6,11 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
+use thalweg_operations::clock::Started;
+
 use super::super::latency::Latencies;
 use super::super::number::wide;
 use super::segments::Segments;
-use crate::clock::Started;
 
 /// The measurement ends after this many round trips, or after this time.
 const ROUNDS: u64 = 20_000;

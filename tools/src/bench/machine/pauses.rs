@@ -9,10 +9,10 @@ use std::time::Duration;
 use std::{io, thread};
 
 use serde::Serialize;
+use thalweg_operations::clock::Started;
 
 use super::super::latency::Latencies;
 use super::super::number::{float, nanos, rounded, share};
-use crate::clock::Started;
 use crate::system;
 
 /// Shorter gaps are interrupts or first accesses to a page, which occur in a broker, too.

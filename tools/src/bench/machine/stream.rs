@@ -5,8 +5,9 @@ use std::net::{TcpListener, TcpStream};
 use std::thread;
 use std::time::Duration;
 
+use thalweg_operations::clock::Started;
+
 use super::super::number::wide;
-use crate::clock::Started;
 
 /// The size of a write, and the largest read.
 const CHUNK_BYTES: usize = 1024 * 1024;

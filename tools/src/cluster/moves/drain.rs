@@ -5,12 +5,13 @@ use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BalancerState, BrokerId, Moves};
 use thalweg_operations::cluster::{describe_obstacle, drained};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::watch::{Remaining, WaitLimit};
+use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::{complete, values};
 
 /// Options of `thalweg cluster drain`.
 #[derive(Debug, Args)]

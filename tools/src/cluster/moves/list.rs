@@ -7,13 +7,13 @@ use thalweg_client::{BalancerState, DescribedMove, Moves};
 use thalweg_operations::cluster::{
     self, MoveList, balancer_summary, describe_drain, obstacle_lines,
 };
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::watch::{Remaining, WaitLimit};
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::values;
 
 /// Options of `thalweg cluster moves`.
 #[derive(Debug, Args)]

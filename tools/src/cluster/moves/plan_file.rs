@@ -5,9 +5,8 @@ use std::path::Path;
 
 use serde::Deserialize;
 use thalweg_client::BrokerId;
-
-use crate::failure::Failure;
-use crate::{text, values};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::{text, values};
 
 pub(super) const EXAMPLE: &str =
     r#"{"partitions": [{"topic": "events", "partition": 0, "replicas": [4, 2, 3]}]}"#;

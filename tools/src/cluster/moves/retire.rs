@@ -4,13 +4,14 @@ use clap::Args;
 use clap_complete::ArgValueCandidates;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId};
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::drain::remaining;
 use super::watch::WaitLimit;
+use crate::complete;
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::{complete, values};
 
 /// Options of `thalweg cluster retire`.
 #[derive(Debug, Args)]

@@ -10,15 +10,16 @@ use thalweg_client::{
     Admin, BrokerId, DescribedMove, DescribedPartition, DescribedTopic, MovedPartition,
     PartitionMove,
 };
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
 use super::plan_file::{self, EXAMPLE, Placement};
 use super::watch::{Remaining, WaitLimit};
+use crate::complete;
 use crate::confirm::{ask, can_ask};
 use crate::connect::Connect;
 use crate::console::Console;
-use crate::failure::Failure;
 use crate::table::Table;
-use crate::{complete, values};
 
 /// The most refusals that an error names; it counts the others.
 const REFUSALS_MAX: usize = 10;

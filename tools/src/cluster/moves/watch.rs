@@ -5,11 +5,11 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_client::{Admin, BalancerState, DescribedMove, Moves};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values;
 
-use crate::clock::Started;
 use crate::console::Console;
-use crate::failure::Failure;
-use crate::values;
 
 /// The pause between two requests.
 const PAUSE: Duration = Duration::from_millis(250);

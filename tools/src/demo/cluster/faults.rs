@@ -5,13 +5,13 @@ use std::time::Duration;
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, DescribedTopic, DescribedVoter, PartitionIndex};
 use thalweg_harness::proxy::Peer;
+use thalweg_operations::failure::Failure;
 use tokio::time::{interval, sleep, timeout};
 
 use super::flow::Flow;
 use super::nodes::{BROKERS, Nodes, id};
 use super::view::View;
 use crate::demo::publish::TOPIC;
-use crate::failure::Failure;
 
 /// A fault that is injected into a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

@@ -6,15 +6,15 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use thalweg_client::{Delivered, PartitionIndex, Producer};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
 use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use crate::clock::Started;
 use crate::demo::events::Event;
 use crate::demo::publish::{EventId, send};
-use crate::failure::Failure;
 
 /// The interval between two events: a thousand per second.
 const PACE: Duration = Duration::from_millis(1);

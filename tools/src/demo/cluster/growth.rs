@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{Admin, BrokerId, DescribedTopic};
+use thalweg_operations::failure::Failure;
 use tokio::time::{interval, timeout};
 
 use super::flow::Flow;
 use super::nodes::{BROKERS, Nodes, id};
 use super::view::View;
 use crate::demo::publish::TOPIC;
-use crate::failure::Failure;
 
 /// Time limit for all moves; a healthy cluster needs much less.
 const WAIT_MAX: Duration = Duration::from_mins(1);

@@ -6,9 +6,9 @@ use rustix::process::Signal;
 use thalweg_client::BrokerId;
 use thalweg_harness::process::ANY_PORT;
 use thalweg_harness::proxy::{Backend, Network};
+use thalweg_operations::failure::Failure;
 
 use crate::broker::Broker;
-use crate::failure::Failure;
 
 /// The minimum number with which the cluster can lose a broker and still keep two copies of every record.
 pub(super) const BROKERS: usize = 3;

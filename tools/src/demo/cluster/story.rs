@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{Client, NewTopic};
+use thalweg_operations::clock::Started;
+use thalweg_operations::failure::Failure;
+use thalweg_operations::values::{self, grouped};
 
 use super::faults::{Fault, Faults, Outcome, all_vote, in_sync};
 use super::flow::Flow;
 use super::growth::{Share, grow};
 use super::nodes::{BROKERS, Nodes};
 use super::view::View;
-use crate::clock::Started;
 use crate::console::{Console, Paint};
 use crate::demo::check::{complaints, lost_and_doubled};
 use crate::demo::events::{self, Event};
 use crate::demo::narrate::{detail, good, step};
 use crate::demo::publish::TOPIC;
 use crate::demo::read::{self, Live};
-use crate::failure::Failure;
-use crate::values::{self, grouped};
 
 const PARTITIONS: i32 = 6;
 

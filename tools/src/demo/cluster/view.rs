@@ -5,11 +5,11 @@ use std::sync::Mutex;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_client::DescribedTopic;
+use thalweg_operations::values::{self, grouped};
 use thalweg_storage::MutexExt;
 
 use super::flow::Flow;
 use super::nodes::BROKERS;
-use crate::values::{self, grouped};
 
 /// A line that is redrawn in place; hidden without a terminal.
 pub(super) struct View {

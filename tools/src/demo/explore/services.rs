@@ -5,11 +5,11 @@ use std::time::Duration;
 use thalweg_client::{
     Admin, Client, ConsumedRecord, Consumer, NewTopic, Producer, Record, StartAt,
 };
+use thalweg_operations::failure::Failure;
 use tokio::time::sleep;
 
 use crate::demo::events::Feature;
 use crate::demo::publish::TOPIC;
-use crate::failure::Failure;
 
 /// The earthquakes of at least [`STRONG_MAGNITUDE`].
 const STRONG_TOPIC: &str = "strong-earthquakes";

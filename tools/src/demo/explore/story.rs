@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use thalweg_client::Client;
 use thalweg_harness::process::ANY_PORT;
+use thalweg_operations::failure::Failure;
 use tokio::time::timeout;
 
 use super::{replay, services};
@@ -14,7 +15,6 @@ use crate::console::{Console, Paint};
 use crate::demo::cluster::all_vote;
 use crate::demo::events;
 use crate::demo::narrate::detail;
-use crate::failure::Failure;
 use crate::signals::EndSignals;
 
 /// The demo may run on a disk that is nearly full, and has only four groups.
