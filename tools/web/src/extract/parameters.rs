@@ -19,13 +19,14 @@ use crate::error::HttpError;
 /// Enough for a form with a few fields for each partition of the largest topic.
 const PAIRS_MAX: usize = 100_000;
 
-type ByName<'a> = BTreeMap<&'a str, Vec<&'a str>>;
+type ByName<'a> = BTreeMap<&'a str, Vec<Option<&'a str>>>;
+type Pair = (String, Option<String>);
 
 pub(super) fn parse<T: DeserializeOwned>(encoded: &[u8]) -> Result<T, HttpError> {
     let pairs = pairs(encoded)?;
     let mut by_name = ByName::new();
     for (name, value) in &pairs {
-        by_name.entry(name).or_default().push(value);
+        by_name.entry(name).or_default().push(value.as_deref());
     }
     loop {
         let mut parameters = Parameters { rest: by_name.iter(), current: None };
@@ -35,7 +36,7 @@ pub(super) fn parse<T: DeserializeOwned>(encoded: &[u8]) -> Result<T, HttpError>
         };
         match parameters.current {
             // A form also sends the fields that are left empty.
-            Some((name, [""])) => by_name.remove(name),
+            Some((name, [Some("") | None])) => by_name.remove(name),
             Some((name, _)) => {
                 return Err(HttpError::invalid(format!("invalid parameter `{name}`: {error}")));
             }
@@ -50,20 +51,20 @@ pub(super) fn parse<T: DeserializeOwned>(encoded: &[u8]) -> Result<T, HttpError>
 /// Whether a handler may read this boolean parameter as true.
 pub(crate) fn is_set(query: &str, parameter: &str) -> bool {
     let is_true =
-        |(name, value): &(String, String)| name == parameter && boolean(value) == Some(true);
+        |(name, value): &Pair| name == parameter && boolean(value.as_deref()) == Some(true);
     pairs(query.as_bytes()).is_ok_and(|pairs| pairs.iter().any(is_true))
 }
 
-fn pairs(encoded: &[u8]) -> Result<Vec<(String, String)>, HttpError> {
+fn pairs(encoded: &[u8]) -> Result<Vec<Pair>, HttpError> {
     let mut pairs = Vec::new();
     for pair in encoded.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
         let mut parts = pair.splitn(2, |byte| *byte == b'=').map(decode);
         let name = parts.next().flatten();
         let name =
             name.ok_or_else(|| HttpError::invalid("the name of a parameter is not UTF-8"))?;
-        let value = parts.next().unwrap_or(Some(String::new())).ok_or_else(|| {
-            HttpError::invalid(format!("the value of the parameter `{name}` is not UTF-8"))
-        })?;
+        let not_text =
+            || HttpError::invalid(format!("the value of the parameter `{name}` is not UTF-8"));
+        let value = parts.next().map(|value| value.ok_or_else(not_text)).transpose()?;
         if pairs.len() == PAIRS_MAX {
             return Err(HttpError::invalid(format!("there are more than {PAIRS_MAX} parameters")));
         }
@@ -78,9 +79,9 @@ fn decode(encoded: &[u8]) -> Option<String> {
 }
 
 struct Parameters<'a, 'b> {
-    rest: Iter<'b, &'a str, Vec<&'a str>>,
+    rest: Iter<'b, &'a str, Vec<Option<&'a str>>>,
     /// The parameter whose values are being read, and after an error its cause.
-    current: Option<(&'a str, &'b [&'a str])>,
+    current: Option<(&'a str, &'b [Option<&'a str>])>,
 }
 
 impl<'de> Deserializer<'de> for &mut Parameters<'_, '_> {
@@ -148,7 +149,7 @@ mod tests {
         let expected = Example { key, last, partition: vec![1, 2], follow: true };
         assert_eq!(parse::<Example>(query).unwrap(), expected);
         let empty = Example { key: Some(String::new()), ..Example::default() };
-        assert_eq!(parse::<Example>(b"key=&last=&partition=").unwrap(), empty);
+        assert_eq!(parse::<Example>(b"key=&last=&partition=&follow=").unwrap(), empty);
     }
 
     #[test]

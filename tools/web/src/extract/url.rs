@@ -18,7 +18,7 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Path<T> {
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, HttpError> {
         let segments = RawPathParams::from_request_parts(parts, state).await;
         let segments = segments.map_err(|_| HttpError::invalid("the path is not valid UTF-8"))?;
-        let names: Vec<&str> = segments.iter().map(|(_, segment)| link::name(segment)).collect();
+        let names: Vec<_> = segments.iter().map(|(_, segment)| Some(link::name(segment))).collect();
         let parsed = T::deserialize(Values(&names));
         parsed.map(Self).map_err(|error| HttpError::invalid(format!("invalid path: {error}")))
     }

@@ -3,25 +3,26 @@
 use serde::de::value::{Error, SeqDeserializer};
 use serde::de::{Deserializer, Error as _, IntoDeserializer, Visitor};
 
-/// All values of a parameter. Only lists and tuples take several.
+/// All values of a parameter. Only lists and tuples take several. `None` stands for a name without `=`.
 #[derive(Clone, Copy)]
-pub(super) struct Values<'a>(pub(super) &'a [&'a str]);
+pub(super) struct Values<'a>(pub(super) &'a [Option<&'a str>]);
 
 impl<'a> Values<'a> {
     fn only(self) -> Result<&'a str, Error> {
         match *self.0 {
-            [only] => Ok(only),
+            [only] => Ok(only.unwrap_or_default()),
             _ => Err(Error::custom(format!("expected one value, found {}", self.0.len()))),
         }
     }
 }
 
-/// A check box sends `on`, and a name without a value stands for true.
-pub(super) fn boolean(text: &str) -> Option<bool> {
+/// A check box sends `on`, and a name without a value stands for true. An empty value, as from an unset variable of a shell,
+/// is not true.
+pub(super) fn boolean(text: Option<&str>) -> Option<bool> {
     match text {
-        "true" | "on" | "1" | "" => Some(true),
-        "false" | "0" => Some(false),
-        _ => None,
+        None | Some("true" | "on" | "1") => Some(true),
+        Some("false" | "0") => Some(false),
+        Some(_) => None,
     }
 }
 
@@ -46,7 +47,7 @@ impl<'de> Deserializer<'de> for Values<'_> {
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let text = self.only()?;
         let wrong = || Error::custom(format!("expected true or false, found {text:?}"));
-        visitor.visit_bool(boolean(text).ok_or_else(wrong)?)
+        visitor.visit_bool(boolean(self.0[0]).ok_or_else(wrong)?)
     }
 
     integers! {
