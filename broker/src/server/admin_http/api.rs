@@ -54,7 +54,7 @@ impl Api {
         // A stream must neither be evicted nor keep health checks out, so it leaves the slots of connections.
         let held = (permit, peer.vacate_slot(), UnderWay::new(&self.metrics.requests_in_flight));
         request.extensions_mut().insert(HttpCaller::new(Arc::clone(&self.access), peer));
-        let response = Handler::call(self.routes.clone(), request, ()).await;
+        let response = peer.while_busy(Handler::call(self.routes.clone(), request, ())).await;
         // The closure lives as long as the body. Unlike other adapters, this one keeps the body's length.
         response.map(|body| {
             Body::new(body.map_err(move |error| {

@@ -6,6 +6,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -67,7 +68,7 @@ impl Guarded {
             state: State::Opening(Box::pin(opening)),
             idle: Box::pin(tokio::time::sleep(self.idle_max)),
             idle_max: self.idle_max,
-            peer: HttpPeer { address, slot, channel: Arc::default() },
+            peer: HttpPeer { address, slot, channel: Arc::default(), is_busy: Arc::default() },
             revoked: Box::pin(async move { own.evicted().await }),
         }
     }
@@ -141,8 +142,13 @@ impl Watched {
         if moved.is_ready() {
             return moved;
         }
-        ready!(self.idle.as_mut().poll(task));
-        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+        loop {
+            ready!(self.idle.as_mut().poll(task));
+            if !self.peer.is_busy.load(Ordering::Relaxed) {
+                return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
+            }
+            self.idle.as_mut().reset(Instant::now() + self.idle_max);
+        }
     }
 
     fn open(&mut self, stream: Stream, channel: Channel) -> State {
@@ -171,11 +177,22 @@ pub(super) struct HttpPeer {
     slot: Arc<Slot>,
     /// Set before the first request is read.
     channel: Arc<OnceLock<Channel>>,
+    /// Set while the client waits for the broker.
+    is_busy: Arc<AtomicBool>,
 }
 
 impl HttpPeer {
     pub(super) fn channel(&self) -> Channel {
         self.channel.get().cloned().unwrap_or_default()
+    }
+
+    /// Keeps the connection from counting as idle during `work`, whose waits need their own deadlines. Otherwise a slow
+    /// publication would lose the response that says which records are stored.
+    pub(super) async fn while_busy<T>(&self, work: impl Future<Output = T>) -> T {
+        self.is_busy.store(true, Ordering::Relaxed);
+        let result = work.await;
+        self.is_busy.store(false, Ordering::Relaxed);
+        result
     }
 
     pub(super) fn vacate_slot(&self) -> Vacated {

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use axum::extract::ConnectInfo;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -161,4 +162,25 @@ async fn slow_clients_keep_nobody_out() {
     }
     let asked = tokio::time::timeout(Duration::from_secs(20), server.ask("/healthz", ""));
     assert_eq!(asked.await.expect("nobody answers").1, "alive\n");
+}
+
+#[tokio::test]
+async fn connection_is_not_idle_while_the_broker_is_busy() {
+    let idle_max = Duration::from_millis(100);
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let mut stream = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    stream.write_all(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
+    let metrics = Metrics::new(&BrokerConfig::default());
+    let tls = TlsAcceptor::off(Arc::new(SystemClock::new()), Arc::clone(&metrics.security));
+    let slow = move |ConnectInfo(peer): ConnectInfo<HttpPeer>| async move {
+        peer.while_busy(tokio::time::sleep(idle_max * 7 / 2)).await;
+        "done"
+    };
+    let router = Router::new().route("/", get(slow));
+    let router = router.into_make_service_with_connect_info::<HttpPeer>();
+    tokio::spawn(axum::serve(Guarded::new(listener, tls, idle_max), router).into_future());
+    // The read ends because the connection is idle after the response.
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await.unwrap();
+    assert!(answer.ends_with("done"), "{answer:?}");
 }
