@@ -24,6 +24,9 @@ const IDLE_KIB_MAX: u64 = 24;
 
 const CLOSED: &str = "thalweg_connections_closed_total";
 
+/// For tests that count connections exactly. The console's sampler opens its own after ten seconds.
+const NO_CONSOLE: &str = "http_api=off";
+
 /// The requested number of connections, reduced to what the file descriptor limit of this process allows.
 fn connections() -> usize {
     let wanted = number("CONNECTIONS").unwrap_or(CONNECTIONS);
@@ -48,6 +51,7 @@ fn roomy(temp: &tempfile::TempDir, name: &str, count: usize) -> Broker {
         format!("limits.handshakes_max={count}"),
         "limits.handshake_ms_max=5m".to_owned(),
         "storage.open_files_max=2000".to_owned(),
+        NO_CONSOLE.to_owned(),
         "log.level=error".to_owned(),
     ];
     let settings: Vec<&str> = settings.iter().map(String::as_str).collect();
@@ -186,7 +190,7 @@ fn unfinished_handshakes_keep_no_client_out() {
 #[test]
 fn connection_with_half_a_frame_is_closed() {
     let temp = tempfile::tempdir().unwrap();
-    let settings = ["limits.slow_reader_ms_max=300ms"];
+    let settings = ["limits.slow_reader_ms_max=300ms", NO_CONSOLE];
     let broker = Broker::start_set(&temp.path().join("data"), &settings, &[]);
     let mut raw = Raw::open(&broker.address).unwrap();
     raw.send(&[0, 0, 1, 0, 7]).unwrap();
