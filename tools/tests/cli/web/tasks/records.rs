@@ -116,6 +116,8 @@ fn search_says_whether_it_is_complete_and_continues() {
     let cursor = attributes(end["status"].as_str().unwrap(), "data-cursor").remove(0);
     let (hits, end) = search(&http, &[("q", "k"), ("resume", &cursor)]);
     assert_eq!((hits, &end["state"]), ((0..30).collect(), &json!("complete")));
+    let (_, end) = search(&http, &[("q", "k"), ("resume", &cursor), ("skipped", "true")]);
+    assert_eq!(end["state"], "incomplete");
 
     let fields = [("q", "12"), ("by", "contains"), ("from", "13"), ("until", "122")];
     assert_eq!(search(&http, &fields).0, [112, 120, 121]);

@@ -71,7 +71,7 @@ class RecordTable {
     this.#tail.addEventListener("click", () => (this.#isLive ? this.#pause() : this.#follow()));
     this.#status.addEventListener("click", ({ target }) => {
       if (!(target instanceof HTMLElement)) return;
-      if (target.id === "search-more") this.#search(target.dataset.cursor ?? "");
+      if (target.id === "search-more") this.#search(target.dataset.cursor ?? "", target.dataset.skipped);
       if (target.id === "search-stop") this.#end("incomplete", "Incomplete: the search was stopped.");
     });
     // Browsers allow only six connections to a host, so a hidden tab gives up its stream.
@@ -96,9 +96,9 @@ class RecordTable {
     this.#search("");
   }
 
-  /** @param {string} cursor */
-  #search(cursor) {
-    const body = new URLSearchParams([...this.#searched, ["resume", cursor]]);
+  /** @param {string} cursor @param {string} skipped Whether the search has left out records so far. */
+  #search(cursor, skipped = "false") {
+    const body = new URLSearchParams([...this.#searched, ["resume", cursor], ["skipped", skipped]]);
     this.#begin("searching", "Searching …");
     this.#read(this.#form.dataset.search ?? "", { method: "POST", body }, (rows) => {
       if (rows.length === 0) return;

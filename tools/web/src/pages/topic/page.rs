@@ -46,7 +46,7 @@ async fn page(
     let topic = viewer.client.admin().describe_topic(&name).await?;
     let body = match tab {
         Tab::Records => {
-            let search = Search { q, by, from, until, partition, resume: String::new() };
+            let search = Search { q, by, from, until, partition, ..Search::default() };
             newest::tab(&viewer, &topic, &search).await
         }
         Tab::Partitions => partitions::tab(&viewer, &topic, page).await,

@@ -76,6 +76,8 @@ pub(super) struct Search {
     pub(super) partition: String,
     /// The cursor of an incomplete search.
     pub(super) resume: String,
+    /// Whether the search has left out records before that cursor, which continuing does not return to.
+    pub(super) skipped: bool,
 }
 
 impl Search {
@@ -166,7 +168,7 @@ async fn search(
 ) -> Result<Response, HttpError> {
     let request = FindRequest { decoder: web.decoder().clone(), ..search.request(&topic)? };
     let finder = Finder::start(&caller.own_client()?, &request).await?;
-    let running = Running { topic, finder, decoder: request.decoder };
+    let running = Running { topic, finder, decoder: request.decoder, skipped: search.skipped };
     let updates = stream::unfold(Some(running), |running| async move {
         let mut running = running?;
         let update = running.next().await.unwrap_or_else(Update::from);
@@ -180,6 +182,7 @@ struct Running {
     topic: String,
     finder: Finder,
     decoder: Decoder,
+    skipped: bool,
 }
 
 impl Running {
@@ -188,7 +191,9 @@ impl Running {
         let mut rows = Vec::new();
         while rows.is_empty() && clock::now() < deadline {
             let Ok(step) = timeout_at(deadline, self.finder.next()).await else { break };
-            let Some(hits) = step? else { return Ok(result(&self.topic, &self.finder.summary())) };
+            let Some(hits) = step? else {
+                return Ok(result(&self.topic, &self.finder.summary(), self.skipped));
+            };
             for Hit { record, groups, .. } in &hits {
                 rows.push(record::row(&self.decoder, record, groups.as_deref()).await);
             }
@@ -203,9 +208,12 @@ impl Running {
     }
 }
 
-/// Says whether the search is complete, and if not, why.
-fn result(topic: &str, summary: &Summary) -> Update {
-    let (state, badge) = if summary.complete {
+/// Says whether the search is complete, and if not, why. The table keeps the earlier hits of a continued search, so the
+/// verdict also covers the records that were `skipped` then.
+fn result(topic: &str, summary: &Summary, skipped: bool) -> Update {
+    let is_damaged = summary.gaps.iter().any(|gap| gap.reason == Reason::Damaged);
+    let has_skipped = skipped || is_damaged || summary.undecoded.is_some();
+    let (state, badge) = if summary.complete && !skipped {
         (State::Complete, ui::badge(Tone::Good, "Complete"))
     } else {
         (State::Incomplete, ui::badge(Tone::Warn, "Incomplete"))
@@ -215,7 +223,12 @@ fn result(topic: &str, summary: &Summary) -> Update {
         (badge) " " (summary.progress.to_string())
         @if summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) { "; the search has stopped at its limit" }
         @if let Some(cursor) = &summary.cursor {
-            " " button #search-more type="button" data-cursor=(cursor) { "Continue" }
+            " " button #search-more type="button" data-cursor=(cursor) data-skipped=(has_skipped.to_string()) { "Continue" }
+        }
+        @if skipped {
+            (ui::notice(Tone::Warn, &html! {
+                "An earlier part of this search has left out damaged or undecodable records, which may be further hits."
+            }))
         }
         @if !gaps.is_empty() {
             (ui::notice(Tone::Warn, &html! {
