@@ -3,7 +3,9 @@
 use axum::response::Response;
 use maud::{Markup, html};
 use serde::Deserialize;
+use thalweg_client::ErrorCode;
 use thalweg_client::access::Permission;
+use thalweg_operations::FailureKind;
 use thalweg_operations::access::{self, ListedUser, ShownAcl};
 
 use super::ui::{self, Page, Paging, Section, Tone, links};
@@ -25,7 +27,12 @@ struct Parameters {
 }
 
 async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Response, HttpError> {
-    let users = access::users(&viewer.client.admin()).await?;
+    let users = match access::users(&viewer.client.admin()).await {
+        Err(failure) if failure.kind() == FailureKind::Refused(ErrorCode::SecurityDisabled) => {
+            Vec::new()
+        }
+        listed => listed?,
+    };
     let is_selected = |it: &&ListedUser| query.user.as_ref().is_none_or(|user| *user == it.user);
     let acls: Vec<_> = users.iter().filter(is_selected).flat_map(|it| &it.acls).collect();
     let selection = html! {
@@ -35,7 +42,7 @@ async fn page(viewer: Viewer, Query(query): Query<Parameters>) -> Result<Respons
     };
     let body = html! {
         @if users.is_empty() {
-            (ui::empty("There are no users besides admin", &html! {
+            (ui::empty("No users have been added", &html! {
                 "Users and their rights take effect in a cluster that was started with "
                 code { "thalweg serve --secure" } "."
             }))
