@@ -46,8 +46,9 @@ def main() -> int:
         document = f"{running.console()}/v1/openapi.json"
         command = [str(program), "--config-file", str(CONFIG), "run", document, *options]
         fill(running)
-        # Deleting comes last, so that the other routes meet a topic and a group that exist.
-        selections = [("--exclude-method", "DELETE"), ("--include-method", "DELETE")]
+        # Topics and groups are deleted last, so that the other routes meet some that exist.
+        deletions = r"^DELETE /v1/\w+/[^/]+$"
+        selections = [("--exclude-name-regex", deletions), ("--include-name-regex", deletions)]
         runs = [subprocess.run([*command, *it], cwd=running.folder) for it in selections]
         running.run("cluster", "check")
     return max(run.returncode for run in runs)

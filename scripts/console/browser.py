@@ -145,7 +145,9 @@ class Browser:
             self.problems.append(f"script error: {' '.join(texts)}")
         elif event == "Log.entryAdded" and params["entry"]["level"] == "error":
             entry = params["entry"]
-            self.problems.append(f"{entry['source']}: {entry['text']} {entry.get('url', '')}")
+            # The browser asks for this icon by itself when it shows JSON. Pages name another.
+            if not (url := entry.get("url", "")).endswith("/favicon.ico"):
+                self.problems.append(f"{entry['source']}: {entry['text']} {url}")
 
     def evaluate(self, function: str, *arguments: object) -> Any:
         """Calls a JavaScript function in the page, and returns its awaited result."""

@@ -59,7 +59,11 @@ def markup_stays_text(scene: Scene) -> None:
 
     cluster.run("topic", "create", "odd", "--partitions", "1")
     records = [
-        {"key": "bytes", "value_base64": base64.b64encode(b"\xff\x00\x1b[31m").decode()},
+        {
+            "key": "bytes",
+            "value": "",
+            "value_base64": base64.b64encode(b"\xff\x00\x1b[31m").decode(),
+        },
         {"key": MARKUP, "value": MARKUP, "headers": [[MARKUP, MARKUP]]},
     ]
     lines = "\n".join(map(json.dumps, records)).encode()
@@ -165,6 +169,7 @@ def foreign_page_reads_and_changes_nothing(scene: Scene) -> None:
     expect("the number of records", len(after), len(before))
     browser.open(scene.base.replace("127.0.0.1", FOREIGN_HOST) + "/topics")
     browser.see("body", "http_hosts")
+    browser.open("about:blank")
     # The browser has reported each of the refusals.
     browser.problems.clear()
 

@@ -75,7 +75,12 @@ class Cluster:
             self._environment["THALWEG_BROKER"] = self.brokers[0].ready["listen"][0]
 
         def all_vote() -> bool:
-            voters = self.json("cluster", "voters")[0]["voters"]
+            try:
+                voters = self.json("cluster", "voters")[0]["voters"]
+            except Failure as failure:
+                # On a busy machine, brokers that have just started may miss the command's deadline.
+                print(failure, flush=True)
+                return False
             return len([it for it in voters if it["role"] != "learner"]) == count
 
         wait_for("all brokers to vote", all_vote)

@@ -14,7 +14,8 @@ def see_that_the_cluster_is_healthy(scene: Scene) -> None:
 def learn_why_a_group_is_behind(scene: Scene) -> None:
     browser = scene.browser
     scene.open("/groups")
-    # The group with the largest lag comes first.
+    with browser.loading():
+        browser.click("#groups th a[href*='sort=lag']")
     browser.see("#groups tbody tr:first-child", "shipping")
     browser.press("j")
     with browser.loading():
