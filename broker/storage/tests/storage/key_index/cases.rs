@@ -136,7 +136,7 @@ fn each_limit_stops_a_search_after_some_progress() {
         limit(&mut request);
         let goes_on = || asked.replace(asked.get() + 1) + 1 < batches;
         let found = bench.reader().search(&request, &goes_on).unwrap();
-        assert_eq!(offsets(&found.hits), Vec::from_iter((found.resume.get()..1000).rev()));
+        assert_eq!(offsets(&found.hits), (found.resume.get()..1000).rev().collect::<Vec<_>>());
         found.resume.get()
     };
     assert_eq!(resume(|it| it.hits_max = 13, u32::MAX), 987);

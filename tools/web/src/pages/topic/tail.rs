@@ -194,9 +194,9 @@ mod tests {
             }
             Vec::from(kept)
         };
-        assert_eq!(interval(0..60, INTERVAL), Vec::from_iter(10..60));
-        assert_eq!(interval(60..100, INTERVAL), Vec::from_iter(90..100));
-        assert_eq!(interval(100..160, SILENCE_MAX), Vec::from_iter(110..160));
+        assert_eq!(interval(0..60, INTERVAL), (10..60).collect::<Vec<_>>());
+        assert_eq!(interval(60..100, INTERVAL), (90..100).collect::<Vec<_>>());
+        assert_eq!(interval(100..160, SILENCE_MAX), (110..160).collect::<Vec<_>>());
         assert_eq!((count.received, count.skipped), (160, 50));
     }
 }
