@@ -22,14 +22,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
-use thalweg_storage::{Log, LogDir, RecoveryReport};
+use thalweg_storage::{JournalLimits, Log, LogDir, RecoveryReport};
 
 use self::changes::Changes;
 use self::moved::MovedFolders;
 use self::plan::{Local, Plan, Wanted};
 use self::strays::{restore_metadata, restore_stray};
 use crate::base::{Clock, parallel_for_each};
-use crate::cluster::{ControllerRequest, Image, Topic};
+use crate::cluster::{ControllerRequest, Image, OPERATIONS_SINCE, Topic};
 use crate::config::BrokerConfig;
 use crate::metrics::Metrics;
 use crate::partition::{
@@ -153,6 +153,9 @@ impl Assignment {
     ) -> Vec<ControllerRequest> {
         for directory in self.options.table.directories() {
             directory.dir().set_producer_next(image.producer_next());
+            if image.metadata_version() >= OPERATIONS_SINCE && image.topics().next().is_some() {
+                directory.allow_journal(self.journal_limits(directory.dir()));
+            }
         }
         for topic in &plan.alter {
             self.alter(topic);
@@ -172,6 +175,12 @@ impl Assignment {
         let requests =
             [self.to_replace(), self.to_copy_again(image), self.to_report(image), self.to_assign()];
         requests.into_iter().flatten().collect()
+    }
+
+    /// A log in a journal keeps its file open, so the directories share the limit of open files.
+    fn journal_limits(&self, dir: &LogDir) -> JournalLimits {
+        let logs_max = dir.open_files().counts().open_max / self.options.table.directories().len();
+        JournalLimits::new(self.options.config.storage.journal_bytes_max.bytes(), logs_max)
     }
 
     /// Whether work for the last applied image remains.

@@ -46,6 +46,24 @@ defects! {
     KeepSyncedEnd = "keep-synced-end",
     /// Write a recovery point before everything below it is synced.
     CheckpointBeforeSync = "checkpoint-before-sync",
+    /// Report a frame of the journal as synced without syncing it.
+    SkipJournalSync = "skip-journal-sync",
+    /// Reuse a file of the journal before its logs are synced in place.
+    ReuseJournalEarly = "reuse-journal-early",
+    /// Copy only the active segment's tail to the journal, although a roll is not on stable storage.
+    JournalAfterRoll = "journal-after-roll",
+    /// Raise a log's recovery point with a sync of the journal.
+    JournalRaisesRecoveryPoint = "journal-raises-recovery-point",
+    /// Void a log's entries in the journal without syncing the log in place.
+    WithdrawWithoutSync = "withdraw-without-sync",
+    /// Keep a log's entries in the journal when its segments are replaced.
+    KeepJournalEntries = "keep-journal-entries",
+    /// Replay the frames of the journal below the start in its checkpoint.
+    ReplayOldFrames = "replay-old-frames",
+    /// Remove the journal before the replayed segments are synced.
+    SkipReplaySync = "skip-replay-sync",
+    /// Take a damaged frame of the journal for a torn frame.
+    IgnoreJournalDamage = "ignore-journal-damage",
     /// Keep the mark of a clean stop while the log is written.
     KeepCleanMark = "keep-clean-mark",
     /// Forget the state of producers at a restart.

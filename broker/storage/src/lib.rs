@@ -23,7 +23,7 @@
 //! `docs/disk-format.md` describes the files. Where to start reading: `log/` appends and moves both ends, `read/` reads
 //! and syncs, `segment/` is one data file, `sync/` tracks what is on stable storage, `recovery/` opens a log
 //! (`decision.rs` is the table of cases), `state/` has the small files, `compaction/` keeps the last record of each
-//! key, `search/` finds records by their content.
+//! key, `search/` finds records by their content, `journal/` syncs many logs at once.
 
 mod compaction;
 pub mod defects;
@@ -31,6 +31,7 @@ mod error;
 pub mod fs;
 mod index;
 pub mod invariants;
+mod journal;
 mod locks;
 mod log;
 mod log_dir;
@@ -50,6 +51,10 @@ pub use compaction::{
 };
 pub use error::{LogError, ReadError};
 pub use index::{AbortedFile, KEY_INDEX_SUFFIX, KeyEntry, KeyRun, dropped_entries};
+pub use journal::{
+    JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,
+    JournalWork, RunJobs, WriteBack, inspect_journal,
+};
 pub use locks::{MutexExt, RwLockExt};
 pub use log::{
     ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,
@@ -66,7 +71,9 @@ pub use producer::{
     PRODUCER_KEPT_MS, ProducerBatch, ProducerLimits, ProducerTable, RememberedBatch,
     ResumedSequences, SequenceCheck, SequenceError, SnapshotError, TransactionChange,
 };
-pub use read::{LogReader, Read, ScrubPosition, ScrubResult, SegmentPin, TimedOffset};
+pub use read::{
+    LogReader, Read, ScrubPosition, ScrubResult, SegmentPin, TimedOffset, sync_by_journal,
+};
 pub use recovery::{CheckpointedState, RecoveryReport};
 pub use search::{
     KeyIndexOptions, KeyIndexStep, RunVerdict, SearchRequest, SearchResult, verify_key_run,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
+use thalweg_broker::base::ByteSize;
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::BrokerConfig;
 
@@ -207,7 +208,10 @@ impl Theme {
             _ => rng.choice([10_000, 10_000, 2_000]).unwrap(),
         };
         let replica_lag_ms_max = Millis::new(lag_ms_max);
-        Arc::new(BrokerConfig { replica_lag_ms_max, ..BrokerConfig::default() })
+        let mut config = BrokerConfig { replica_lag_ms_max, ..BrokerConfig::default() };
+        // Small, so that the journal's files are reused.
+        config.storage.journal_bytes_max = ByteSize::kib(128);
+        Arc::new(config)
     }
 
     /// Under load a sync takes longer than the pause between two batches of a producer.

@@ -2,13 +2,18 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use thalweg_broker::cluster::check_voter_log;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values;
 use thalweg_protocol::Offset;
-use thalweg_storage::{AbortedFile, EpochTable, FileKind, FolderName, Identity, PartitionMetadata};
+use thalweg_storage::fs::{FileSystem, OsFileSystem};
+use thalweg_storage::{
+    AbortedFile, EpochTable, FileKind, FolderName, Identity, JOURNAL_CHECKPOINT_FILE,
+    JOURNAL_FOLDER, JournalReport, PartitionMetadata, inspect_journal,
+};
 
 use super::checkpoints::{self, Kind};
 use super::files::{self, FileType};
@@ -132,6 +137,9 @@ fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
         }
         FileType::Identity if is_kafkas(&bytes) => (Ok(()), false),
         FileType::Identity => (Identity::decode(&bytes).map(drop), true),
+        FileType::Checkpoint if path.ends_with(JOURNAL_CHECKPOINT_FILE) => {
+            (check_journal(path, findings), true)
+        }
         FileType::Checkpoint => match Kind::of(path) {
             Some(kind) => (checkpoints::rows(path, kind).map(drop), kind.is_vital()),
             None => (Ok(()), false),
@@ -150,6 +158,23 @@ fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
     if let Err(reason) = result {
         let target = if is_vital { &mut findings.damages } else { &mut findings.notes };
         target.push(Finding::of_file(path, reason));
+    }
+    Ok(())
+}
+
+/// Checks the frames that the next start will replay. The error concerns the checkpoint itself.
+fn check_journal(checkpoint: &Path, findings: &mut Findings) -> Result<(), String> {
+    let fs: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
+    let dir = checkpoint.parent().unwrap_or(Path::new("."));
+    let report = inspect_journal(&fs, dir).map_err(|error| error.to_string())?;
+    let JournalReport { bytes, damage, .. } = report.unwrap_or_default();
+    let journal = dir.join(JOURNAL_FOLDER);
+    findings.damages.extend(damage.map(|damage| Finding::of_file(&journal, damage)));
+    if bytes > 0 {
+        let note = format!(
+            "{bytes} bytes of records may be missing in their segments until a broker replays the journal"
+        );
+        findings.notes.push(Finding::of_file(&journal, note));
     }
     Ok(())
 }

@@ -221,6 +221,10 @@ settings! {
         maps_max: u32 = 32_768, Allowed::Count(64, 10_000_000);
         /// Threads per data folder that sync files to disk.
         flush_threads: u32 = 16, Allowed::Count(1, 256);
+        /// The most space that the journal of each data folder takes. It lets one sync cover many partitions, and grows as
+        /// needed; 0 switches it off.
+        journal_bytes_max: ByteSize = ByteSize::mib(512),
+            Allowed::Size(ByteSize::new(0), ByteSize::gib(2));
         /// How often recovery points and log starts are stored. A restart after a crash reads what came after them.
         checkpoint_interval_ms: Millis = Millis::seconds(1),
             Allowed::Time(Millis::new(10), Millis::minutes(10));

@@ -8,6 +8,7 @@ use metrics::{Counter, Gauge};
 use thalweg_storage::{DirState, RecoveryReport};
 
 use super::histogram::Histogram;
+use super::journal::JournalMetrics;
 use super::names;
 use super::registry::{Registry, amount};
 
@@ -31,6 +32,7 @@ pub struct DirectoryMetrics {
     /// Appends that had to preallocate blocks or create a segment's file themselves.
     pub made_in_append: Counter,
     pub syncs: Arc<SyncMetrics>,
+    pub journal: JournalMetrics,
     pub recovery: Arc<RecoveryMetrics>,
     states: [(DirectoryState, Gauge); 3],
 }
@@ -111,6 +113,7 @@ impl DirectoryMetrics {
                 logs: registry.histogram(names::SYNC_LOGS, &labels),
                 queue: gauge(names::SYNC_QUEUE),
             }),
+            journal: JournalMetrics::new(registry, &labels),
             recovery: Arc::new(RecoveryMetrics {
                 logs: registry.counter(names::RECOVERED_LOGS, &labels),
                 seconds: gauge(names::RECOVERY_SECONDS),

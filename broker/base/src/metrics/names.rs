@@ -293,6 +293,18 @@ metrics! {
         "Logs in one group commit.";
     SYNC_QUEUE = Gauge, "thalweg_sync_queue_logs", Count, ["directory"],
         "Logs with bytes that wait for a sync or are being synced.";
+    JOURNAL_SIZE = Gauge, "thalweg_journal_size_bytes", Bytes, ["directory"],
+        "Size of the journal's files.";
+    JOURNAL_USED = Gauge, "thalweg_journal_used_bytes", Bytes, ["directory"],
+        "Size of the journal's files that cannot be reused yet.";
+    JOURNAL_WAITING = Gauge, "thalweg_journal_waiting_logs", Count, ["directory"],
+        "Logs with records in the journal that wait for a sync of their own files.";
+    JOURNAL_WRITTEN = Counter, "thalweg_journal_written_bytes_total", Bytes, ["directory"],
+        "Bytes written to the journal.";
+    JOURNAL_OVERFLOWS = Counter, "thalweg_journal_overflows_total", Count, ["directory"],
+        "Group commits that found no space in the journal, and synced each log by itself.";
+    JOURNAL_REPLAYED = Gauge, "thalweg_journal_replayed_bytes", Bytes, ["directory"],
+        "Bytes that the last start found in the journal and wrote to their logs.";
     REMOVED_SEGMENTS = Counter, "thalweg_removed_segments_total", Count, ["directory"],
         "Segments removed by retention or by deleting records.";
     PINNED_BYTES = Gauge, "thalweg_pinned_deleted_bytes", Bytes, ["directory"],

@@ -19,7 +19,7 @@ impl Table {
         // Filter under the checkpoint's lock, under which a deletion removes its rows, too. Otherwise a removed row could be
         // written again. A replica that has violated an invariant keeps its earlier rows, because its offsets may be wrong.
         let living = || held.iter().filter(|it| !it.is_deleted() && it.offline_reason().is_none());
-        let marks = || living().map(|partition| partition.recovery_mark());
+        let marks = || living().map(|partition| partition.reader().recovery_mark());
         let highs = living().map(|partition| (partition.at(), partition.high_watermark()));
         let starts = living().filter_map(|partition| partition.log_start_row());
         let written = dir

@@ -165,7 +165,8 @@ impl Worker {
             return;
         }
         let begun = self.clock.now();
-        let is_stable = || partition.reader().synced_end().min(partition.high_watermark()) >= end;
+        let is_stable =
+            || partition.reader().recovery_point().min(partition.high_watermark()) >= end;
         while !is_stable()
             && self.clock.now().since(begun) < STABLE_WITHIN
             && self.shared.wait(LOOK_AGAIN, false)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use thalweg_base::metrics::{DirectoryMetrics, DirectoryState, amount};
 use thalweg_base::{Clock, Operation, Operations};
 use thalweg_protocol::ErrorCode;
-use thalweg_storage::{DirState, LogDir};
+use thalweg_storage::{DirState, JournalLimits, LogDir};
 
 use super::flusher::{Flusher, SteppedFlusher};
 use super::preparer::{Preparer, SteppedPreparer};
@@ -64,6 +64,11 @@ impl Directory {
         &self.flusher
     }
 
+    /// Lets the flusher use a journal. From then until a clean stop, earlier releases refuse the directory.
+    pub fn allow_journal(&self, limits: JournalLimits) {
+        self.flusher.allow_journal(&self.dir, limits);
+    }
+
     /// The preparer, which preallocates blocks and creates segments for its logs.
     pub const fn preparer(&self) -> &Preparer {
         &self.preparer
@@ -93,6 +98,7 @@ impl Directory {
     pub fn show(&self, log_bytes: u64) {
         self.metrics.log_bytes.set(amount(log_bytes));
         self.metrics.pinned_bytes.set(amount(self.dir.pinned_bytes()));
+        self.metrics.journal.show(&self.dir.journal_usage());
         self.metrics.set_state(DirectoryState::from(&self.dir.state()));
         if let Some(space) = self.dir.last_space() {
             self.metrics.free_bytes.set(amount(space.free));

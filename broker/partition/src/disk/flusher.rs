@@ -7,6 +7,9 @@
 //! A lane runs one round of syncs at a time; appends meanwhile join the next round. The synced end of each log is published as
 //! soon as its own sync has ended. After a failed sync the directory is offline, and no further log is synced.
 //!
+//! A round of the first lane copies small tails to the directory's journal, and syncs only the other logs in place.
+//! `flusher/write_back.rs` syncs the journaled logs in place later.
+//!
 //! After a change of a topic's durability, its log may be in both lanes. Each sync first clears the log's flag, so it also
 //! covers bytes that were announced to the other lane.
 //!
@@ -15,6 +18,7 @@
 mod lane;
 mod stepped;
 mod threads;
+mod write_back;
 
 use std::io;
 use std::sync::Arc;
@@ -24,11 +28,14 @@ use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{FlushLimits, LogDir, MutexExt, SyncResult, Urgency};
+use thalweg_storage::{
+    FlushLimits, JournalLimits, LogDir, MutexExt, SyncResult, Urgency, sync_by_journal,
+};
 
 use self::lane::Lane;
 pub use self::stepped::{DueSync, SteppedFlusher, WrittenSync};
 pub use self::threads::Worker;
+use self::write_back::WriteBackAlarm;
 use super::announced::Level;
 use super::sync_target::SyncTarget;
 
@@ -44,13 +51,11 @@ struct Shared {
     urgent: Lane,
     /// Logs for which no request waits.
     background: Lane,
+    write_back: WriteBackAlarm,
     clock: Arc<dyn Clock>,
     limits: FlushLimits,
     metrics: Arc<SyncMetrics>,
 }
-
-/// Selects a lane.
-type LaneOf = fn(&Shared) -> &Lane;
 
 impl Flusher {
     /// Announces that `partition` has unsynced bytes.
@@ -74,6 +79,12 @@ impl Flusher {
         self.shared.metrics.queued(before, state.partitions.len());
         drop(state);
         lane.wake.notify_one();
+    }
+
+    /// Has the journal of `dir` created, unless it exists.
+    pub(crate) fn allow_journal(&self, dir: &LogDir, limits: JournalLimits) {
+        dir.allow_journal(limits);
+        self.shared.write_back.check(dir);
     }
 
     /// How long ago a running round last finished a sync, in the lane where this is longer.
@@ -108,7 +119,14 @@ impl Shared {
     fn new(clock: Arc<dyn Clock>, metrics: Arc<SyncMetrics>) -> Arc<Self> {
         let limits = FlushLimits::default();
         let (urgent, background) = (Lane::new(limits), Lane::new(limits));
-        Arc::new(Self { urgent, background, clock, limits, metrics })
+        Arc::new(Self {
+            urgent,
+            background,
+            write_back: WriteBackAlarm::default(),
+            clock,
+            limits,
+            metrics,
+        })
     }
 
     const fn urgent(&self) -> &Lane {
@@ -130,6 +148,46 @@ impl Shared {
                 partition.fail_waiting();
             }
         }
+    }
+
+    /// Handles a failure of the journal's background work.
+    fn write_back_failed(&self) {
+        self.metrics.failed();
+        self.abandon();
+    }
+
+    /// Syncs the logs of a round through the journal as far as possible, and passes their results to `done`. Returns the logs
+    /// that have to be synced in place.
+    fn sync_small_tails<'a>(
+        &self,
+        lane: &Lane,
+        dir: &LogDir,
+        round: &'a [Arc<dyn SyncTarget>],
+        mut done: impl FnMut(&dyn SyncTarget, io::Result<Offset>),
+    ) -> Vec<&'a dyn SyncTarget> {
+        let mut left = round.iter().map(|partition| &**partition);
+        if !std::ptr::eq(lane, self.urgent()) {
+            // No request waits for these logs, so their bytes are written only once.
+            return left.collect();
+        }
+        // Clear the flags before the journal reads the log ends: later appends are announced again.
+        left.clone().for_each(|partition| partition.announced().take());
+        let mut in_place = Vec::new();
+        while left.len() > 0 {
+            // After an error the directory is offline, and the syncs in place report that.
+            let Ok(ends) = sync_by_journal(dir, left.clone().map(SyncTarget::reader)) else {
+                break;
+            };
+            for (end, partition) in ends.into_iter().zip(&mut left) {
+                match end {
+                    Some(end) => done(partition, Ok(end)),
+                    None => in_place.push(partition),
+                }
+            }
+            self.write_back.check(dir);
+        }
+        in_place.extend(left);
+        in_place
     }
 
     /// Publishes the result of a sync. A failure takes the directory offline for good.
@@ -182,7 +240,7 @@ impl Shared {
     }
 }
 
-/// Syncs the partition's log, and returns its synced end.
+/// Syncs the partition's log in place, and returns its synced end.
 fn sync_one(partition: &dyn SyncTarget) -> io::Result<Offset> {
     // Clear the flag before the sync reads the log end: later appends are announced again.
     partition.announced().take();

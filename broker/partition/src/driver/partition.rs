@@ -14,8 +14,7 @@ use thalweg_protocol::{
 use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::invariants::Violation;
 use thalweg_storage::{
-    DeletedSegments, Log, LogDir, LogError, LogReader, RecoveryMark, ResumedSequences,
-    SegmentAppend, Urgency,
+    DeletedSegments, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend, Urgency,
 };
 
 use super::waiters::Waiters;
@@ -269,15 +268,6 @@ impl Partition {
     /// Commits only synced records from now on, before the other settings [change](Self::alter). Does not wait for a disk.
     pub fn require_syncs(&self) -> Result<(), PartitionError> {
         self.step(&Input::DurabilityChanged(Durability::Synced), |_| {})
-    }
-
-    /// The recovery point: a restart can rely on all records below it.
-    pub fn recovery_mark(&self) -> RecoveryMark {
-        RecoveryMark {
-            partition: self.at,
-            synced_end: self.reader.synced_end(),
-            log_end: self.reader.log_end(),
-        }
     }
 
     /// Its row in the checkpoint of log starts; call it under the checkpoint's lock. `None` during a truncation, which may

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use thalweg_protocol::BrokerId;
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{DirState, LogDir, LogDirOptions, OpenFiles, Owner};
+use thalweg_storage::{DirState, JournalReport, LogDir, LogDirOptions, OpenFiles, Owner, RunJobs};
 
 use super::error::StartError;
-use crate::base::{Clock, Readiness, Tasks};
+use crate::base::{Clock, Readiness, Tasks, parallel_for_each};
 use crate::config::BrokerConfig;
 use crate::metrics::{Metrics, amount};
 use crate::partition::{
@@ -54,10 +54,30 @@ pub(super) fn open_directories(
     };
     // The cluster id is checked and written once the metadata contains it; see `join`.
     let owner = Owner { node: config.node_id.unwrap_or(BrokerId::NONE), cluster: None };
+    let run_jobs: RunJobs<'_> = &|jobs, job| {
+        let (jobs, threads): (Vec<_>, _) =
+            ((0..jobs).collect(), count(config.storage.flush_threads));
+        parallel_for_each(&jobs, threads, |index| job(*index)).into_iter().collect()
+    };
     let open = |path: &PathBuf| {
-        LogDir::open(Arc::clone(fs), path, &owner, options.clone()).map_err(StartError::from)
+        let dir = LogDir::open_with(Arc::clone(fs), path, &owner, options.clone(), run_jobs)?;
+        log_replay(&dir);
+        Ok(dir)
     };
     config.data_dirs.iter().map(open).collect()
+}
+
+fn log_replay(dir: &LogDir) {
+    let Some(JournalReport { segments, bytes, damage }) = dir.journal_report() else { return };
+    let dir = dir.path().display();
+    tracing::info!(%dir, segments, bytes, "journal replayed");
+    if let Some(damage) = damage {
+        tracing::error!(
+            %dir,
+            "the journal is damaged: {damage}. Recent records may be missing here, and are copied from other replicas if \
+             there are any; check the disk"
+        );
+    }
 }
 
 /// Whether Kafka has formatted a directory. Its `meta.properties` names the broker, and has neither our heading nor a
@@ -102,6 +122,10 @@ pub(super) fn run_directories(
         }
         let figures = metrics.directory(dir.path());
         figures.free_bytes_min.set(amount(config.storage.free_bytes_min.bytes()));
+        if let Some(report) = dir.journal_report() {
+            figures.journal.replayed_bytes.set(amount(report.bytes));
+            figures.recovery.corrupt_ranges.increment(report.damage.is_some().into());
+        }
         let threads = count(config.storage.flush_threads);
         let syncs = Arc::clone(&figures.syncs);
         let (flusher, worker) = Flusher::start(dir, threads, Arc::clone(clock), syncs, tasks)

@@ -66,7 +66,7 @@ impl LogReader {
         }
         let log = LogState {
             cleaned_end: self.cleaned_end(),
-            stable_end: last_stable.min(self.synced_end()),
+            stable_end: last_stable.min(self.recovery_point()),
             now: request.now,
         };
         plan(&states, options, &log, request.is_asked)

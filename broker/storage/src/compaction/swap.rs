@@ -119,6 +119,11 @@ pub(super) fn exchange(
     new.record_reported_damage(damage.iter().copied());
     // If this fails, the index stays unknown, and is rebuilt from the new file.
     drop(reader.inherit_aborts(group, &new, keeps));
+    // The new file takes the name of an old segment.
+    let _withdrawal = reader.leave_journal().map_err(|error| {
+        drop(shared.partition_dir.fs.remove(&path));
+        CompactionError::Log(error)
+    })?;
     let mut held: Option<MutexGuard<'_, ()>> = None;
     let open = with_log(&mut |log| {
         let exclusive = shared.exchange();

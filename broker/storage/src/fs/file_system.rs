@@ -26,6 +26,12 @@ pub trait FileSystem: Debug + Send + Sync + 'static {
     /// Opens a file for reading and writing.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>>;
 
+    /// Opens a file whose writes bypass the page cache, if the file system supports that. Positions, lengths and addresses must
+    /// be multiples of 4 KiB. The writes still need a sync.
+    fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        self.open(path)
+    }
+
     /// Reads a whole file. Fails if it is larger than `bytes_max`.
     fn read_small(&self, path: &Path, bytes_max: usize) -> io::Result<Vec<u8>>;
 

@@ -4,6 +4,7 @@
 //! simulation runs the real log. Maps are never written to, and log bytes are read in user space only with
 //! [`File::read_at`].
 
+mod aligned;
 mod file_system;
 mod mmap;
 mod os;
@@ -13,6 +14,7 @@ mod salvaging;
 pub mod sim;
 mod system;
 
+pub(crate) use aligned::{AlignedBuffer, BLOCK_BYTES};
 pub(crate) use file_system::is_full;
 pub use file_system::{File, FileSystem, Map, Space};
 pub use os::OsFileSystem;

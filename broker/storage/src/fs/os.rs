@@ -20,8 +20,8 @@ use super::system::system;
 /// measurements.
 const WRITE_BYTES: usize = 256 * 1024;
 
-/// The maximum number of parts in one `pwritev`. An append has two: a patched header and the rest of the batch.
-const WRITE_PARTS: usize = 8;
+/// The maximum number of parts in one `pwritev`. Each batch has two: a patched header and the records.
+const WRITE_PARTS: usize = 32;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsFileSystem;
@@ -35,6 +35,12 @@ impl FileSystem for OsFileSystem {
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let file = fs::File::options().read(true).write(true).open(path)?;
+        Ok(Arc::new(OsFile::new(file)))
+    }
+
+    fn open_direct(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+        let file = fs::File::options().read(true).write(true).open(path)?;
+        system().bypass_page_cache(&file);
         Ok(Arc::new(OsFile::new(file)))
     }
 
@@ -289,7 +295,7 @@ mod tests {
     #[test]
     fn writes_are_split_into_bounded_slices() {
         let large = vec![1; WRITE_BYTES + 1000];
-        let many: Vec<&[u8]> = std::iter::repeat_n(&b"ab"[..], 20).collect();
+        let many: Vec<&[u8]> = std::iter::repeat_n(&b"ab"[..], 3 * WRITE_PARTS).collect();
         let head = [0; 16];
         let mut parts: Vec<&[u8]> = vec![&head, &large, &[]];
         parts.extend(many);

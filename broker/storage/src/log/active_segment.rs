@@ -5,14 +5,12 @@ use std::sync::Arc;
 
 use thalweg_protocol::TimestampMs;
 
+use crate::fs::BLOCK_BYTES;
 use crate::index::TimeEntry;
 use crate::segment::{LocatedBatch, PreparationRequest, RESERVE_FIRST_BYTES, Segment, total_bytes};
 
 /// The largest number of bytes reserved at once.
 const RESERVE_STEP_MAX: u64 = 16 * 1024 * 1024;
-
-/// Reservations end at multiples of this, because file systems allocate whole blocks.
-const BLOCK_BYTES: u64 = 4096;
 
 /// The newest segment and the state that only its writer needs.
 #[derive(Debug)]
@@ -147,7 +145,7 @@ fn reserve_step(written: u64) -> u64 {
 
 /// Rounds up to whole blocks.
 pub(crate) fn block_end(bytes: u64) -> u64 {
-    bytes.next_multiple_of(BLOCK_BYTES)
+    bytes.next_multiple_of(BLOCK_BYTES as u64)
 }
 
 /// Where a reservation that must cover `needed` ends: one step further, but not past the segment's end.

@@ -89,7 +89,7 @@ impl Log {
     }
 
     /// How many of the batches fit into the active segment and can be written together; at least one.
-    fn run_length(&self, batches: &[BatchHeader], now: TimestampMs) -> usize {
+    pub(super) fn run_length(&self, batches: &[BatchHeader], now: TimestampMs) -> usize {
         let mut fill = self.fill();
         let fits = |(place, next): &(usize, &BatchHeader)| {
             let fits = *place == 0 || roll_cause(&fill, next, &self.options, now).is_none();
@@ -136,6 +136,8 @@ impl Log {
     /// empty. The log start stays where it is, inside the batch.
     fn begin_within(&mut self, first: &Batch, now: TimestampMs) -> Result<(), AppendError> {
         let shared = Arc::clone(&self.shared);
+        let reader = self.reader();
+        let _withdrawal = reader.leave_journal().map_err(|error| self.as_append_error(error))?;
         // Store the log start, because the base offset in the name of the new first segment is lower.
         let noted = shared.dir.write_log_starts([(shared.partition, self.log_start())]);
         noted.map_err(|error| self.as_append_error(error.into()))?;

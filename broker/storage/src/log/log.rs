@@ -132,9 +132,16 @@ impl Log {
             return Ok(());
         }
         let (log_start, log_end) = (self.log_start(), self.log_end());
+        let recovery_point = self.shared.ends.recovery_point();
         let synced_end = self.shared.ends.synced_end();
         invariant!(log_start <= log_end, "log start <= log end", log_start, log_end);
         invariant!(synced_end <= log_end, "synced end <= log end", synced_end, log_end);
+        invariant!(
+            recovery_point <= synced_end,
+            "recovery point <= synced end",
+            recovery_point,
+            synced_end
+        );
 
         let (segments, active) = (self.shared.segments.load(), &self.active.segment);
         let first_base = segments.get(0).map(|first| first.base_offset());

@@ -115,10 +115,12 @@ impl Log {
 
 /// Takes each step with all logs before the next one.
 fn carry_out(ongoing: Vec<OngoingTruncation<'_>>, now: TimestampMs) -> Vec<Result<(), LogError>> {
-    let shared: Vec<_> =
-        ongoing.iter().map(|truncation| Arc::clone(&truncation.log.shared)).collect();
-    let exclusive: Vec<_> = shared.iter().map(|shared| shared.exchange()).collect();
-    let mut ongoing: Vec<_> = ongoing.into_iter().map(|truncation| (truncation, Ok(()))).collect();
+    let readers: Vec<_> = ongoing.iter().map(|truncation| truncation.log.reader()).collect();
+    let exclusive: Vec<_> = readers.iter().map(|reader| reader.shared.exchange()).collect();
+    let mut withdrawals = Vec::new();
+    let withdrawn =
+        readers.iter().map(|it| it.withdraw_from_journal().map(|it| withdrawals.push(it)));
+    let mut ongoing: Vec<_> = ongoing.into_iter().zip(withdrawn).collect();
     for (truncation, _) in &ongoing {
         if planted(Defect::KeepSyncedEnd) {
             continue;
@@ -137,7 +139,7 @@ fn carry_out(ongoing: Vec<OngoingTruncation<'_>>, now: TimestampMs) -> Vec<Resul
         }
         truncation.log.shared.ends.end_truncation();
     }
-    drop(exclusive);
+    drop((withdrawals, exclusive));
     ongoing.into_iter().map(|(_, done)| done).collect()
 }
 

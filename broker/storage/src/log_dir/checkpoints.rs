@@ -54,8 +54,10 @@ impl LogDir {
         })
     }
 
-    /// Lowers the checkpoints of logs that are about to be truncated, durably, with one write of each file.
+    /// Lowers the checkpoints of logs that are about to be truncated, durably, with one write of each file. Voids their
+    /// entries in the journal, from which they must be withdrawn.
     pub fn lower_points(&self, lowered: &[LoweredPoints]) -> Result<(), CheckpointError> {
+        self.void_journal_entries(&lowered.iter().map(|it| it.partition).collect::<Vec<_>>())?;
         let recovery_points = lowered.iter().map(|it| (it.partition, it.recovery_point));
         self.recovery_points.lower(&self.writer(), recovery_points)?;
         let log_starts = lowered.iter().map(|it| (it.partition, it.log_start));
@@ -99,6 +101,7 @@ impl LogDir {
     /// Removes partitions from all checkpoints, with one write of each file. Values that a new partition of the same name must
     /// not inherit are removed durably.
     pub fn forget_points(&self, partitions: &[TopicPartition]) -> Result<(), CheckpointError> {
+        self.void_journal_entries(partitions)?;
         let write = self.writer();
         self.recovery_points.forget(Some(&write), partitions)?;
         self.log_starts.forget(Some(&write), partitions)?;
@@ -153,12 +156,13 @@ impl LogDir {
         self.refusal_of(OFFLINE).map_or(Ok(()), Err)
     }
 
-    /// Writes the mark of a clean stop durably. Before this, every log must be closed and synced and every checkpoint
-    /// written; afterwards nothing may be written. A directory that is offline gets no mark.
+    /// Removes the journal, and writes the mark of a clean stop durably. Before this, every log must be closed and synced and
+    /// every checkpoint written; afterwards nothing may be written. A directory that is offline gets no mark.
     pub fn close_clean(&self) -> Result<(), CheckpointError> {
         if self.gate.closed() & OFFLINE != 0 {
             return Ok(());
         }
+        self.close_journal()?;
         let _held = self.mark.locked();
         self.write_checkpoint(
             &self.path.join(CLEAN_FILE),

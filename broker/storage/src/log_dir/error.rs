@@ -75,6 +75,11 @@ pub enum OpenDirError {
         /// The directory's broker.
         found: BrokerId,
     },
+    #[error(
+        "log directory {}: cannot replay its journal: {source}; free space or repair the disk, and start again. \
+         Do not delete the journal, because it holds acknowledged records", dir.display()
+    )]
+    Journal { dir: PathBuf, source: io::Error },
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
 }

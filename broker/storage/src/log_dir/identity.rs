@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!     # A log directory of Thalweg. Do not edit or copy.
-//!     version=1
+//!     version=1                        (2 while there is a journal, which earlier releases would ignore)
 //!     node.id=1
 //!     directory.id=7f0c0a52-7a2b-4a2f-8f6a-0d9a6c1e5b11
 //!     cluster.id=5d1b…                 (absent until the cluster has one)
@@ -24,6 +24,7 @@ pub(super) const FILE: &str = "meta.properties";
 
 const BYTES_MAX: usize = 4096;
 const VERSION: &str = "1";
+const VERSION_WITH_JOURNAL: &str = "2";
 const COMMENT: &str = "# A log directory of Thalweg. Do not edit or copy.";
 
 /// The expected owner of a directory.
@@ -49,7 +50,7 @@ pub struct Identity {
 impl Identity {
     /// The content of `meta.properties`.
     pub fn encode(&self) -> String {
-        Properties { identity: *self, marks: Vec::new(), recovery: 0, claimed_by: None }.encode()
+        Properties::new(*self).encode()
     }
 
     /// Parses the content of `meta.properties`. The error says what is wrong.
@@ -83,11 +84,18 @@ pub(super) struct Properties {
     pub(super) recovery: u32,
     /// Another cluster whose brokers took this one for one of theirs.
     pub(super) claimed_by: Option<ClusterId>,
+    /// Whether a start has to replay the journal.
+    pub(super) has_journal: bool,
 }
 
 impl Properties {
+    pub(super) const fn new(identity: Identity) -> Self {
+        Self { identity, marks: Vec::new(), recovery: 0, claimed_by: None, has_journal: false }
+    }
+
     fn encode(&self) -> String {
-        let Self { identity, marks, recovery, claimed_by } = self;
+        let Self { identity, marks, recovery, claimed_by, has_journal } = self;
+        let version = if *has_journal { VERSION_WITH_JOURNAL } else { VERSION };
         let Identity { node, directory, cluster } = identity;
         let marks: Vec<String> = marks.iter().map(|mark| format!("{mark:016x}")).collect();
         let later = [
@@ -98,7 +106,7 @@ impl Properties {
         ];
         let later = later.into_iter().flatten().collect::<String>();
         let text = format!(
-            "{COMMENT}\nversion={VERSION}\nnode.id={node}\ndirectory.id={directory}\n{later}"
+            "{COMMENT}\nversion={version}\nnode.id={node}\ndirectory.id={directory}\n{later}"
         );
         format!("{text}crc32={:08x}\n", crc32fast::hash(text.as_bytes()))
     }
@@ -110,10 +118,13 @@ impl Properties {
             lines.find_map(|line| line.strip_prefix(key)?.strip_prefix('='))
         };
         let need = |key: &str| value(key).ok_or_else(|| format!("it has no line `{key}=…`"));
-        match need("version")? {
-            VERSION => {}
-            other => return Err(format!("version {other:?} is unknown, this release reads 1")),
-        }
+        let has_journal = match need("version")? {
+            VERSION => false,
+            VERSION_WITH_JOURNAL => true,
+            other => {
+                return Err(format!("version {other:?} is unknown, this release reads 1 and 2"));
+            }
+        };
         // Kafka has a file of the same name and version, without a checksum.
         let crc = need("crc32")?;
         let covered = text.find("crc32=").and_then(|end| text.get(..end)).unwrap_or_default();
@@ -134,7 +145,13 @@ impl Properties {
         let recovery = value("recovery").map(|text| parse("recovery", text)).transpose()?;
         let marks = marks.map(mark).collect::<Result<_, _>>()?;
         let claimed_by = value("claimed.by").map(|text| parse("claimed.by", text)).transpose()?;
-        Ok(Self { identity, marks, recovery: recovery.unwrap_or_default(), claimed_by })
+        Ok(Self {
+            identity,
+            marks,
+            recovery: recovery.unwrap_or_default(),
+            claimed_by,
+            has_journal,
+        })
     }
 
     /// Reads the directory's file; `None` if it has none yet.
@@ -191,7 +208,9 @@ mod tests {
         for (marks, recovery, claimed_by) in
             [(vec![], 0, None), (vec![7], 1, claimed_by), (vec![u64::MAX, 0], u32::MAX, None)]
         {
-            let expected = Properties { identity: identity(), marks, recovery, claimed_by };
+            let has_journal = recovery > 0;
+            let expected =
+                Properties { identity: identity(), marks, recovery, claimed_by, has_journal };
             let text = expected.encode();
             assert_eq!(Properties::decode(text.as_bytes()), Ok(expected));
             assert_eq!(Identity::decode(text.as_bytes()), Ok(identity()));

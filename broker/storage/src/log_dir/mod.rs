@@ -7,6 +7,7 @@
 //!     <log directory>/.lock  .reserve  meta.properties  clean-stop
 //!                     recovery-point.checkpoint  log-start.checkpoint  boot.checkpoint
 //!                     high-watermark.checkpoint  last-append.checkpoint
+//!                     journal.checkpoint  journal/...       until a clean stop
 //!                     <topic id>-<partition>/...            a partition
 //!                     <topic id>-<partition>.stray/...      a partition that the metadata does not know
 //!                     <topic id>-<partition>.deleted/...    a partition that waits for its deletion
@@ -21,6 +22,7 @@ mod clean_mark;
 mod error;
 mod folders;
 mod identity;
+mod journaling;
 mod last_stop;
 mod marks;
 mod open;

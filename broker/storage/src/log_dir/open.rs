@@ -17,6 +17,10 @@ use super::points::{Kind, Points};
 use super::reserve::{self, Reserve};
 use super::state::Gate;
 use crate::fs::{FileSystem, Space, is_full};
+use crate::journal::{
+    DAMAGED_JOURNAL_FOLDER, JOURNAL_FOLDER, Journal, JournalFiles, JournalReport, RunJobs,
+    one_by_one,
+};
 use crate::locks::MutexExt;
 use crate::open_files::OpenFiles;
 use crate::segment::DeletedFiles;
@@ -70,6 +74,8 @@ pub struct LogDir {
     pub(super) log_starts: Points,
     pub(super) high_watermarks: Points,
     pub(super) last_appends: Points,
+    pub(super) journal: Journal,
+    pub(super) journal_report: Option<JournalReport>,
     /// See [`producer_next`](Self::producer_next).
     producer_next: AtomicI64,
     /// Excludes other processes.
@@ -77,12 +83,23 @@ pub struct LogDir {
 }
 
 impl LogDir {
-    /// Opens the folder at `path` for `owner`. Initializes it if it is missing or empty.
+    /// Opens the folder at `path` for `owner`. Initializes it if it is missing or empty. Replays its journal.
     pub fn open(
         fs: Arc<dyn FileSystem>,
         path: &Path,
         owner: &Owner,
         options: LogDirOptions,
+    ) -> Result<Arc<Self>, OpenDirError> {
+        Self::open_with(fs, path, owner, options, &one_by_one)
+    }
+
+    /// Like [`open`](Self::open). The replay has a job for each segment, and passes the jobs to `run_jobs`.
+    pub fn open_with(
+        fs: Arc<dyn FileSystem>,
+        path: &Path,
+        owner: &Owner,
+        options: LogDirOptions,
+        run_jobs: RunJobs<'_>,
     ) -> Result<Arc<Self>, OpenDirError> {
         make_folder(&*fs, path).map_err(|source| unusable(path, "create it", source))?;
         if Properties::load(&*fs, path)?.is_none() {
@@ -102,11 +119,13 @@ impl LogDir {
         let was_clean = read_clean_mark(&*fs, path, directory);
         let last_stop = find_last_stop(&*fs, path, directory, was_clean || is_new);
         let mut ignored = Vec::new();
-        let dir = Self {
+        let mut dir = Self {
             recovery_points: Points::load(&*fs, path, Kind::RecoveryPoint)?,
             log_starts: Points::load(&*fs, path, Kind::LogStart)?,
             high_watermarks: Points::load_or_none(&*fs, path, Kind::HighWatermark, &mut ignored)?,
             last_appends: Points::load_or_none(&*fs, path, Kind::LastAppend, &mut ignored)?,
+            journal: Journal::new(JournalFiles::new(&fs, path)),
+            journal_report: None,
             path: path.to_owned(),
             reserve: Reserve::new(path, options.reserve_bytes),
             was_clean,
@@ -128,6 +147,7 @@ impl LogDir {
             _lock: guard,
             fs,
         };
+        dir.journal_report = dir.replay_journal(run_jobs)?;
         dir.claim(owner)?;
         dir.reserve.fill(&*dir.fs);
         dir.check_space();
@@ -240,8 +260,13 @@ pub(super) fn is_known(name: &str) -> bool {
     // `lost+found` is in the root of an ext4 file system.
     fixed.contains(&name)
         || name.ends_with(".checkpoint")
+        || is_journal(name)
         || name == "lost+found"
         || name.starts_with(FORGOTTEN_METADATA)
+}
+
+fn is_journal(name: &str) -> bool {
+    [JOURNAL_FOLDER, DAMAGED_JOURNAL_FOLDER].contains(&name)
 }
 
 fn unusable(dir: &Path, action: &'static str, source: io::Error) -> OpenDirError {
@@ -275,7 +300,7 @@ fn identify(
     }
     let Owner { node, cluster } = *owner;
     let identity = Identity { node, directory: DirectoryId::random(), cluster };
-    let properties = Properties { identity, marks: Vec::new(), recovery: 0, claimed_by: None };
+    let properties = Properties::new(identity);
     properties.store(fs, path)?;
     Ok((properties, true))
 }
@@ -285,7 +310,8 @@ fn refuse_strangers(fs: &dyn FileSystem, dir: &Path) -> Result<(), OpenDirError>
     let listed = fs.list(dir).map_err(|source| unusable(dir, "list it", source))?;
     for path in listed {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let expected = is_known(&name) && !name.ends_with(".checkpoint") && name != CLEAN_FILE;
+        let is_later = name.ends_with(".checkpoint") || name == CLEAN_FILE || is_journal(&name);
+        let expected = is_known(&name) && !is_later;
         if !expected || FolderName::parse(&name).is_some() {
             return Err(OpenDirError::NotOurs { dir: dir.to_owned(), found: name });
         }

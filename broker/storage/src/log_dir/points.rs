@@ -24,7 +24,7 @@ use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat, Damage};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecoveryMark {
     pub partition: TopicPartition,
-    /// Everything below it is on stable storage.
+    /// Everything below it is on stable storage in the log's own files.
     pub synced_end: Offset,
     /// At or above the synced end.
     pub log_end: Offset,

@@ -2,6 +2,7 @@
 //! replicas, for scrubs and syncs.
 
 mod aborts;
+mod journaled;
 mod prepare;
 #[expect(clippy::module_inception, reason = "the folder's main value has the folder's name")]
 mod read;
@@ -16,6 +17,7 @@ mod unstable;
 mod verify;
 mod visit;
 
+pub use journaled::sync_by_journal;
 pub use read::Read;
 pub use reader::LogReader;
 pub(crate) use reader::Shared;

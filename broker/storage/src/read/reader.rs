@@ -15,7 +15,7 @@ use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 use super::unstable::Unstable;
 use crate::locks::MutexExt;
-use crate::log_dir::LogDir;
+use crate::log_dir::{LogDir, RecoveryMark};
 use crate::producer::OpenTransaction;
 use crate::segment::{BadRange, PartitionDir, Preallocation, Segment, Segments};
 use crate::state::{CompactionProgress, EpochEnd, EpochTable};
@@ -126,6 +126,17 @@ impl LogReader {
         self.shared.ends.synced_end()
     }
 
+    /// The offset after the last record that is on stable storage in the log's own files, not only in the journal.
+    pub fn recovery_point(&self) -> Offset {
+        self.shared.ends.recovery_point()
+    }
+
+    /// The log's row in the checkpoint of recovery points.
+    pub fn recovery_mark(&self) -> RecoveryMark {
+        let (synced_end, log_end) = (self.recovery_point(), self.log_end());
+        RecoveryMark { partition: self.partition(), synced_end, log_end }
+    }
+
     /// The first offset of the oldest transaction that is open or whose marker is not committed; at most
     /// `high_watermark`, and at least the log start.
     ///
@@ -150,7 +161,7 @@ impl LogReader {
         self.segments().bytes()
     }
 
-    /// Bytes that were written but not yet synced.
+    /// Bytes that were written but not yet synced in place.
     pub fn unsynced_bytes(&self) -> u64 {
         self.segments().as_slice().iter().map(|segment| segment.unsynced_bytes()).sum()
     }
@@ -191,6 +202,9 @@ impl LogReader {
     /// Call this before the folder of a deleted partition is removed, so that the space that readers still occupy is
     /// counted.
     pub fn discard(&self) {
+        // A log that could not be closed must not wait for a write-back into a missing folder. A failure takes the directory
+        // offline.
+        drop(self.withdraw_from_journal());
         for segment in self.segments().as_slice() {
             segment.discard();
         }

@@ -68,7 +68,7 @@ impl LogReader {
         bytes_max: u64,
     ) -> Result<ScrubResult, ReadError> {
         // Load the ends before the list and the epochs, so that both cover everything below them.
-        let (synced_end, log_end) = (self.synced_end(), self.log_end());
+        let (synced_end, log_end) = (self.recovery_point(), self.log_end());
         let segments = self.shared.segments.load_full();
         let base = from.map_or(Offset::ZERO, |from| from.segment);
         let place = segments.as_slice().partition_point(|segment| segment.base_offset() < base);

@@ -1,4 +1,4 @@
-//! Syncing a log to stable storage, and publishing the synced end.
+//! Syncing a log in place, in its own files, and publishing the synced end and the recovery point.
 //!
 //! Owns the order: load the log end, sync the segments, the folder and the epochs, then publish that log end as the
 //! synced end. Never retries a failed sync, because the page cache may have dropped the unwritten data.
@@ -26,6 +26,7 @@ impl LogReader {
         // Guards no value, so poisoning can be ignored.
         let _one_at_a_time = shared.syncing.locked();
         self.check_online()?;
+        let covered = shared.dir.journal().next_frame();
         // Load the end before the list, so that the list contains every segment below this end.
         let pending = shared.ends.begin_sync();
         let synced = self.sync_files().and_then(|()| self.sync_folder());
@@ -36,6 +37,7 @@ impl LogReader {
         })?;
         // If another operation has failed meanwhile, the result of this sync cannot be trusted.
         self.check_online()?;
+        shared.dir.journal().synced_in_place(&**shared, covered);
         if planted(Defect::PublishEndAfterSync) {
             return Ok(shared.ends.finish_sync(shared.ends.begin_sync()));
         }
@@ -105,7 +107,7 @@ impl LogReader {
 
     /// Whether a sync would have anything to do.
     pub fn is_dirty(&self) -> bool {
-        self.synced_end() < self.log_end()
+        self.recovery_point() < self.log_end()
             || self.shared.folder_names.are_dirty()
             || self.shared.epochs_dirty.load(Ordering::Acquire)
     }

@@ -51,7 +51,7 @@ impl Extent {
     /// running does not unpin.
     pub(crate) fn sealed(&self, bytes: u64) -> Self {
         let mut dirty = self.dirty();
-        let synced = bytes.min(self.synced.load(Ordering::Acquire));
+        let synced = bytes.min(self.synced());
         let sealed = Self::with(bytes, synced, DirtyState { pinned: dirty.pinned, written: bytes });
         dirty.pinned = false;
         sealed
@@ -60,6 +60,11 @@ impl Extent {
     /// The number of bytes that readers may see.
     pub(crate) fn visible(&self) -> u64 {
         self.visible.load(Ordering::Acquire)
+    }
+
+    /// The number of bytes that are on stable storage in the file.
+    pub(crate) fn synced(&self) -> u64 {
+        self.synced.load(Ordering::Acquire)
     }
 
     /// Lets readers see everything below `bytes`.
@@ -96,7 +101,7 @@ impl Extent {
 
     /// Visible bytes that are not synced yet.
     pub(crate) fn unsynced_bytes(&self) -> u64 {
-        self.visible().saturating_sub(self.synced.load(Ordering::Acquire))
+        self.visible().saturating_sub(self.synced())
     }
 
     /// Runs `sync`, which must bring everything visible to stable storage. Runs `unpin` if the file is clean

@@ -55,6 +55,10 @@ pub(crate) struct Segment {
     pub(super) slot: Arc<Slot>,
     map_bytes: AtomicU64,
     extent: Extent,
+    /// The bytes below this position are on stable storage in the file or in the journal.
+    copied: AtomicU64,
+    /// Whether the file exists on stable storage. On some file systems a sync of its folder stores only its name.
+    was_synced: AtomicBool,
     freshness: Freshness,
     pub(super) reserved: ReservedBlocks,
     /// The largest timestamp; [`TimestampMs::NONE`] without any.
@@ -141,6 +145,8 @@ impl Segment {
             map_bytes: AtomicU64::new(map_bytes),
             freshness: Freshness::after(extent.visible()),
             aborted: AbortedSlot::new(extent.visible()),
+            copied: AtomicU64::new(0),
+            was_synced: AtomicBool::new(extent.synced() > 0),
             extent,
             reserved: ReservedBlocks::new(0),
             newest: AtomicI64::new(TimestampMs::NONE.get()),
@@ -293,7 +299,23 @@ impl Segment {
 
     /// Syncs everything that is visible now.
     pub(crate) fn sync(&self) -> io::Result<()> {
-        self.extent.sync(|| self.file()?.sync(), || self.slot.unpin())
+        self.extent.sync(|| self.file()?.sync(), || self.slot.unpin())?;
+        self.was_synced.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    pub(crate) fn was_synced(&self) -> bool {
+        self.was_synced.load(Ordering::Acquire)
+    }
+
+    /// The length that is on stable storage, in the file or in the journal.
+    pub(crate) fn durable_bytes(&self) -> u64 {
+        self.extent.synced().max(self.copied.load(Ordering::Acquire))
+    }
+
+    /// Records that the journal has the unsynced bytes below `bytes` on stable storage.
+    pub(crate) fn mark_copied(&self, bytes: u64) {
+        self.copied.fetch_max(bytes, Ordering::AcqRel);
     }
 
     /// Records that everything below `bytes` is on stable storage.

@@ -1,4 +1,4 @@
-//! The log end and the synced end of a log.
+//! The log end, the synced end and the recovery point of a log.
 //!
 //! ```text
 //!     append:   batch visible .... log end raised
@@ -10,7 +10,8 @@
 //! publishes the log end that it loaded before its sync. A truncation invalidates every sync that runs at any time
 //! during it: a sync that began between the two lowerings would otherwise raise the synced end again.
 //!
-//! Invariant: everything below the synced end is on stable storage.
+//! Invariants: everything below the synced end is on stable storage, perhaps only in the journal; everything below the
+//! recovery point is on stable storage in the log's own files.
 
 use thalweg_protocol::Offset;
 
@@ -20,6 +21,7 @@ use super::primitives::{AtomicI64, Mutex, MutexGuard, Ordering, PoisonError};
 pub(crate) struct LogEnds {
     log_end: AtomicI64,
     synced_end: AtomicI64,
+    recovery_point: AtomicI64,
     truncations: Mutex<Truncations>,
 }
 
@@ -34,7 +36,7 @@ struct Truncations {
 /// The end that a running sync may publish when it is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PendingSync {
-    end: Offset,
+    pub(crate) end: Offset,
     truncations: Truncations,
 }
 
@@ -44,6 +46,7 @@ impl LogEnds {
         Self {
             log_end: AtomicI64::new(end.get()),
             synced_end: AtomicI64::new(end.get()),
+            recovery_point: AtomicI64::new(end.get()),
             truncations: Mutex::new(Truncations { steps: 0, is_truncating: false }),
         }
     }
@@ -58,6 +61,11 @@ impl LogEnds {
         Offset::new(self.synced_end.load(Ordering::Acquire))
     }
 
+    /// The offset after the last record that was synced in place.
+    pub(crate) fn recovery_point(&self) -> Offset {
+        Offset::new(self.recovery_point.load(Ordering::Acquire))
+    }
+
     /// Sets the log end, as the last step of an append or a truncation. A reader that sees this end finds everything
     /// below it.
     pub(crate) fn publish(&self, end: Offset) {
@@ -70,12 +78,23 @@ impl LogEnds {
         PendingSync { end: self.log_end(), truncations }
     }
 
-    /// The last step of a sync. Returns the log end at its start, or less if the log was truncated meanwhile.
+    /// The last step of a sync in place. Returns the log end at its start, or less if the log was truncated meanwhile.
     pub(crate) fn finish_sync(&self, pending: PendingSync) -> Offset {
+        self.raise(pending, &[&self.synced_end, &self.recovery_point])
+    }
+
+    /// Like [`finish_sync`](Self::finish_sync), after a sync of the journal.
+    pub(crate) fn finish_copy(&self, pending: PendingSync) -> Offset {
+        self.raise(pending, &[&self.synced_end])
+    }
+
+    fn raise(&self, pending: PendingSync, ends: &[&AtomicI64]) -> Offset {
         let unchanged = self.truncations();
         // After a truncation, other batches may have taken the same offsets.
         if *unchanged == pending.truncations && !pending.truncations.is_truncating {
-            self.synced_end.fetch_max(pending.end.get(), Ordering::AcqRel);
+            for end in ends {
+                end.fetch_max(pending.end.get(), Ordering::AcqRel);
+            }
         }
         drop(unchanged);
         pending.end.min(self.synced_end())
@@ -91,6 +110,7 @@ impl LogEnds {
     pub(crate) fn begin_truncation(&self, end: Offset) {
         let mut truncations = self.truncations();
         *truncations = Truncations { steps: truncations.steps + 1, is_truncating: true };
+        self.recovery_point.fetch_min(end.get(), Ordering::AcqRel);
         self.synced_end.fetch_min(end.get(), Ordering::AcqRel);
     }
 

@@ -9,4 +9,4 @@ use crate::primitives;
 
 pub(crate) use folder_names::FolderNames;
 pub use group_commit::{Flush, FlushLimits, GroupCommit, SyncResult, Urgency};
-pub(crate) use log_ends::LogEnds;
+pub(crate) use log_ends::{LogEnds, PendingSync};

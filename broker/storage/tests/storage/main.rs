@@ -12,6 +12,7 @@
 mod compaction;
 mod crash;
 mod golden;
+mod journal;
 mod kafka_segments;
 mod key_index;
 mod lives;

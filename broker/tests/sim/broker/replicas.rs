@@ -211,7 +211,8 @@ impl Replicas {
     pub fn sync(&mut self, now: Monotonic, disk: DiskSpeed, rng: &mut Rng) {
         while let Some(position) = self.syncing.iter().position(|(until, _)| *until <= now) {
             let (_, due) = self.syncing.remove(position);
-            self.written.push((now.plus(disk.publish_delay(rng)), due.write()));
+            self.written
+                .push((now.plus(disk.publish_delay(rng)), self.background.flusher.write(due)));
         }
         while let Some(position) = self.written.iter().position(|(until, _)| *until <= now) {
             let (_, written) = self.written.remove(position);
@@ -220,6 +221,7 @@ impl Replicas {
         for due in self.background.flusher.begin() {
             self.syncing.push((now.plus(disk.sync_time(rng)), due));
         }
+        self.background.flusher.maintain_journal();
         while self.background.preparer.prepare() {}
     }
 

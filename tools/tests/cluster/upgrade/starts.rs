@@ -69,6 +69,31 @@ fn old_broker_joins_only_a_cluster_of_its_version() {
     lower.run(UPGRADE).failed(1, &["broker 2 runs release", "upgrade it first"]);
 }
 
+/// The earlier release would open the logs without the records that only the journal has.
+#[tokio::test]
+#[ignore = "needs the earlier release"]
+async fn earlier_release_refuses_a_directory_with_a_journal() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let has_journal =
+        || std::fs::read_to_string(data.join("meta.properties")).unwrap().contains("version=2");
+    let mut broker = Broker::start_set(&data, &["initial_metadata_version=3"], &[]);
+    broker.run(&["topic", "create", "events", "-p", "1"]).good();
+    broker.run_with(&["produce", "events"], b"before\n").good();
+    assert!(!has_journal());
+    broker.run(UPGRADE).good();
+    until("the directory has a journal", || has_journal().then_some(())).await;
+    broker.run_with(&["produce", "events"], b"after\n").good();
+    broker.kill();
+
+    run(&mut old(&data, &[]), b"").failed(1, &["meta.properties", "is unknown"]);
+    let mut broker = Broker::start(&data);
+    let read = broker.run(&["consume", "events", "--from", "beginning"]).good();
+    assert_eq!(read.stdout, "before\nafter\n");
+    assert_eq!(broker.stop(), 0);
+    assert!(!has_journal() && !data.join("journal").exists());
+}
+
 /// Chance decides which broker of a shared list forms the cluster.
 #[tokio::test]
 #[ignore = "needs the earlier release"]

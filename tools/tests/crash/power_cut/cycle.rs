@@ -40,6 +40,8 @@ pub struct Tally {
     pub lost_unsynced: usize,
     /// Bytes that recovery removed as torn writes.
     pub recovery_cut_bytes: u64,
+    /// Bytes that the restart found in the journal.
+    pub replayed_bytes: u64,
 }
 
 impl AddAssign for Tally {
@@ -52,6 +54,7 @@ impl AddAssign for Tally {
         self.seen += other.seen;
         self.unseen += other.unseen;
         self.lost_unsynced += other.lost_unsynced;
+        self.replayed_bytes += other.replayed_bytes;
         self.recovery_cut_bytes += other.recovery_cut_bytes;
     }
 }
@@ -62,7 +65,7 @@ impl fmt::Display for Tally {
             f,
             "{} power cuts, {} of them in load; at the cuts {} bytes in flight; {} records acknowledged as synced, \
              {} of them lost; {} records read before, {} of them gone or changed; {} records lost that were \
-             acknowledged unsynced, as asked for; recovery truncated {} bytes",
+             acknowledged unsynced, as asked for; recovery replayed {} bytes and truncated {} bytes",
             self.cuts,
             self.cuts_in_load,
             self.in_flight_bytes,
@@ -71,6 +74,7 @@ impl fmt::Display for Tally {
             self.seen,
             self.unseen,
             self.lost_unsynced,
+            self.replayed_bytes,
             self.recovery_cut_bytes,
         )
     }
@@ -78,12 +82,12 @@ impl fmt::Display for Tally {
 
 /// Runs one cycle on a new image. Fails on wrong order or content. Lost records are counted; without a planted defect they
 /// fail the test, too.
-pub async fn run(mut image: Image, seed: u64, planted: Option<&Planted>) -> Tally {
+pub async fn run(mut image: Image, seed: u64, partitions: i32, planted: Option<&Planted>) -> Tally {
     let (data, log) = (image.mount_point().join("data"), image.beside("broker"));
     let server = Server::start(&data, &log, planted);
     let journal = Journal::start(&[SYNCED, REPLICATED]).identify_with(identify);
     let progress = Arc::new(Progress::new(journal.clone()));
-    load_until_cut(&server, &image, &progress, seed, planted).await;
+    load_until_cut(&server, &image, &progress, seed, partitions, planted).await;
     server.kill();
     image.power_on().unwrap();
 
@@ -100,6 +104,7 @@ pub async fn run(mut image: Image, seed: u64, planted: Option<&Planted>) -> Tall
         acknowledged,
         seen,
         recovery_cut_bytes,
+        replayed_bytes: server.counter("thalweg_journal_replayed_bytes").await,
         ..Tally::default()
     };
     let mut found = journal.judge(check_strictly);
@@ -131,11 +136,12 @@ async fn load_until_cut(
     image: &Image,
     progress: &Arc<Progress>,
     seed: u64,
+    partitions: i32,
     planted: Option<&Planted>,
 ) {
     let client = server.client();
-    create_topics(&client).await;
-    let load = Load::start(&client, progress);
+    create_topics(&client, partitions).await;
+    let load = Load::start(&client, progress, partitions);
     if let Some(planted) = planted {
         reach(progress, BEFORE_HOLD, server).await;
         planted.shim.hold_syncs();

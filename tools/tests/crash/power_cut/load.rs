@@ -16,7 +16,8 @@ pub const SYNCED: &str = "synced";
 /// really cut.
 pub const REPLICATED: &str = "replicated";
 
-const PARTITIONS: i32 = 3;
+/// The partitions of the replicated topic, and in most tests of the synced topic.
+pub const PARTITIONS: i32 = 3;
 
 /// Small segments, so that some cuts happen while a segment is rolled.
 const SEGMENT_BYTES: &str = "2097152";
@@ -28,7 +29,7 @@ const MEMORY_BYTES: usize = 256 * 1024;
 const UNSYNCED_SHARE: usize = 2;
 
 /// The number of keys per producer.
-const KEYS: u32 = 8;
+const KEYS: u32 = 1000;
 
 const CODECS: [Compression; 5] = [
     Compression::None,
@@ -43,8 +44,8 @@ fn key(id: RecordId) -> String {
 }
 
 /// The partition of the record's key. The history needs it even if the record is never acknowledged.
-fn partition(id: RecordId) -> i32 {
-    (id.producer + id.number % KEYS).cast_signed() % PARTITIONS
+fn partition(id: RecordId, partitions: i32) -> i32 {
+    (id.producer * 199 + id.number % KEYS).cast_signed() % partitions
 }
 
 /// The id of a record, if its key and value are exactly those of the test.
@@ -53,9 +54,9 @@ pub fn identify(record: &ConsumedRecord) -> RecordId {
     if record.key.as_deref() == Some(key(id).as_bytes()) { id } else { RecordId::UNKNOWN }
 }
 
-pub async fn create_topics(client: &Client) {
-    for topic in [SYNCED, REPLICATED] {
-        let new = NewTopic::new(topic).partitions(PARTITIONS);
+pub async fn create_topics(client: &Client, synced_partitions: i32) {
+    for (topic, partitions) in [(SYNCED, synced_partitions), (REPLICATED, PARTITIONS)] {
+        let new = NewTopic::new(topic).partitions(partitions);
         let new = new.config("segment.bytes", SEGMENT_BYTES).config("durability", topic);
         client.admin().create_topic(new).await.unwrap();
     }
@@ -68,13 +69,13 @@ pub struct Load {
 }
 
 impl Load {
-    pub fn start(client: &Client, progress: &Arc<Progress>) -> Self {
+    pub fn start(client: &Client, progress: &Arc<Progress>, synced_partitions: i32) -> Self {
         let stop = watch::Sender::new(false);
         let mut tasks = JoinSet::new();
-        let topics = CODECS.map(|codec| (SYNCED, codec)).into_iter();
-        let topics = topics.chain([(REPLICATED, Compression::None)]);
-        for (number, (topic, codec)) in (0..).zip(topics) {
-            let publisher = Publisher { client: client.clone(), topic, number, codec };
+        let topics = CODECS.map(|codec| (SYNCED, synced_partitions, codec)).into_iter();
+        let topics = topics.chain([(REPLICATED, PARTITIONS, Compression::None)]);
+        for (number, (topic, partitions, codec)) in (0..).zip(topics) {
+            let publisher = Publisher { client: client.clone(), topic, partitions, number, codec };
             tasks.spawn(publisher.run(progress.clone(), stop.subscribe()));
         }
         tasks.spawn(follow(client.clone(), progress.clone(), stop.subscribe()));
@@ -93,6 +94,7 @@ impl Load {
 struct Publisher {
     client: Client,
     topic: &'static str,
+    partitions: i32,
     number: u32,
     codec: Compression,
 }
@@ -117,8 +119,9 @@ impl Publisher {
             let id = RecordId { producer: self.number, number };
             let (key, value) = (key(id), id.value(100..1500));
             progress.sending(topic == SYNCED, value.len());
-            let sending = progress.journal.send(topic, Some(partition(id)), id);
-            let record = Record::to(topic).partition(partition(id)).key(&key).value(&value);
+            let partition = partition(id, self.partitions);
+            let sending = progress.journal.send(topic, Some(partition), id);
+            let record = Record::to(topic).partition(partition).key(&key).value(&value);
             let send = async {
                 if topic == REPLICATED {
                     // Without this limit, the replicated topic would fill the disk before the synced topic has enough

@@ -7,7 +7,7 @@
 //! before must be at its offset, once and in order. A second topic acknowledges records before they are synced. It must lose
 //! some of them; otherwise the power was not really cut.
 //!
-//! `N` is the number of cycles (default 10), `SEED` the first seed.
+//! `N` is the number of cycles (default 10, and 3 with 1,000 partitions), `SEED` the first seed.
 
 mod cycle;
 mod load;
@@ -15,22 +15,29 @@ mod progress;
 mod server;
 
 use cycle::Tally;
+use load::PARTITIONS;
 use thalweg_harness::{Turn, number, say};
 use thalweg_shutdown::Image;
-
-fn cycles() -> u64 {
-    number("N").unwrap_or(10)
-}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs root"]
 async fn power_cut_loses_no_acknowledged_record() {
+    run_cycles(number("N").unwrap_or(10), PARTITIONS).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs root"]
+async fn power_cut_with_1000_partitions_loses_nothing() {
+    run_cycles(number("N").unwrap_or(3), 1000).await;
+}
+
+async fn run_cycles(cycles: u64, partitions: i32) {
     let _turn = Turn::take();
     let mut tally = Tally::default();
     let first = number("SEED").unwrap_or(1);
-    for seed in first..first + cycles() {
+    for seed in first..first + cycles {
         let image = Image::create().unwrap();
-        let one = cycle::run(image, seed, None).await;
+        let one = cycle::run(image, seed, partitions, None).await;
         eprintln!("seed {seed}: {one}");
         tally += one;
     }
@@ -39,7 +46,10 @@ async fn power_cut_loses_no_acknowledged_record() {
         tally.cuts_in_load * 2 >= tally.cuts,
         "vacuous: too few cuts while records were in flight: {tally}"
     );
-    assert!(tally.acknowledged > 0 && tally.seen > 0, "vacuous: {tally}");
+    assert!(
+        tally.acknowledged > 0 && tally.seen > 0 && tally.replayed_bytes > 0,
+        "vacuous: {tally}"
+    );
     assert!(
         tally.lost_unsynced > 0,
         "vacuous: the cuts lost nothing, not even unsynced records: {tally}"
@@ -55,7 +65,7 @@ async fn acknowledging_before_the_sync_loses_records() {
     let image = Image::create().unwrap();
     let planted =
         server::Planted { defect: "ack-before-sync", shim: thalweg_harness::shim::Shim::build() };
-    let tally = cycle::run(image, 1, Some(&planted)).await;
+    let tally = cycle::run(image, 1, PARTITIONS, Some(&planted)).await;
     assert!(tally.lost > 0, "vacuous: acknowledging before the sync lost nothing: {tally}");
     say(&format!("POWER CUT: ack-before-sync is caught: {tally}"));
 }

@@ -22,6 +22,8 @@ impl Server {
     /// Starts a broker with its data in `data` and its log next to `log`, optionally with a planted defect.
     pub fn start(data: &Path, log: &Path, planted: Option<&Planted>) -> Self {
         let mut command = thalweg();
+        // Small, so that some cuts happen while files of the journal are reused.
+        command.env("THALWEG_STORAGE__JOURNAL_BYTES_MAX", "2MiB");
         if let Some(Planted { defect, shim }) = planted {
             command.env("THALWEG_DEFECT", defect).envs(shim.variables());
         }
@@ -43,7 +45,7 @@ impl Server {
         self.broker.log()
     }
 
-    /// The sum of a counter over all its labels.
+    /// The sum of a metric over all its labels.
     pub async fn counter(&self, name: &str) -> u64 {
         let (_, text) = get(&self.broker.http, "/metrics").await;
         let ours = text.lines().filter(|line| {

@@ -15,12 +15,14 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs, TopicPartitio
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_storage::{
     CheckpointedState, Log, LogDir, LogDirOptions, LogOptions, OpenFiles, Owner, ReadError,
+    inspect_journal,
 };
 
 use super::storage::mend_checkpoint;
 use super::{Decoder, golden};
 
 const STORAGE: &str = "broker/storage/tests/golden/v1";
+const JOURNAL: &str = "broker/storage/tests/golden/journal";
 const METADATA: &str = "broker/tests/golden/metadata/1/snapshot";
 const VOTER: &str = "broker/tests/golden/voter";
 
@@ -39,6 +41,7 @@ pub(super) fn all() -> Vec<Decoder> {
     };
     vec![
         decoder("log directory", STORAGE, mend_directory, log_directory),
+        decoder("journal", JOURNAL, mend_journal, journal),
         decoder("metadata folder", METADATA, mend_metadata, metadata_folder),
         decoder("log of a voter", VOTER, mend_metadata, voter_log),
     ]
@@ -100,6 +103,7 @@ impl ScratchFolder {
 
 thread_local! {
     static LOGS: RefCell<Option<ScratchFolder>> = const { RefCell::new(None) };
+    static JOURNAL_FILES: RefCell<Option<ScratchFolder>> = const { RefCell::new(None) };
     static METADATA_FILES: RefCell<Option<ScratchFolder>> = const { RefCell::new(None) };
     static VOTER_FILES: RefCell<Option<ScratchFolder>> = const { RefCell::new(None) };
 }
@@ -123,6 +127,31 @@ fn mend_directory(input: &mut Vec<u8>) {
         rest[17..21].copy_from_slice(&crc.to_be_bytes());
         rest = &mut rest[total..];
     }
+}
+
+/// Corrects the checksum of the checkpoint, or both checksums of the frame in each block.
+#[expect(clippy::ptr_arg, reason = "others mend by making inputs shorter")]
+fn mend_journal(input: &mut Vec<u8>) {
+    let Some((_, bytes)) = input.split_first_mut() else { return };
+    if bytes.len() < 4096 {
+        mend_checkpoint(bytes);
+    }
+    for frame in bytes.chunks_exact_mut(4096) {
+        let (header, rest) = frame.split_at_mut(44);
+        let length = u32::from_be_bytes(header[32..36].try_into().unwrap());
+        let entries = rest.get(..length as usize).unwrap_or_default();
+        header[36..40].copy_from_slice(&crc32fast::hash(entries).to_be_bytes());
+        let crc = crc32fast::hash(&header[..40]);
+        header[40..].copy_from_slice(&crc.to_be_bytes());
+    }
+}
+
+fn journal(input: &[u8]) -> bool {
+    JOURNAL_FILES.with_borrow_mut(|scratch| {
+        let path = scratch.get_or_insert_with(|| ScratchFolder::new(JOURNAL)).lay_out(input);
+        let fs: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
+        matches!(inspect_journal(&fs, &path), Ok(Some(report)) if report.damage.is_none())
+    })
 }
 
 fn log_directory(input: &[u8]) -> bool {

@@ -15,6 +15,7 @@ const LAYERS: &[(&str, Layers)] = &[
             "open_files producer state sync",
             "index",
             "segment",
+            "journal",
             "log_dir",
             "error",
             "read",

@@ -8,14 +8,20 @@ use thalweg_base::{Clock, Monotonic};
 use thalweg_protocol::Offset;
 use thalweg_storage::{LogDir, MutexExt};
 
-use super::{Flusher, LaneOf, Shared, sync_one};
+use super::lane::Lane;
+use super::write_back::WriteBackSchedule;
+use super::{Flusher, Shared, sync_one};
 use crate::disk::sync_target::SyncTarget;
+
+/// Selects a lane.
+type LaneOf = fn(&Shared) -> &Lane;
 
 /// Syncs the logs of one directory on the caller's thread.
 #[derive(Debug)]
 pub struct SteppedFlusher {
     dir: Arc<LogDir>,
     shared: Arc<Shared>,
+    schedule: WriteBackSchedule,
 }
 
 /// A log to sync in the current round. The next round begins when all logs of this one are synced.
@@ -43,7 +49,10 @@ impl Flusher {
     ) -> (Self, SteppedFlusher) {
         let shared = Shared::new(clock, metrics);
         let flusher = Self { shared: Arc::clone(&shared) };
-        (flusher, SteppedFlusher { dir: Arc::clone(dir), shared })
+        (
+            flusher,
+            SteppedFlusher { dir: Arc::clone(dir), shared, schedule: WriteBackSchedule::default() },
+        )
     }
 }
 
@@ -67,7 +76,7 @@ impl SteppedFlusher {
 
     /// Syncs one log and publishes its end, or the failure.
     pub fn sync(&self, due: DueSync) {
-        self.publish(due.write());
+        self.publish(self.write(due));
     }
 
     /// Publishes the result of a sync.
@@ -75,12 +84,20 @@ impl SteppedFlusher {
         let WrittenSync { due: DueSync { partition, lane }, ended } = written;
         self.shared.finish(lane(&self.shared), &self.dir, &*partition, &ended);
     }
-}
 
-impl DueSync {
-    /// Syncs the log on disk. It may be truncated before [`SteppedFlusher::publish`].
-    pub fn write(self) -> WrittenSync {
-        let ended = sync_one(&*self.partition);
-        WrittenSync { due: self, ended }
+    /// Syncs the log on disk. It may be truncated before [`publish`](Self::publish).
+    pub fn write(&self, due: DueSync) -> WrittenSync {
+        let (lane, round) = ((due.lane)(&self.shared), std::slice::from_ref(&due.partition));
+        let mut journaled = None;
+        self.shared.sync_small_tails(lane, &self.dir, round, |_, ended| journaled = Some(ended));
+        let ended = journaled.unwrap_or_else(|| sync_one(&*due.partition));
+        WrittenSync { due, ended }
+    }
+
+    /// Does the journal's background work that is due. Without this call the directory gets no journal.
+    pub fn maintain_journal(&mut self) {
+        if !self.schedule.run_due(&self.dir, self.shared.clock.now(), 1) {
+            self.shared.write_back_failed();
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! The flusher's threads, one for each lane. A round with many logs uses a few more threads, since the file system merges
-//! commits that arrive together.
+//! The flusher's threads, one for each lane and one for the write-back. A round that syncs many logs in place uses a few more
+//! threads, since the file system merges commits that arrive together.
 
 use std::io;
 use std::sync::Arc;
@@ -9,10 +9,16 @@ use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Tasks, parallel_for_each};
 use thalweg_storage::{LogDir, MutexExt};
 
-use super::{Flusher, LaneOf, Shared, sync_one};
+use super::lane::Lane;
+use super::write_back::WriteBackSchedule;
+use super::{Flusher, Shared, sync_one};
+use crate::disk::sync_target::SyncTarget;
 
 /// Minimum number of logs per additional thread: starting a thread costs about a tenth of a sync.
 const LOGS_PER_THREAD_MIN: usize = 2;
+
+/// The loop of a thread. Its last argument is the most threads that it may use.
+type Job = fn(&Shared, &LogDir, usize);
 
 /// The handle of the threads; [`Worker::stop`] ends them.
 #[derive(Debug)]
@@ -34,21 +40,18 @@ impl Flusher {
         let shared = Shared::new(clock, metrics);
         let flusher = Self { shared: Arc::clone(&shared) };
         let mut worker = Worker { flusher: flusher.clone(), threads: Vec::new() };
-        for (name, lane) in
-            [("flusher", Shared::urgent as LaneOf), ("late-flusher", Shared::background)]
-        {
+        let jobs: [(_, Job); 3] = [
+            ("flusher", |shared, dir, threads| run_lane(shared, &shared.urgent, dir, threads)),
+            ("late-flusher", |shared, dir, threads| {
+                run_lane(shared, &shared.background, dir, threads)
+            }),
+            ("write-back", run_write_back),
+        ];
+        for (name, job) in jobs {
             let (dir, shared) = (Arc::clone(dir), Arc::clone(&shared));
             let thread = tasks.spawn_thread(name, move || {
                 let _watch = OfflineOnPanic { dir: &dir, shared: &shared };
-                let lane = lane(&shared);
-                while let Some(round) = lane.next_round(&*shared.clock) {
-                    let threads = (round.len() / LOGS_PER_THREAD_MIN).clamp(1, threads_max.max(1));
-                    parallel_for_each(&round, threads, |partition| {
-                        // These threads need the guard, too, so that a sync that ends after a panic is not acknowledged.
-                        let _watch = OfflineOnPanic { dir: &dir, shared: &shared };
-                        shared.finish(lane, &dir, &**partition, &sync_one(&**partition));
-                    });
-                }
+                job(&shared, &dir, threads_max.max(1));
             });
             match thread {
                 Ok(thread) => worker.threads.push(thread),
@@ -62,6 +65,29 @@ impl Flusher {
     }
 }
 
+fn run_lane(shared: &Shared, lane: &Lane, dir: &LogDir, threads_max: usize) {
+    while let Some(round) = lane.next_round(&*shared.clock) {
+        let finish =
+            |partition: &dyn SyncTarget, result| shared.finish(lane, dir, partition, &result);
+        let in_place = shared.sync_small_tails(lane, dir, &round, finish);
+        let threads = (in_place.len() / LOGS_PER_THREAD_MIN).clamp(1, threads_max);
+        parallel_for_each(&in_place, threads, |partition| {
+            // These threads need the guard, too, so that a sync that ends after a panic is not acknowledged.
+            let _watch = OfflineOnPanic { dir, shared };
+            finish(*partition, sync_one(*partition));
+        });
+    }
+}
+
+fn run_write_back(shared: &Shared, dir: &LogDir, threads_max: usize) {
+    let mut schedule = WriteBackSchedule::default();
+    while shared.write_back.wait(dir, &mut schedule, &*shared.clock) {
+        if !schedule.run_due(dir, shared.clock.now(), threads_max) {
+            shared.write_back_failed();
+        }
+    }
+}
+
 impl Worker {
     /// Syncs all unsynced bytes, then ends the threads.
     pub fn stop(self) {
@@ -69,6 +95,7 @@ impl Worker {
             lane.state.locked().stopping = true;
             lane.wake.notify_all();
         }
+        self.flusher.shared.write_back.stop();
         for thread in self.threads {
             // A panic was counted and logged already.
             drop(thread.join());

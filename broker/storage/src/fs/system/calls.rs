@@ -16,6 +16,9 @@ pub(in crate::fs) trait System {
     /// A hint that the range can leave the page cache.
     fn forget(&self, _file: &File, _position: u64, _bytes: u64) {}
 
+    /// Has writes of whole, aligned blocks bypass the page cache, if the file system supports that.
+    fn bypass_page_cache(&self, _file: &File) {}
+
     /// Reserves blocks without changing the length.
     fn preallocate(&self, _file: &File, _position: u64, _bytes: u64) -> io::Result<()> {
         Err(ErrorKind::Unsupported.into())

@@ -6,10 +6,14 @@ use std::num::NonZeroU64;
 use std::path::Path;
 
 use memmap2::MmapRaw;
-use rustix::fs::{Advice, AtFlags, CWD, FallocateFlags, StatxFlags, fadvise, fallocate, statx};
+use rustix::fs::{
+    Advice, AtFlags, CWD, FallocateFlags, OFlags, StatxFlags, fadvise, fallocate, fcntl_setfl,
+    statx,
+};
 use rustix::io::{Errno, ReadWriteFlags, preadv2, retry_on_intr};
 
 use super::calls::System;
+use crate::fs::aligned::BLOCK_BYTES;
 
 /// `STATX_MNT_ID_UNIQUE`: asks for an id that no later mount gets. Kernels before Linux 6.8 ignore it, and reuse ids.
 const MOUNT_ID_UNIQUE: StatxFlags = StatxFlags::from_bits_retain(0x4000);
@@ -25,6 +29,16 @@ impl System for Linux {
     fn forget(&self, file: &File, position: u64, bytes: u64) {
         // If the kernel ignores the hint, that costs memory and nothing else.
         _ = fadvise(file, position, NonZeroU64::new(bytes), Advice::DontNeed);
+    }
+
+    fn bypass_page_cache(&self, file: &File) {
+        // Kernels before Linux 6.1, and file systems that only emulate direct writes, report no alignment.
+        let Ok(found) = statx(file, "", AtFlags::EMPTY_PATH, StatxFlags::DIOALIGN) else { return };
+        let fits = |alignment: u32| BLOCK_BYTES.is_multiple_of(alignment as usize);
+        if fits(found.stx_dio_mem_align) && fits(found.stx_dio_offset_align) {
+            // Without the flag, writes are slower and nothing else.
+            _ = fcntl_setfl(file, OFlags::DIRECT);
+        }
     }
 
     fn preallocate(&self, file: &File, position: u64, bytes: u64) -> io::Result<()> {

@@ -12,7 +12,7 @@ use thalweg_storage::{
 
 use super::model::{Fields, Sent};
 use super::world::{WRITERS, World, partition};
-use crate::lives::{self, Life, Sequenced, Verdict, Writer, ensure, recovery_mark};
+use crate::lives::{self, Life, Sequenced, Verdict, Writer, ensure};
 
 impl World {
     /// Appends one random batch.
@@ -82,7 +82,8 @@ impl World {
     }
 
     pub(crate) fn sync(&mut self) -> Verdict {
-        let synced = self.reader().sync();
+        self.machine.maintain_journal();
+        let synced = lives::sync_first(&[self.reader()]);
         if let Some(end) = self.settle("a sync", synced)? {
             self.model.synced = self.model.synced.max(end.get());
             self.machine.seen.synced += 1;
@@ -98,7 +99,7 @@ impl World {
 
     pub(crate) fn checkpoint(&mut self) -> Verdict {
         let reader = self.reader();
-        let written = self.dir().write_recovery_points(|| [recovery_mark(&reader)]);
+        let written = self.dir().write_recovery_points(|| [reader.recovery_mark()]);
         self.settle("the recovery points", written).map(|_| ())
     }
 

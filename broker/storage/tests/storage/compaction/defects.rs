@@ -44,3 +44,8 @@ fn short_key_hash() {
 fn empty_batch_across_epochs() {
     assert_caught(Defect::EmptyBatchAcrossEpochs, lives::<World>);
 }
+
+#[test]
+fn keep_journal_entries() {
+    assert_caught(Defect::KeepJournalEntries, lives::<World>);
+}

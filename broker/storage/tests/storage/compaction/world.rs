@@ -11,7 +11,7 @@ use thalweg_storage::{CompactionOptions, EPOCH_FILE, Log, LogDir, LogOptions, Lo
 
 use super::model::Model;
 use super::seen::Seen;
-use crate::lives::{Life, Machine, Odds, Verdict, Writer, ensure, recovery_mark};
+use crate::lives::{Life, Machine, Odds, Verdict, Writer, ensure};
 
 pub(crate) const RETENTION_MS: i64 = 5_000;
 pub(crate) const WRITERS: usize = 3;
@@ -189,7 +189,7 @@ impl Life for World {
         let (dir, log) = (self.dir(), self.log.take().expect("the log is open"));
         let Some(reader) = self.settle("closing the log", log.close())? else { return Ok(()) };
         self.model.synced = self.model.synced.max(reader.synced_end().get());
-        let written = dir.write_recovery_points(|| [recovery_mark(&reader)]);
+        let written = dir.write_recovery_points(|| [reader.recovery_mark()]);
         if self.settle("writing the recovery point", written)?.is_some()
             && self.settle("the clean mark", dir.close_clean())?.is_some()
         {

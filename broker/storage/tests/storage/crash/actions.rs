@@ -11,7 +11,7 @@ use thalweg_storage::{DirState, MutexExt, SyncResult, Urgency};
 
 use super::part::{Attempt, Part};
 use super::world::World;
-use crate::lives::{Life, Verdict, ensure, recovery_mark};
+use crate::lives::{Life, Verdict, ensure, sync_first};
 
 /// The next segment's file, until a roll renames it.
 const NEXT_SEGMENT_FILE: &str = "next-segment.tmp";
@@ -100,14 +100,19 @@ impl World {
 
     /// One round of group commit, sometimes with an append during a sync.
     pub(crate) fn sync(&mut self) -> Verdict {
+        self.machine.maintain_journal();
+        if self.is_stopped() {
+            return Ok(());
+        }
         let round = self.group.begin(Duration::ZERO);
-        for flush in round {
+        let readers: Vec<_> =
+            round.iter().map(|it| self.part(self.at(it.log)).log().reader()).collect();
+        for (index, (flush, reader)) in round.into_iter().zip(&readers).enumerate() {
             let at = self.at(flush.log);
-            let reader = self.part(at).log().reader();
             let appends = self.machine.rng.u8(0..3) == 0;
             let attempts = if appends { self.append_during_sync(at) } else { Arc::default() };
             let failed = self.failures();
-            let mut synced = reader.sync();
+            let mut synced = sync_first(&readers[index..]);
             if synced.is_err() && planted(Defect::RetryFailedSync) {
                 synced = reader.sync();
             }
@@ -131,6 +136,7 @@ impl World {
             }
             self.part(at).history.synced_to(reader.synced_end());
             self.machine.seen.synced += 1;
+            self.machine.seen.journaled += u64::from(reader.recovery_point() < reader.synced_end());
         }
         Ok(())
     }
@@ -273,7 +279,7 @@ impl World {
         let marks: Vec<_> = (0..self.parts.len())
             .map(|at| {
                 let mut part = self.part(at);
-                recovery_mark(&part.log().reader())
+                part.log().reader().recovery_mark()
             })
             .collect();
         let written = dir.write_recovery_points(|| marks);

@@ -71,3 +71,43 @@ fn cut_below_recovery_point() {
 fn recreate_missing_folder() {
     assert_caught(Defect::RecreateMissingFolder, damage::lose_a_folder);
 }
+
+#[test]
+fn skip_journal_sync() {
+    assert_caught(Defect::SkipJournalSync, lives::<World>);
+}
+
+#[test]
+fn reuse_journal_early() {
+    assert_caught(Defect::ReuseJournalEarly, lives::<World>);
+}
+
+#[test]
+fn journal_after_roll() {
+    assert_caught(Defect::JournalAfterRoll, lives::<World>);
+}
+
+#[test]
+fn journal_raises_recovery_point() {
+    assert_caught(Defect::JournalRaisesRecoveryPoint, lives::<World>);
+}
+
+#[test]
+fn withdraw_without_sync() {
+    assert_caught(Defect::WithdrawWithoutSync, lives::<World>);
+}
+
+#[test]
+fn keep_journal_entries() {
+    assert_caught(Defect::KeepJournalEntries, lives::<World>);
+}
+
+#[test]
+fn replay_old_frames() {
+    assert_caught(Defect::ReplayOldFrames, lives::<World>);
+}
+
+#[test]
+fn skip_replay_sync() {
+    assert_caught(Defect::SkipReplaySync, lives::<World>);
+}

@@ -1,6 +1,6 @@
 //! Proves that no crash loses a synced batch, restores a truncated one, or changes records that could be read.
 //!
-//! The real log, log directory and group commit run on the simulated disk. Random schedules append, sync, roll,
+//! The real log, log directory, journal and group commit run on the simulated disk. Random schedules append, sync, roll,
 //! truncate, delete, expire, write checkpoints and stop cleanly. Power failures happen at every sync in turn, at any
 //! write, or anywhere, and keep any subset of the unsynced pages and names. After each restart all records are compared
 //! byte for byte with the test's own history (`history.rs`).

@@ -8,6 +8,7 @@ impl World {
     pub(crate) fn any_step(&mut self) -> Verdict {
         self.machine.now += self.machine.rng.i64(0..1000);
         let (name, result) = match self.machine.rng.u8(0..100) {
+            0..5 if self.machine.has_journal => ("small rounds", self.small_rounds()),
             0..45 => ("append", self.append()),
             45..65 => ("sync", self.sync()),
             65..71 => ("repeat", self.repeat()),
@@ -40,8 +41,21 @@ impl World {
         result
     }
 
+    /// Enough rounds to fill a file of the journal.
+    fn small_rounds(&mut self) -> Verdict {
+        for _ in 0..5 {
+            if !self.is_stopped() {
+                self.append()?;
+                self.sync()?;
+            }
+        }
+        Ok(())
+    }
+
     /// Appends and rolls, then syncs everything and writes the recovery point.
     pub(crate) fn fill(&mut self) -> Verdict {
+        // Only a sync in place raises the recovery point.
+        self.machine.has_journal = false;
         for _ in 0..self.machine.rng.u32(5..40) {
             self.append()?;
             if self.machine.rng.u8(0..10) == 0 {

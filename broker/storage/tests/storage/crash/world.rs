@@ -15,7 +15,7 @@ use thalweg_storage::{
 
 use super::part::Part;
 use super::seen::Seen;
-use crate::lives::{Life, Machine, Odds, Verdict, ensure, recovery_mark};
+use crate::lives::{Life, Machine, Odds, Verdict, ensure};
 
 const PARTS: u8 = 2;
 
@@ -206,6 +206,10 @@ impl Life for World {
         let Some(dir) = self.settle("opening the directory", opened)? else { return Ok(false) };
         self.machine.dir = Some(Arc::clone(&dir));
         self.group = GroupCommit::new(FlushLimits::default());
+        if let Some(report) = dir.journal_report() {
+            ensure!(report.damage.is_none(), "damage was found where there is none: {report:?}");
+            self.machine.seen.journals_replayed += u64::from(report.bytes > 0);
+        }
         let clean = dir.was_clean();
         let stop = dir.last_stop();
         ensure!((clean || dir.is_new()) == (stop == LastStop::Clean), "the last stop was {stop:?}");
@@ -236,7 +240,11 @@ impl Life for World {
         for at in 0..self.parts.len() {
             self.part(at).log = None;
         }
-        self.machine.dir = None;
+        if let Some(usage) = self.machine.dir.take().map(|dir| dir.journal_usage()) {
+            self.machine.seen.journals_reused +=
+                u64::from((1..usage.written_bytes).contains(&usage.size_bytes));
+            self.machine.seen.journals_full += usage.overflows;
+        }
     }
 
     fn stop_cleanly(&mut self) -> Verdict {
@@ -246,7 +254,7 @@ impl Life for World {
             let closed = log.close();
             let Some(reader) = self.settle("closing a log", closed)? else { return Ok(()) };
             self.part(at).history.synced_to(reader.synced_end());
-            let written = dir.write_recovery_points(|| [recovery_mark(&reader)]);
+            let written = dir.write_recovery_points(|| [reader.recovery_mark()]);
             if self.settle_unless_full("writing the recovery point", written)?.is_none() {
                 return Ok(());
             }

@@ -1,19 +1,24 @@
 //! The simulated machine of a broker: its disk, clock and random numbers, and the log directory while it is open.
 
 use std::env;
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
 use fastrand::Rng;
-use thalweg_protocol::{BrokerId, TimestampMs, TopicPartition};
+use thalweg_protocol::{BrokerId, Offset, TimestampMs, TopicPartition};
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{
-    FolderError, Log, LogDir, LogDirOptions, LogError, LogOptions, LogReader, OpenDirError,
-    OpenFiles, Owner, PartitionMetadata, RecoveryMark,
+    FolderError, JournalLimits, Log, LogDir, LogDirOptions, LogError, LogOptions, LogReader,
+    OpenDirError, OpenFiles, Owner, PartitionMetadata, sync_by_journal,
 };
 
 /// The files that a log directory keeps open: few, so that some are closed all the time.
 const OPEN_FILES: usize = 3;
+
+/// Small, so that the journal is often full and its files are reused.
+const JOURNAL: JournalLimits =
+    JournalLimits { file_bytes: 16 << 10, files_max: 2, tail_bytes_max: 4 << 10, logs_max: 100 };
 
 #[derive(Debug)]
 pub(crate) struct Machine<S> {
@@ -24,6 +29,8 @@ pub(crate) struct Machine<S> {
     /// The counters of events.
     pub(crate) seen: S,
     pub(crate) dir: Option<Arc<LogDir>>,
+    /// Whether syncs go through the journal, as they do for two seeds out of three.
+    pub(crate) has_journal: bool,
     /// Print each step, to analyse a seed.
     pub(crate) traces: bool,
 }
@@ -36,6 +43,7 @@ impl<S: Default> Machine<S> {
             now: 1_700_000_000_000,
             seen: S::default(),
             dir: None,
+            has_journal: seed % 3 != 2,
             traces: env::var_os("TRACE").is_some(),
         }
     }
@@ -52,7 +60,22 @@ impl<S: Default> Machine<S> {
         let owner = Owner { node: BrokerId::new(1), cluster: None };
         let open_files = OpenFiles::new(OPEN_FILES);
         let options = LogDirOptions { free_bytes_min, reserve_bytes, open_files };
-        LogDir::open(Arc::new(self.disk.clone()), Path::new("/data"), &owner, options)
+        let dir = LogDir::open(Arc::new(self.disk.clone()), Path::new("/data"), &owner, options)?;
+        dir.allow_journal(JOURNAL);
+        Ok(dir)
+    }
+
+    /// Does some of the journal's background work. A failure takes the directory offline.
+    pub(crate) fn maintain_journal(&mut self) {
+        let Some(dir) = self.dir.as_ref().filter(|_| self.has_journal) else { return };
+        if self.rng.u8(0..8) == 0
+            && let Some(oldest) = dir.write_backs(1).first()
+        {
+            drop(oldest.run());
+        }
+        if self.rng.u8(0..3) > 0 {
+            dir.maintain_journal();
+        }
     }
 
     /// Creates a log, or opens it if a crash came before the response: the folder exists then.
@@ -72,8 +95,10 @@ impl<S: Default> Machine<S> {
     }
 }
 
-/// The recovery point that a broker would store now.
-pub(crate) fn recovery_mark(reader: &LogReader) -> RecoveryMark {
-    let (synced_end, log_end) = (reader.synced_end(), reader.log_end());
-    RecoveryMark { partition: reader.partition(), synced_end, log_end }
+/// Syncs the first log of a round as the flusher does. A frame of the journal also takes the tails of the other logs.
+pub(crate) fn sync_first(round: &[LogReader]) -> io::Result<Offset> {
+    match sync_by_journal(round[0].dir(), round.iter()).as_deref() {
+        Ok([Some(end), ..]) => Ok(*end),
+        _ => round[0].sync(),
+    }
 }

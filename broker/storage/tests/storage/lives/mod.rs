@@ -12,7 +12,7 @@ mod seen;
 mod verdict;
 
 pub(crate) use life::{Life, Odds};
-pub(crate) use machine::{Machine, recovery_mark};
+pub(crate) use machine::{Machine, sync_first};
 pub(crate) use producer::{REMEMBERED, Sequenced, Writer, build};
 pub(crate) use runs::{Total, a_crash_at_every_sync, assert_caught, number, random_lives};
 pub(crate) use schedule::lives;

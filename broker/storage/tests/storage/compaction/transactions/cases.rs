@@ -12,7 +12,6 @@ use thalweg_storage::{AbortedFile, FileKind, ReadError, RepairError};
 use super::super::world::partition;
 use super::pair::{NOT_KEPT, Pair};
 use super::replica::{DELETE_RETENTION_MS, Replica};
-use crate::lives::recovery_mark;
 
 fn assert_catches(defect: Defect, scenario: impl Fn(&mut Pair)) {
     let run = || {
@@ -280,7 +279,7 @@ fn lose_aborted_index(replica: &mut Replica) {
     disk.remove(&replica.path(0, FileKind::AbortedIndex)).unwrap();
     disk.sync_folder(reader.folder()).unwrap();
     let dir = replica.machine.dir.as_ref().unwrap();
-    dir.write_recovery_points(|| [recovery_mark(&reader)]).unwrap();
+    dir.write_recovery_points(|| [reader.recovery_mark()]).unwrap();
     replica.crash(1);
 }
 

@@ -1,0 +1,99 @@
+//! The background work of the journal: creates and frees its files, and syncs its logs in place at the pace that it asks for.
+
+use std::sync::{Condvar, Mutex, PoisonError};
+use std::time::Duration;
+
+use thalweg_base::{Clock, Monotonic, parallel_for_each};
+use thalweg_storage::{JournalWork, LogDir, MutexExt, WriteBack};
+
+/// The pause after work that was not possible, such as a new file on a full disk.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// The write-backs of each thread between two checks of a journal that is about to be full.
+const LOGS_PER_THREAD: usize = 4;
+
+/// Wakes the thread of the write-back.
+#[derive(Debug, Default)]
+pub(super) struct WriteBackAlarm {
+    state: Mutex<AlarmState>,
+    wake: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct AlarmState {
+    /// The work that the thread found before it began to wait.
+    known: JournalWork,
+    is_stopping: bool,
+}
+
+impl WriteBackAlarm {
+    /// Wakes the thread if the journal has new work, or needs it much sooner.
+    pub(super) fn check(&self, dir: &LogDir) {
+        let mut state = self.state.locked();
+        let work = dir.journal_work();
+        let pause = |work: JournalWork| work.write_back_pause.unwrap_or(Duration::MAX);
+        let is_new = work.needs_maintenance && !state.known.needs_maintenance;
+        if is_new || pause(work) < pause(state.known) / 2 {
+            state.known = work;
+            self.wake.notify_one();
+        }
+    }
+
+    pub(super) fn stop(&self) {
+        self.state.locked().is_stopping = true;
+        self.wake.notify_one();
+    }
+
+    /// Waits until work of `schedule` may be due. Returns false if the flusher is stopping.
+    pub(super) fn wait(
+        &self,
+        dir: &LogDir,
+        schedule: &mut WriteBackSchedule,
+        clock: &dyn Clock,
+    ) -> bool {
+        let mut state = self.state.locked();
+        state.known = dir.journal_work();
+        let now = clock.now();
+        let wait = schedule.next_due(state.known, now).map_or(Duration::MAX, |due| due.since(now));
+        if !state.is_stopping && !wait.is_zero() {
+            state = self.wake.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0;
+        }
+        !state.is_stopping
+    }
+}
+
+/// The times from which the next work counts.
+#[derive(Debug, Default)]
+pub(super) struct WriteBackSchedule {
+    /// When the last write-back began, or the first log began to wait; `None` while no log waits.
+    pause_began: Option<Monotonic>,
+    maintenance_not_before: Monotonic,
+}
+
+impl WriteBackSchedule {
+    fn write_back_due(&mut self, work: JournalWork, now: Monotonic) -> Option<Monotonic> {
+        self.pause_began = work.write_back_pause.map(|_| self.pause_began.unwrap_or(now));
+        Some(self.pause_began?.plus(work.write_back_pause?))
+    }
+
+    fn next_due(&mut self, work: JournalWork, now: Monotonic) -> Option<Monotonic> {
+        let maintenance = work.needs_maintenance.then_some(self.maintenance_not_before);
+        self.write_back_due(work, now).into_iter().chain(maintenance).min()
+    }
+
+    /// Does the work that is due. Returns false if the directory has gone offline by it.
+    pub(super) fn run_due(&mut self, dir: &LogDir, now: Monotonic, threads_max: usize) -> bool {
+        let work = dir.journal_work();
+        if work.needs_maintenance && now >= self.maintenance_not_before && !dir.maintain_journal() {
+            self.maintenance_not_before = now.plus(RETRY_AFTER);
+            return !dir.is_offline();
+        }
+        if self.write_back_due(work, now).is_none_or(|due| now < due) {
+            return true;
+        }
+        let is_urgent = work.write_back_pause == Some(Duration::ZERO);
+        let logs = dir.write_backs(if is_urgent { threads_max * LOGS_PER_THREAD } else { 1 });
+        self.pause_began = Some(if logs.is_empty() { now.plus(RETRY_AFTER) } else { now });
+        parallel_for_each(&logs, threads_max, WriteBack::run).iter().all(Result::is_ok)
+    }
+}

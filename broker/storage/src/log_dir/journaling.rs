@@ -1,0 +1,182 @@
+//! The life of a directory's journal: its creation, its growth, its replay at a start, and its removal.
+//!
+//! ```text
+//!     creation:  first file .... journal.checkpoint .... meta.properties version 2 .... first frame
+//!     removal:   all segments synced .... meta.properties version 1 .... files removed
+//! ```
+//!
+//! Invariant: the journal counts exactly while `meta.properties` has version 2.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::atomic::Ordering;
+
+use thalweg_protocol::{Offset, TopicPartition};
+
+use super::error::OpenDirError;
+use super::identity::Properties;
+use super::open::LogDir;
+use super::points::RecoveryMark;
+use crate::defects::{Defect, planted};
+use crate::fs::is_full;
+use crate::journal::{
+    JOURNAL_CHECKPOINT_FILE, JOURNAL_FORMAT, Journal, JournalCheckpoint, JournalLimits,
+    JournalReport, JournalUsage, JournalWork, RunJobs, WriteBack, replay, scan,
+};
+use crate::locks::MutexExt;
+use crate::state::EPOCH_FILE;
+use crate::state::checkpoint::CheckpointError;
+
+/// The journal grows only while this many times its size is free for records.
+const FREE_SPACE_FACTOR: u64 = 8;
+
+impl LogDir {
+    pub(crate) const fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
+    /// Lets [`maintain_journal`](Self::maintain_journal) create a journal. From then until a clean stop, earlier releases
+    /// refuse the directory.
+    pub fn allow_journal(&self, limits: JournalLimits) {
+        self.journal.set_limits(limits);
+    }
+
+    pub fn journal_usage(&self) -> JournalUsage {
+        self.journal.usage()
+    }
+
+    /// The findings of the replay at the start; `None` if there was no journal.
+    pub const fn journal_report(&self) -> Option<&JournalReport> {
+        self.journal_report.as_ref()
+    }
+
+    pub fn journal_work(&self) -> JournalWork {
+        if self.is_offline() { JournalWork::default() } else { self.journal.work() }
+    }
+
+    /// The logs to sync in place next, so that the oldest file of the journal can be reused.
+    pub fn write_backs(&self, count_max: usize) -> Vec<WriteBack> {
+        self.journal.write_backs(count_max)
+    }
+
+    /// Frees files of the journal, or creates a file. Returns false if neither was needed or possible; a failure changes the
+    /// directory's state. Blocks on the disk. Call this from one thread.
+    pub fn maintain_journal(&self) -> bool {
+        if self.journal.is_checkpoint_due() {
+            return self.store_journal_checkpoint().is_ok();
+        }
+        let has_space = |bytes| {
+            let needed = (self.journal.usage().size_bytes + bytes) * FREE_SPACE_FACTOR;
+            self.refusal().is_none()
+                && self.free_bytes_left.load(Ordering::Relaxed) >= needed
+                && self.take_free_bytes(bytes)
+        };
+        self.journal.grow(has_space, || self.announce_journal()).unwrap_or_else(|error| {
+            // A checkpoint that found the disk full has changed the state already.
+            if self.refusal().is_none() {
+                self.failed("cannot create a file of the journal", &error);
+            }
+            false
+        })
+    }
+
+    /// Makes the next start replay the journal.
+    fn announce_journal(&self) -> io::Result<()> {
+        if self.has_journal() {
+            return Ok(());
+        }
+        // This also syncs the name of the journal's folder.
+        self.store_journal_checkpoint().map_err(io::Error::other)?;
+        self.set_has_journal(true).map_err(io::Error::other)
+    }
+
+    fn has_journal(&self) -> bool {
+        self.properties.locked().has_journal
+    }
+
+    fn set_has_journal(&self, has_journal: bool) -> Result<(), OpenDirError> {
+        self.change_properties(|properties| Properties { has_journal, ..properties })
+    }
+
+    fn store_journal_checkpoint(&self) -> Result<(), CheckpointError> {
+        let file = self.path.join(JOURNAL_CHECKPOINT_FILE);
+        self.journal.checkpoint(|content| self.write_checkpoint(&file, &JOURNAL_FORMAT, content))
+    }
+
+    /// Durably excludes the partitions' entries from a replay. Their logs must be withdrawn, or deleted.
+    pub(crate) fn void_journal_entries(
+        &self,
+        partitions: &[TopicPartition],
+    ) -> Result<(), CheckpointError> {
+        if planted(Defect::KeepJournalEntries) {
+            return Ok(());
+        }
+        if self.journal.void(partitions) { self.store_journal_checkpoint() } else { Ok(()) }
+    }
+
+    /// Removes the journal for a clean stop, after all logs were closed.
+    pub(super) fn close_journal(&self) -> Result<(), CheckpointError> {
+        let failed = |source| {
+            let file = self.path.join(JOURNAL_CHECKPOINT_FILE);
+            CheckpointError::Io { file, action: "remove", source }
+        };
+        if !self.journal.close() {
+            return Err(failed(io::Error::other("a log that was not closed needs the journal")));
+        }
+        if self.has_journal() {
+            self.set_has_journal(false).map_err(|error| failed(io::Error::other(error)))?;
+        }
+        self.journal.files().remove();
+        Ok(())
+    }
+
+    /// Replays and removes the journal that the previous process has left.
+    pub(super) fn replay_journal(
+        &self,
+        run_jobs: RunJobs<'_>,
+    ) -> Result<Option<JournalReport>, OpenDirError> {
+        let files = self.journal.files();
+        if !self.has_journal() {
+            files.remove();
+            return Ok(None);
+        }
+        let failed = |source| OpenDirError::Journal { dir: self.path.clone(), source };
+        let checkpoint = JournalCheckpoint::load(&*self.fs, &self.path)?;
+        let scan = scan(files, checkpoint.as_ref()).map_err(failed)?;
+        let mut replayed = replay(files, &scan, run_jobs);
+        if replayed.as_ref().is_err_and(is_full) && self.reserve.release(&*self.fs) {
+            replayed = replay(files, &scan, run_jobs);
+        }
+        let ends = replayed.map_err(failed)?;
+        let is_damaged = scan.report.damage.is_some();
+        if is_damaged {
+            self.keep_records_after_gaps(ends).map_err(failed)?;
+        }
+        self.set_has_journal(false)?;
+        if is_damaged {
+            // The copy is only for administrators.
+            drop(files.set_aside());
+        }
+        files.remove();
+        Ok(Some(scan.report))
+    }
+
+    /// A lost frame may leave a gap in a segment. Above the recovery point, recovery would take the gap for a torn tail and
+    /// truncate acknowledged records. Below it, the gap is quarantined, and repaired from other replicas.
+    fn keep_records_after_gaps(
+        &self,
+        mut ends: BTreeMap<TopicPartition, Offset>,
+    ) -> io::Result<()> {
+        ends.retain(|partition, end| self.recovery_point(*partition) < Some(*end));
+        for partition in ends.keys() {
+            // Recovery trusts this file below the recovery point. Without the file it reads the epochs from the batches.
+            let folder = self.folder(*partition);
+            if self.fs.exists(&folder.join(EPOCH_FILE)) {
+                self.fs.remove(&folder.join(EPOCH_FILE))?;
+            }
+            self.fs.sync_folder(&folder)?;
+        }
+        let mark = |(partition, end)| RecoveryMark { partition, synced_end: end, log_end: end };
+        self.write_recovery_points(|| ends.into_iter().map(mark)).map_err(io::Error::other)
+    }
+}

@@ -1,0 +1,89 @@
+//! Damage in the journal is reported, and costs only the records of its own frame.
+
+use thalweg_protocol::Offset;
+use thalweg_storage::defects::{Defect, plant};
+use thalweg_storage::fs::FileSystem;
+
+use super::bench::{BLOCK_BYTES, Bench, path};
+
+/// The bytes of a frame with one small record, without the zeros after them.
+const FRAME_BYTES: usize = 44 + 44 + 170;
+
+/// Six records, of which each has a frame: four in the first file, and two in the second file.
+fn six_frames() -> Bench {
+    let mut bench = Bench::new(1);
+    (0..6).for_each(|_| bench.commit(0));
+    bench
+}
+
+fn restart_with_flipped_bit(bench: Bench, frame: usize, byte: usize) -> Bench {
+    let file = path(&format!("journal/00{}.journal", frame / 4));
+    bench.machine.disk.flip_bit(&file, frame % 4 * BLOCK_BYTES + byte, 2).unwrap();
+    bench.cut_power()
+}
+
+#[test]
+fn every_damaged_byte_before_the_last_frame_is_reported() {
+    for (frame, lost) in (0..5).zip(0..) {
+        for byte in 0..FRAME_BYTES {
+            let bench = restart_with_flipped_bit(six_frames(), frame, byte);
+            let expected = format!("frame {frame} was synced, but is not intact");
+            assert_eq!(bench.damage(), Some(expected.as_str()), "byte {byte}");
+            let others: Vec<i64> = (0..6).filter(|offset| *offset != lost).collect();
+            assert_eq!(bench.readable(0), others, "frame {frame}, byte {byte}");
+            assert_eq!(bench.logs[0].reader().bad_ranges().len(), 1);
+            assert!(bench.machine.disk.exists(&path("journal.damaged/000.journal")));
+        }
+    }
+}
+
+#[test]
+fn ignored_damage_truncates_acknowledged_records() {
+    let _planted = plant(Defect::IgnoreJournalDamage);
+    assert_eq!(restart_with_flipped_bit(six_frames(), 2, 100).readable(0), [0, 1]);
+}
+
+#[test]
+fn torn_last_frame_is_no_damage() {
+    for byte in 0..FRAME_BYTES {
+        let bench = restart_with_flipped_bit(six_frames(), 5, byte);
+        assert_eq!((bench.readable(0), bench.damage()), (vec![0, 1, 2, 3, 4], None));
+    }
+}
+
+#[test]
+fn last_frame_below_the_stored_end_is_not_torn() {
+    let mut bench = Bench::new(2);
+    bench.commit(1);
+    bench.commit(0);
+    // This stores a checkpoint.
+    bench.logs[1].truncate(Offset::ZERO, bench.machine.clock()).unwrap();
+    let bench = restart_with_flipped_bit(bench, 1, 0);
+    assert_eq!(bench.damage(), Some("frame 1 was synced, but is not intact"));
+}
+
+#[test]
+fn missing_files_are_reported() {
+    for (names, expected) in [
+        (&["journal.checkpoint"][..], "journal.checkpoint is missing"),
+        (&["journal/000.journal"], "frame 0 was synced, but is not intact"),
+        (&["journal/000.journal", "journal/001.journal"], "its files are missing"),
+    ] {
+        let bench = six_frames();
+        for file in names.iter().map(|name| path(name)) {
+            bench.machine.disk.remove(&file).unwrap();
+            bench.machine.disk.sync_folder(file.parent().unwrap()).unwrap();
+        }
+        assert_eq!(bench.cut_power().damage(), Some(expected));
+    }
+}
+
+#[test]
+fn damaged_checkpoint_stops_the_start() {
+    let bench = six_frames();
+    bench.machine.disk.flip_bit(&path("journal.checkpoint"), 40, 0).unwrap();
+    bench.machine.disk.kill();
+    let error = bench.machine.open_dir(0, 0).unwrap_err().to_string();
+    assert!(error.contains("journal.checkpoint: checkpoint is damaged"), "{error}");
+    assert!(bench.machine.disk.exists(&path("journal/000.journal")));
+}

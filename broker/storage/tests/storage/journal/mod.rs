@@ -1,0 +1,6 @@
+//! Proves the rules of the journal one by one, and pins its format. `crash/` and `compaction/` run it through random crashes.
+
+mod bench;
+mod damage;
+mod golden;
+mod rules;
