@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
+use super::append_queue::AppendQueue;
 use crate::auth::Rights;
 use crate::coordinator::{ClientInfo, ConnectionNumber};
 
@@ -27,4 +28,6 @@ pub(crate) struct Context {
     pub(crate) early_end: Option<CancellationToken>,
     /// The bytes that the client's quota allows a fetch or a search to read, if it has a quota. 0 while the client is in debt.
     pub(crate) fetch_allowance: Option<usize>,
+    /// Set for a produce request that has arrived together with other requests.
+    pub(crate) append_queue: Option<AppendQueue>,
 }

@@ -5,6 +5,7 @@
 
 pub(crate) mod access;
 pub(crate) mod alter_configs;
+mod append_queue;
 mod call;
 pub(crate) mod check_cluster;
 pub(crate) mod cluster_settings;
@@ -55,6 +56,7 @@ pub(crate) mod transactions;
 pub(crate) mod upgrade_cluster;
 pub(crate) mod voters;
 
+pub(crate) use append_queue::AppendQueue;
 use call::begin_checked;
 pub(crate) use call::{Call, Checked, Wait};
 pub(crate) use context::Context;

@@ -2,6 +2,7 @@
 
 mod commits;
 mod permits;
+mod queued;
 mod refusals;
 
 use std::cell::RefCell;
@@ -15,11 +16,12 @@ use thalweg_storage::{CheckedBatch, Repetition};
 
 use self::commits::{Uncommitted, wait};
 use self::permits::{Unpermitted, append_permitted};
+use self::queued::{Queued, may_queue};
 use self::refusals::{check_still_leads, forgotten, not_checked, not_given};
 use super::superseded::{may_have_other_leader, refuse_doubted};
 use super::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
+    AppendQueue, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
+    Started, Verdict, Wait,
 };
 use crate::partition::{Accepted, AppendAttempt, Partition, PartitionError};
 
@@ -115,9 +117,13 @@ impl Call for Request {
         context: Context,
         _: Checked<Self>,
     ) -> Started<Response> {
+        let mut queue = context.append_queue;
+        if let Some(earlier) = queue.take_if(|_| !may_queue(&self)) {
+            earlier.flush();
+        }
         let mut appending = Appending::new(self, context.timeout);
-        match appending.go_on(&services) {
-            None if appending.unpermitted.is_empty() => appending.finish(),
+        match appending.go_on(&services, queue.as_ref()) {
+            None if appending.unpermitted.is_empty() => appending.finish(services),
             slow => Started::Blocking(Box::pin(appending.append_slowly(services, slow))),
         }
     }
@@ -134,6 +140,7 @@ struct Appending {
     items: Vec<(TopicPartition, Result<Accepted, Failure>)>,
     /// The batches that begin a transaction in their partition. They are appended last, after one call to the coordinator.
     unpermitted: Vec<Unpermitted>,
+    queued: Vec<Queued>,
     waiting: Vec<Uncommitted>,
 }
 
@@ -162,12 +169,13 @@ impl Appending {
             items: Vec::with_capacity(items.len()),
             left: items.into_iter(),
             unpermitted: Vec::new(),
+            queued: Vec::new(),
             waiting: Vec::new(),
         }
     }
 
-    /// Appends batches up to the next slow one, which it returns, or to the last.
-    fn go_on(&mut self, services: &Services) -> Option<Slow> {
+    /// Appends or queues batches up to the next slow one, which it returns, or to the last.
+    fn go_on(&mut self, services: &Services, queue: Option<&AppendQueue>) -> Option<Slow> {
         while let Some(item) = self.left.next() {
             let now = services.clock.wall();
             let checked: Result<_, Failure> = SCRATCH.with_borrow_mut(|scratch| {
@@ -189,6 +197,18 @@ impl Appending {
                 return Some(Slow { partition, leader_epoch, check: SlowCheck::Validate(records) });
             };
             let batch = CheckedBatch::new(header, records);
+            if let Some(queue) = queue {
+                match self.admit(services, &partition, batch) {
+                    Ok(batch) => {
+                        let result = queue.push(&partition, leader_epoch, batch, now);
+                        let place = self.items.len();
+                        self.items.push((partition.at(), Err(placeholder())));
+                        self.queued.push(Queued { place, partition, leader_epoch, result });
+                    }
+                    Err(failure) => self.refuse(partition.at(), failure),
+                }
+                continue;
+            }
             let slow = self.append(services, partition, leader_epoch, batch, now);
             if slow.is_some() {
                 return slow;
@@ -209,14 +229,14 @@ impl Appending {
                 Ok(Ok(batch)) => {
                     let now = services.clock.wall();
                     next = self.append(&services, partition, leader_epoch, batch, now);
-                    next = next.or_else(|| self.go_on(&services));
+                    next = next.or_else(|| self.go_on(&services, None));
                     continue;
                 }
                 Ok(Err(error)) => error.into(),
                 Err(_elapsed) => not_checked(&partition, self.timeout),
             };
             self.refuse(partition.at(), refused);
-            next = self.go_on(&services);
+            next = self.go_on(&services, None);
         }
         if let Some(transaction) = self.transaction.take() {
             let (asked, batches) = (services.clock.now(), std::mem::take(&mut self.unpermitted));
@@ -227,7 +247,7 @@ impl Appending {
                 self.items[place].1 = result;
             }
         }
-        self.finish()
+        self.finish(services)
     }
 
     /// Appends a batch and notes the result. Returns a batch that has to be compared first, and keeps a batch that needs a
@@ -249,8 +269,7 @@ impl Appending {
             }
             Ok(AppendAttempt::NeedsPermit(batch)) => {
                 self.unpermitted.push(Unpermitted { place, partition, leader_epoch, batch });
-                // Keeps the place in the response until the batch has its result.
-                Err(Failure::new(ErrorCode::CoordinatorNotAvailable, String::new()))
+                Err(placeholder())
             }
             Err(failure) => Err(failure),
         };
@@ -266,12 +285,31 @@ impl Appending {
         batch: CheckedBatch,
         now: TimestampMs,
     ) -> Result<AppendAttempt, Failure> {
-        let header = batch.header();
         let waits = match self.acks {
             Acks::All => true,
-            Acks::Leader => header.is_idempotent(),
+            Acks::Leader => batch.header().is_idempotent(),
             Acks::None => false,
         };
+        let batch = self.admit(services, partition, batch)?;
+        if !waits {
+            check_still_leads(services, partition)?;
+        }
+        let attempt = partition.try_append(&batch, leader_epoch, waits, now)?;
+        if !waits && may_have_other_leader(services, partition.at()) {
+            // The disk may have blocked the write for long.
+            return Err(PartitionError::MaybeLost { name: partition.to_string() }.into());
+        }
+        Ok(attempt)
+    }
+
+    /// Checks the batch's producer against the request.
+    fn admit(
+        &self,
+        services: &Services,
+        partition: &Partition,
+        batch: CheckedBatch,
+    ) -> Result<CheckedBatch, Failure> {
+        let header = batch.header();
         let is_strict = self.idempotence == Idempotence::Strict;
         let mut continues = !is_strict;
         if header.attributes.is_transactional() {
@@ -289,16 +327,7 @@ impl Appending {
         if header.is_idempotent() && services.metadata.is_free(header.producer) {
             return Err(not_given(services, partition, header.producer));
         }
-        let batch = if continues { batch.continuing() } else { batch };
-        if !waits {
-            check_still_leads(services, partition)?;
-        }
-        let attempt = partition.try_append(&batch, leader_epoch, waits, now)?;
-        if !waits && may_have_other_leader(services, partition.at()) {
-            // The disk may have blocked the write for long.
-            return Err(PartitionError::MaybeLost { name: partition.to_string() }.into());
-        }
-        Ok(attempt)
+        Ok(if continues { batch.continuing() } else { batch })
     }
 
     /// The transaction of a transactional batch. Without `acks=all`, a change of leader could lose a batch of a transaction
@@ -337,8 +366,18 @@ impl Appending {
         self.items.push((at, Err(failure)));
     }
 
-    /// Called when every batch was appended or refused.
-    fn finish(self) -> Started<Response> {
+    /// Called when every batch was appended, queued or refused.
+    fn finish(mut self, services: Arc<Services>) -> Started<Response> {
+        if !self.queued.is_empty() {
+            return Started::pending(async move {
+                for mut queued in std::mem::take(&mut self.queued) {
+                    let accepted = queued.accepted(&services, self.timeout).await;
+                    let Queued { place, partition, .. } = queued;
+                    self.items[place].1 = accepted.and_then(|it| self.accept(place, partition, it));
+                }
+                wait(Response { items: self.items }, self.waiting, self.timeout).await
+            });
+        }
         let response = Response { items: self.items };
         match self.acks {
             Acks::None => Started::NoResponse(response.failure()),
@@ -346,6 +385,11 @@ impl Appending {
             _ => Started::pending(wait(response, self.waiting, self.timeout)),
         }
     }
+}
+
+/// Keeps a place in the response until its batch has a result.
+fn placeholder() -> Failure {
+    Failure::new(ErrorCode::CoordinatorNotAvailable, String::new())
 }
 
 /// Checks a batch on another thread.

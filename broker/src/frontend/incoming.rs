@@ -62,6 +62,10 @@ impl Frontend {
 impl RequestKind {
     pub(crate) const COUNT: usize = Api::ALL.len() + ApiKey::ALL.len();
 
+    pub(crate) const fn is_produce(self) -> bool {
+        matches!(self, Self::Native(Api::Produce) | Self::Kafka(ApiKey::Produce))
+    }
+
     /// Its place among all kinds.
     pub(crate) const fn index(self) -> usize {
         match self {

@@ -35,7 +35,7 @@ use super::pending::{OpenRequest, PendingRequests, unblocked};
 use super::requests::RequestCounts;
 use super::response_order::ResponseOrder;
 use super::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
-use crate::api::Service;
+use crate::api::{AppendQueue, Service};
 use crate::auth::{Identity, Principal, Rights};
 use crate::base::{Clock, Monotonic};
 use crate::coordinator::{ClientInfo, ConnectionNumber};
@@ -63,6 +63,8 @@ pub(super) struct Connection {
     arrived: Monotonic,
     /// The request that keeps others from beginning, such as one with a large compressed batch that is not appended yet.
     blocking: Option<OpenRequest>,
+    /// Empty whenever the connection waits.
+    append_queue: AppendQueue,
     pending: PendingRequests,
     order: ResponseOrder<UnsentResponse>,
     /// Cancelled when a response waits for earlier ones; only if the protocol orders responses.
@@ -121,6 +123,7 @@ impl Connection {
             memory: limits.memory.frame(),
             arrived: listener.clock.now(),
             blocking: None,
+            append_queue: AppendQueue::default(),
             pending: PendingRequests::new(Arc::clone(&limits.memory.pending)),
             order: ResponseOrder::new(codec.keeps_order()),
             early_end: codec.keeps_order().then(CancellationToken::new),
@@ -175,7 +178,9 @@ impl Connection {
         // thread that waits for the next timer.
         let mut alarm = std::pin::pin!(sleep_until(self.deadline()));
         loop {
-            self.begin_received().await?;
+            let begun = self.begin_received().await;
+            self.append_queue.flush();
+            begun?;
             let writes = !self.unsent.is_empty() || self.stream.split().1.needs_flush();
             if !self.is_busy()
                 && !writes
@@ -266,6 +271,7 @@ impl Connection {
             if self.login.as_ref().is_none_or(|login| login.lets_pass(&frame, self.arrived)) {
                 self.begin(frame)?;
             } else {
+                self.append_queue.flush();
                 // Boxed, so that the task of every connection does not grow by the state of a login.
                 Box::pin(self.screen(frame)).await?;
             }
@@ -274,6 +280,7 @@ impl Connection {
             }
             if begun_bytes > TURN_BYTES {
                 begun_bytes = 0;
+                self.append_queue.flush();
                 tokio::task::yield_now().await;
             }
         }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use thalweg_protocol::batch::{BatchError, BatchHeader, BatchLimits, Scratch, check_transactional};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{AppendOutcome, CheckedBatch, Continuation, MutexExt, Repetition};
+use thalweg_storage::{AppendOutcome, Appended, CheckedBatch, Continuation, MutexExt, Repetition};
 
 use super::decompressor::SMALL_BYTES_MAX;
 use super::partition::Partition;
@@ -188,19 +188,51 @@ impl Partition {
         if appended.duplicate {
             self.traffic.duplicate_batches.increment(1);
         } else {
-            let records = u64::try_from(batch.header().record_count).unwrap_or_default();
-            self.traffic.produced(batch.bytes().len() as u64, records);
+            self.count_produced(batch);
         }
         if !wait {
             // Others may lead since the disk has blocked the write. They do not have the record.
             self.check_leads(epoch)
                 .map_err(|_| PartitionError::MaybeLost { name: self.to_string() })?;
         }
-        Ok(AppendAttempt::Accepted(Accepted {
+        Ok(AppendAttempt::Accepted(self.accepted(&appended, commit)))
+    }
+
+    /// Appends the first batches with one write, as far as they form a [run](thalweg_storage::Log::append_run). Their producers
+    /// wait for the commit. After an error, no batch was appended or the partition is offline.
+    pub fn append_run(
+        self: &Arc<Self>,
+        batches: &[&CheckedBatch],
+        leader_epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> Result<Vec<Accepted>, PartitionError> {
+        let (mut log, epoch) = self.lock_for_append(leader_epoch, true)?;
+        let run = self.open(&mut log)?.append_run(batches, epoch, now);
+        let run = run.map_err(|error| self.append_failed(error))?;
+        let mut accepted: Vec<_> =
+            run.iter().map(|appended| self.accepted(appended, None)).collect();
+        let mut awaited = run.as_slice();
+        if planted(Defect::AckBeforeSync) {
+            awaited = &[];
+        }
+        let ends = awaited.iter().map(|appended| appended.last_offset.next());
+        let commits = accepted.iter_mut().map(|it| &mut it.commit);
+        self.finish_appends(log, epoch, ends.zip(commits), !run.is_empty())?;
+        batches.iter().take(run.len()).for_each(|batch| self.count_produced(batch));
+        Ok(accepted)
+    }
+
+    fn count_produced(&self, batch: &CheckedBatch) {
+        let records = u64::try_from(batch.header().record_count).unwrap_or_default();
+        self.traffic.produced(batch.bytes().len() as u64, records);
+    }
+
+    fn accepted(&self, appended: &Appended, commit: Option<Commit>) -> Accepted {
+        Accepted {
             base_offset: appended.base_offset,
             log_append_time: appended.log_append_time.unwrap_or(TimestampMs::NONE),
             log_start: self.reader.log_start(),
             commit,
-        }))
+        }
     }
 }

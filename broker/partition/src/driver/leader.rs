@@ -36,19 +36,34 @@ impl Partition {
     /// completes when the high watermark reaches `awaited`, unless it has done so already.
     pub(crate) fn finish_append(
         self: &Arc<Self>,
-        mut log: LockedLog<'_>,
+        log: LockedLog<'_>,
         epoch: LeaderEpoch,
         awaited: Option<Offset>,
         has_grown: bool,
     ) -> Result<Option<Commit>, PartitionError> {
+        let mut commit = None;
+        self.finish_appends(log, epoch, awaited.map(|end| (end, &mut commit)), has_grown)?;
+        Ok(commit)
+    }
+
+    /// Like [`finish_append`](Self::finish_append), for several offsets. Each offset comes with the place for its future.
+    pub(crate) fn finish_appends<'a>(
+        self: &Arc<Self>,
+        mut log: LockedLog<'_>,
+        epoch: LeaderEpoch,
+        awaited: impl IntoIterator<Item = (Offset, &'a mut Option<Commit>)>,
+        has_grown: bool,
+    ) -> Result<(), PartitionError> {
         let open = self.open(&mut log)?;
         let (wants_preparation, made) = (open.wants_preparation(), open.take_unprepared_appends());
         log.check()?;
-        let mut commit = None;
+        let mut committed = 0;
         self.step(&Input::Appended { epoch, log_end: self.reader.log_end() }, |_| {
             // Under the replica's lock, so that the high watermark cannot pass the offset in between.
-            let uncommitted = awaited.filter(|end| self.high_watermark() < *end);
-            commit = uncommitted.map(|end| self.waiters.wait_for_commit(end));
+            for (end, commit) in awaited {
+                *commit = (self.high_watermark() < end).then(|| self.waiters.wait_for_commit(end));
+                committed += u64::from(commit.is_none());
+            }
         })?;
         drop(log);
         if has_grown {
@@ -63,10 +78,10 @@ impl Partition {
         if made > 0 {
             self.directory.metrics().made_in_append.increment(made);
         }
-        if awaited.is_some() && commit.is_none() {
-            self.traffic.acknowledged_batches.increment(1);
+        if committed > 0 {
+            self.traffic.acknowledged_batches.increment(committed);
         }
-        Ok(commit)
+        Ok(())
     }
 
     pub(crate) fn append_failed(&self, error: AppendError) -> PartitionError {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use thalweg_protocol::ErrorCode;
 
 use super::Connection;
-use crate::api::Context;
+use crate::api::{AppendQueue, Context};
 use crate::base::Monotonic;
 use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{EncodedResponse, IncomingRequest, Progress, RequestKind, Work};
@@ -55,6 +55,7 @@ impl Connection {
                     is_confidential: self.is_confidential,
                     early_end: self.early_end.clone(),
                     fetch_allowance: self.throttling.fetch_allowance(kind),
+                    append_queue: self.append_queue_for(kind),
                 };
                 let awaits_rebalance = exchange.steps().awaits_rebalance();
                 let progress = exchange.steps().begin(&self.service, context);
@@ -83,6 +84,17 @@ impl Connection {
                 self.send(sequence, response, None, timer)
             }
         }
+    }
+
+    /// The queue for a produce request that has arrived together with other requests. Any other request must find the earlier
+    /// batches in their logs.
+    fn append_queue_for(&self, kind: Option<RequestKind>) -> Option<AppendQueue> {
+        if !kind.is_some_and(RequestKind::is_produce) {
+            self.append_queue.flush();
+            return None;
+        }
+        let has_next_frame = self.frames.buffered_bytes() > self.frames.announced_bytes();
+        (has_next_frame || !self.append_queue.is_empty()).then(|| self.append_queue.clone())
     }
 
     pub(super) fn unblock(&mut self, progress: Progress) -> Result<(), Closed> {

@@ -51,7 +51,7 @@ impl Throttling {
 
     /// Charges a request as soon as it begins, so that the requests behind it wait.
     pub(super) fn begun(&mut self, kind: Option<RequestKind>, bytes: usize) {
-        if matches!(kind, Some(Native(Api::Produce) | Kafka(ApiKey::Produce))) {
+        if kind.is_some_and(RequestKind::is_produce) {
             self.charge(Charge::Produced(bytes));
         }
     }

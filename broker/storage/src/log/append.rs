@@ -53,26 +53,45 @@ impl Log {
         epoch: LeaderEpoch,
         now: TimestampMs,
     ) -> Result<Appended, AppendError> {
-        let base_offset = self.log_end();
-        let mut header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
+        let (header, head) = self.stamp(batch, self.log_end(), epoch, now);
         Self::check_fits(&header, &mut Cow::Borrowed(&**self.shared.epochs.load()))?;
         self.make_ready(&header, now)?;
-        let stamp = self.options.timestamp_type == TimestampType::LogAppendTime;
-        let head = if stamp {
-            header.max_timestamp = now;
-            header.attributes = header.attributes.with_log_append_time();
-            stamped_head(batch.bytes(), base_offset, epoch, now)
-        } else {
-            header.encode()
-        };
         self.write(&[&head, batch.bytes().get(HEADER_BYTES..).unwrap_or_default()])?;
-        self.publish(&header, marker, now);
-        Ok(Appended {
-            base_offset,
+        Ok(self.publish_new(&header, marker, now))
+    }
+
+    /// The header that a batch gets in this log, and its bytes.
+    pub(super) fn stamp(
+        &self,
+        batch: &CheckedBatch,
+        base_offset: Offset,
+        epoch: LeaderEpoch,
+        now: TimestampMs,
+    ) -> (BatchHeader, [u8; HEADER_BYTES]) {
+        let mut header = BatchHeader { base_offset, leader_epoch: epoch, ..*batch.header() };
+        if self.options.timestamp_type == TimestampType::CreateTime {
+            return (header, header.encode());
+        }
+        header.max_timestamp = now;
+        header.attributes = header.attributes.with_log_append_time();
+        (header, stamped_head(batch.bytes(), base_offset, epoch, now))
+    }
+
+    /// Publishes a producer's batch that was written, and returns the result for the producer.
+    pub(super) fn publish_new(
+        &mut self,
+        header: &BatchHeader,
+        marker: Option<ControlRecord>,
+        now: TimestampMs,
+    ) -> Appended {
+        self.publish(header, marker, now);
+        let is_stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
+        Appended {
+            base_offset: header.base_offset,
             last_offset: header.last_offset(),
-            log_append_time: stamp.then_some(now),
+            log_append_time: is_stamped.then_some(now),
             duplicate: false,
-        })
+        }
     }
 
     /// Fails while the directory accepts no writes.

@@ -5,6 +5,7 @@ mod append;
 mod append_error;
 mod append_outcome;
 mod append_replicated;
+mod append_run;
 mod checked_batch;
 mod compaction_options;
 mod comparison;

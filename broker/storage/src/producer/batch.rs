@@ -25,6 +25,15 @@ pub struct ProducerBatch {
     pub membership: Membership,
 }
 
+impl ProducerBatch {
+    /// Whether this is the batch that the producer of `previous` sends next.
+    pub(crate) fn continues(&self, previous: &Self) -> bool {
+        (self.producer, self.epoch, self.membership)
+            == (previous.producer, previous.epoch, previous.membership)
+            && distance(previous.last, self.first) == 1
+    }
+}
+
 /// The sequence numbers of a batch. `None` for a producer that is not idempotent, and for the marker of a transaction:
 /// it has a producer id, but no sequence.
 pub(crate) fn producer_batch(header: &BatchHeader) -> Option<ProducerBatch> {
