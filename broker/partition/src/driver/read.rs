@@ -3,6 +3,7 @@
 //! A leader takes no lock of the partition: it uses only the log's reader and the published high watermark.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use thalweg_base::metrics::TopicMetrics;
@@ -287,7 +288,7 @@ impl Partition {
 
     /// Detects that the reader's last record was truncated in this log since it was read: its epoch ends earlier here.
     fn check_history(&self, request: &ReadRequest) -> Result<(), PartitionError> {
-        if request.last_epoch == LeaderEpoch::UNCHECKED {
+        if request.last_epoch == LeaderEpoch::UNCHECKED || self.has_read_own_record(request) {
             return Ok(());
         }
         match self.reader.epoch_end(request.last_epoch) {
@@ -300,6 +301,14 @@ impl Partition {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Whether the reader's last record is a committed record of this leader. Most partitions of a large fetch are idle, and
+    /// this check saves them the cache misses of the epoch table.
+    fn has_read_own_record(&self, request: &ReadRequest) -> bool {
+        request.last_epoch.get() == self.leading.load(Ordering::Acquire)
+            && (0..request.offset.get()).contains(&self.epoch_start.load(Ordering::Acquire))
+            && request.offset <= self.high_watermark()
     }
 
     /// The high watermark for readers. A failed directory is trusted only up to its last sync.
