@@ -2,10 +2,14 @@
 
 use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use thalweg_client::{Client, ClientBuilder, ConfigError};
 
 use crate::error::HttpError;
+
+/// The time within which a stream notices a new partition of its topic.
+const STREAM_METADATA_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// The sender of a request, whose credentials have been checked. Cheap to clone.
 #[derive(Clone)]
@@ -37,7 +41,7 @@ impl Caller {
 
     /// A client with connections of its own, because long polls would fill a shared connection.
     pub(crate) fn own_client(&self) -> Result<Client, HttpError> {
-        Ok(self.0.builder.clone().build()?)
+        Ok(self.0.builder.clone().metadata_age_max(STREAM_METADATA_AGE_MAX).build()?)
     }
 
     pub(crate) fn user(&self) -> Option<&str> {

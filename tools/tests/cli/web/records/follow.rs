@@ -98,13 +98,24 @@ fn a_record_cannot_forge_events_and_the_end_is_named() {
 
 #[test]
 #[ignore = "slow: waits longer than a silent connection may last"]
-fn a_quiet_stream_stays_open_and_sees_new_partitions() {
+fn a_quiet_stream_stays_open() {
     let api = Api::start(1);
     let (mut stream, _) = events(&api.http, "last=1&follow=true");
     for _ in 0..3 {
         assert_eq!([stream.line().unwrap(), stream.line().unwrap()], [":", ""]);
     }
+    api.publish("", JSON, "1").good();
+    assert_eq!(take(&mut stream, 1).0, ["1"]);
+}
+
+#[test]
+fn streams_and_pages_see_new_partitions() {
+    let api = Api::start(1);
+    let (mut stream, _) = events(&api.http, "last=1&follow=true");
+    api.http.get("/topics/events").good();
     api.run("topic alter events --partitions 2");
-    api.publish("partition=1", JSON, "1").good();
-    assert_eq!(take(&mut stream, 1), (vec!["1".to_owned()], Some("0:0,1:1".to_owned())));
+    api.broker.run_with(&["produce", "events", "--partition", "1"], b"latecomer").good();
+    assert!(api.http.get("/topics/events").good().text().contains("latecomer"));
+    until_blocking("the record arrives", || stream.line().unwrap().contains("latecomer"));
+    assert_eq!(stream.line().unwrap(), "id: 0:0,1:1");
 }
