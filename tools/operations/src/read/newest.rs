@@ -1,9 +1,9 @@
 //! The newest records of a topic, ordered by timestamp.
 //!
 //! For N records, reads each partition from N offsets before its end. Compaction and transactions leave fewer records there; then
-//! it reads again from further back.
+//! it reads those partitions again from further back whose older records may still be among the newest.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use thalweg_client::{
     Client, ConsumedRecord, FoundRecord, Isolation, Offset, PartitionIndex, RecordRef, StartAt,
@@ -57,15 +57,17 @@ pub(super) async fn select(
     }
     let request = ReadRequest { end: End::Now, ..request.clone() };
     let mut reach = i64::try_from(count).unwrap_or(i64::MAX);
+    let (ends, mut selection) = (bounds.ends(), Selection::new(count, request.newest_bytes_max));
     loop {
-        let mut selection = Selection::new(count, request.newest_bytes_max);
         read(client, &request, &bounds, reach, when_full, &mut selection).await?;
-        let is_cut = selection.is_cut;
-        let records = selection.into_records();
-        let is_all = bounds.ranges.values().all(|it| it.end.since(it.start) <= reach);
-        if records.len() >= count || is_all || is_cut {
-            return Ok(Newest { records, ends: bounds.ends(), is_cut });
+        selection.finish_all();
+        bounds.ranges.retain(|partition, range| {
+            range.end.since(range.start) > reach && selection.needs_older(*partition)
+        });
+        if bounds.ranges.is_empty() || selection.is_cut {
+            return Ok(selection.into_newest(ends));
         }
+        selection.forget(|partition| bounds.ranges.contains_key(&partition));
         reach = reach.saturating_mul(REACH_FACTOR);
     }
 }
@@ -118,6 +120,8 @@ struct Selection {
     unfinished: BTreeMap<PartitionIndex, VecDeque<ConsumedRecord>>,
     /// The newest records of all other partitions together, so that memory does not grow with their number.
     merged: VecDeque<ConsumedRecord>,
+    /// The partitions that have lost a record to newer records, so that their older records cannot be selected either.
+    displaced: BTreeSet<PartitionIndex>,
     bytes: usize,
     is_cut: bool,
 }
@@ -153,14 +157,33 @@ impl Selection {
             let Some(record) = source.pop_back() else { break };
             self.merged.push_front(record);
         }
-        self.bytes -= finished.iter().chain(&others).map(size).sum::<usize>();
+        for dropped in finished.iter().chain(&others) {
+            self.bytes -= size(dropped);
+            self.displaced.insert(dropped.partition);
+        }
     }
 
-    fn into_records(mut self) -> Vec<ConsumedRecord> {
+    fn finish_all(&mut self) {
         while let Some(&partition) = self.unfinished.keys().next() {
             self.finish(partition);
         }
-        self.merged.into()
+    }
+
+    /// Whether records before those that were added could be selected. All partitions must be finished.
+    fn needs_older(&self, partition: PartitionIndex) -> bool {
+        let has_oldest = self.merged.front().is_none_or(|it| it.partition == partition);
+        let is_full = self.merged.len() >= self.count;
+        !(self.displaced.contains(&partition) || (is_full && has_oldest))
+    }
+
+    /// Removes the records of the partitions that are read again.
+    fn forget(&mut self, is_read_again: impl Fn(PartitionIndex) -> bool) {
+        self.merged.retain(|it| !is_read_again(it.partition));
+        self.bytes = self.merged.iter().map(size).sum();
+    }
+
+    fn into_newest(self, ends: Positions) -> Newest {
+        Newest { records: self.merged.into(), ends, is_cut: self.is_cut }
     }
 }
 
@@ -217,8 +240,9 @@ mod tests {
                 selection.finish(PartitionIndex::new(1));
             }
         }
-        let is_cut = selection.is_cut;
-        let values = selection.into_records().into_iter().flat_map(|it| it.value.unwrap());
+        selection.finish_all();
+        let Newest { records, is_cut, .. } = selection.into_newest(Positions::default());
+        let values = records.into_iter().flat_map(|it| it.value.unwrap());
         (values.map(char::from).collect(), is_cut)
     }
 

@@ -9,6 +9,7 @@ use thalweg_operations::clock::Started;
 
 use super::{Api, BYTES, JSON, LINES, sorted};
 use crate::command_line::EARTHQUAKES;
+use crate::transactions::OpenProduce;
 
 #[test]
 fn ranges_are_those_of_thalweg_consume() {
@@ -34,6 +35,28 @@ fn ranges_are_those_of_thalweg_consume() {
         assert_eq!(api.read(query).good().text(), "", "{query}");
     }
     assert_eq!(api.values("count=5000").len(), 1707, "a count does not wait for records");
+}
+
+#[test]
+fn last_reaches_behind_an_aborted_end() {
+    let api = Api::start(1);
+    let publish = |partition: u32, numbers: &[i64]| {
+        for number in numbers {
+            let record =
+                json!({ "value": number.to_string(), "timestamp": 1_517_443_200_000 + number });
+            api.publish(&format!("format=json&partition={partition}"), JSON, record.to_string())
+                .good();
+        }
+    };
+    publish(0, &[1, 5, 7, 8]);
+    let _open = OpenProduce::start(&api.broker, "import", "aborted");
+    api.run("transaction abort import --yes");
+    api.run("topic alter events --partitions 2");
+    publish(1, &[2, 3, 4, 6]);
+    let all = ["1", "2", "3", "4", "5", "6", "7", "8"];
+    for count in 0..10 {
+        assert_eq!(api.values(&format!("last={count}")), all[all.len().saturating_sub(count)..]);
+    }
 }
 
 #[test]
