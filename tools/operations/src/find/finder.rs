@@ -18,7 +18,7 @@ use crate::Failure;
 pub struct Hit {
     /// Its leader epoch is unknown.
     pub record: ConsumedRecord,
-    /// `None` if the groups were not looked up.
+    /// `None` if the groups were not looked up, or if the lookup has failed without finding any.
     pub groups: Option<Vec<GroupPosition>>,
 }
 
@@ -69,7 +69,8 @@ impl Finder {
     pub fn take_held(&mut self) -> Vec<Hit> {
         let mut hits = std::mem::take(&mut self.held);
         for Hit { record, groups } in &mut hits {
-            *groups = self.groups.as_ref().map(|it| it.positions(record.partition, record.offset));
+            *groups =
+                self.groups.as_ref().and_then(|it| it.positions(record.partition, record.offset));
         }
         hits
     }

@@ -63,13 +63,37 @@ impl GroupOffsets {
         }
     }
 
-    /// The groups that read the partition, with their positions relative to `offset`.
-    pub fn positions(&self, partition: PartitionIndex, offset: Offset) -> Vec<GroupPosition> {
+    /// The groups that read the partition, with their positions relative to `offset`. `None` if a failure leaves open whether any
+    /// group reads it.
+    pub fn positions(
+        &self,
+        partition: PartitionIndex,
+        offset: Offset,
+    ) -> Option<Vec<GroupPosition>> {
         let position = |(group, committed): &(String, Offset)| GroupPosition {
             group: group.clone(),
             committed: (*committed != Offset::NONE).then_some(committed.get()),
             passed: *committed > offset,
         };
-        self.committed.get(&partition).into_iter().flatten().map(position).collect()
+        match self.committed.get(&partition) {
+            Some(groups) => Some(groups.iter().map(position).collect()),
+            None => self.error.is_none().then(Vec::new),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failed_lookup_does_not_mean_no_groups() {
+        let [read, other] = [0, 1].map(PartitionIndex::new);
+        let committed = BTreeMap::from([(read, vec![("billing".to_owned(), Offset::ZERO)])]);
+        let mut offsets = GroupOffsets { committed, error: None };
+        assert_eq!(offsets.positions(other, Offset::ZERO), Some(Vec::new()));
+        offsets.error = Some("no coordinator".to_owned());
+        assert_eq!(offsets.positions(other, Offset::ZERO), None);
+        assert_eq!(offsets.positions(read, Offset::ZERO).unwrap().len(), 1);
     }
 }

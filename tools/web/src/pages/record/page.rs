@@ -160,9 +160,9 @@ fn readers(record: &ConsumedRecord, groups: &GroupOffsets) -> Markup {
             @if let Some(error) = &groups.error {
                 (ui::notice(Tone::Warn, &html! { "Groups may be missing: " (ui::prose(error)) }))
             }
-            @if positions.is_empty() {
+            @if positions.as_ref().is_some_and(Vec::is_empty) {
                 p.dim { "No group reads this partition." }
-            } @else {
+            } @else if let Some(positions) = &positions {
                 div.scroll { table { tbody {
                     @for position in positions.iter().take(ROWS_MAX) { (reader(record, position)) }
                 } } }
