@@ -15,6 +15,8 @@ pub enum FailureKind {
     Conflict,
     /// A broker that is needed does not answer, or is not ready.
     Unavailable,
+    /// Other requests use the resources that this request needs.
+    Overloaded,
     /// The change may have been made or not.
     OutcomeUnknown,
     /// Any other cause.
@@ -39,7 +41,7 @@ impl FailureKind {
             Self::Refused(code) => status_of(code),
             Self::NotFound => 404,
             Self::Conflict => 409,
-            Self::Unavailable => 503,
+            Self::Unavailable | Self::Overloaded => 503,
             Self::OutcomeUnknown => 504,
             Self::Other => 500,
         }
@@ -54,6 +56,7 @@ impl FailureKind {
             Self::NotFound => "not_found",
             Self::Conflict => "conflict",
             Self::Unavailable => "unavailable",
+            Self::Overloaded => "overloaded",
             Self::OutcomeUnknown => "outcome_unknown",
         };
         name.to_owned()

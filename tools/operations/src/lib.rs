@@ -6,6 +6,7 @@
 pub mod access;
 pub mod advertised;
 pub mod broker_state;
+mod budget;
 pub mod clock;
 pub mod cluster;
 pub mod failure;
@@ -23,6 +24,7 @@ pub mod topics;
 pub mod transactions;
 pub mod values;
 
+pub use budget::{MemoryBudget, Reservation};
 pub use failure::Failure;
 pub use failure_kind::FailureKind;
 pub use results::{Listing, Warned};

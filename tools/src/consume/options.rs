@@ -158,7 +158,6 @@ impl ConsumeArgs {
     /// The records that the options ask for, apart from the group. The topic is empty with `--pattern`.
     pub(super) fn request(&self) -> ReadRequest {
         ReadRequest {
-            topic: self.topic.clone().unwrap_or_default(),
             partition: self.partition,
             start: self.last.map_or(Start::At(self.from.0), Start::Last),
             end: match self.until {
@@ -170,6 +169,7 @@ impl ConsumeArgs {
             rack: self.rack.clone(),
             prefetch_bytes_max: None,
             newest_bytes_max: NEWEST_BYTES_MAX,
+            ..ReadRequest::new(self.topic.as_deref().unwrap_or_default())
         }
     }
 

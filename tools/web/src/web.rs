@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
-use thalweg_operations::Failure;
+use thalweg_operations::read::ReadRequest;
+use thalweg_operations::{Failure, MemoryBudget};
 use thalweg_schemas::Decoder;
-use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::caller::{Caller, Callers, Sessions};
@@ -17,6 +17,9 @@ use crate::options::{Access, Options};
 
 /// The memory for the bodies of all requests.
 const BODIES_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// The memory for the newest records of all requests. Separate, so that slow readers cannot stop publishing.
+const NEWEST_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The interval at which unused credentials are dropped.
 const EXPIRY_INTERVAL: Duration = Duration::from_mins(1);
@@ -30,7 +33,8 @@ struct State {
     anonymous: Option<Caller>,
     callers: Callers,
     sessions: Sessions,
-    body_budget: Arc<Semaphore>,
+    body_budget: MemoryBudget,
+    newest_budget: MemoryBudget,
 }
 
 impl Web {
@@ -47,7 +51,8 @@ impl Web {
             anonymous,
             callers: Callers::default(),
             sessions: Sessions::default(),
-            body_budget: Arc::new(Semaphore::new(BODIES_BYTES_MAX)),
+            body_budget: MemoryBudget::new(BODIES_BYTES_MAX),
+            newest_budget: MemoryBudget::new(NEWEST_BYTES_MAX),
         }));
         if web.has_logins() {
             tokio::spawn(web.clone().expire_credentials());
@@ -100,8 +105,12 @@ impl Web {
         &self.0.sessions
     }
 
-    /// Has a permit for each byte.
-    pub(crate) fn body_budget(&self) -> &Arc<Semaphore> {
+    /// All committed records of a topic, within the memory that the readers of this server share.
+    pub(crate) fn read_request(&self, topic: &str) -> ReadRequest {
+        ReadRequest { newest_budget: self.0.newest_budget.clone(), ..ReadRequest::new(topic) }
+    }
+
+    pub(crate) fn body_budget(&self) -> &MemoryBudget {
         &self.0.body_budget
     }
 }

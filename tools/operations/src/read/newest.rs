@@ -12,7 +12,7 @@ use thalweg_client::{
 use super::bounds::Bounds;
 use super::positions::Positions;
 use super::request::{End, ReadRequest};
-use crate::Failure;
+use crate::{Failure, FailureKind, Reservation};
 
 /// Factor by which the range of offsets grows if it contained too few records.
 const REACH_FACTOR: i64 = 8;
@@ -26,6 +26,7 @@ pub struct Newest {
     pub ends: Positions,
     /// Whether records are missing because of [`ReadRequest::newest_bytes_max`].
     pub is_cut: bool,
+    pub(super) memory: Reservation,
 }
 
 /// The reaction when the records need more than their memory.
@@ -57,10 +58,12 @@ pub(super) async fn select(
     }
     let request = ReadRequest { end: End::Now, ..request.clone() };
     let mut reach = i64::try_from(count).unwrap_or(i64::MAX);
-    let (ends, mut selection) = (bounds.ends(), Selection::new(count, request.newest_bytes_max));
+    let (ends, memory) = (bounds.ends(), request.newest_budget.reservation());
+    let mut selection = Selection::new(count, request.newest_bytes_max, memory);
     loop {
         read(client, &request, &bounds, reach, when_full, &mut selection).await?;
         selection.finish_all();
+        selection.reserve()?;
         bounds.ranges.retain(|partition, range| {
             range.end.since(range.start) > reach && selection.needs_older(*partition)
         });
@@ -106,6 +109,7 @@ async fn read(
         if selection.is_cut && when_full == WhenFull::Stop {
             break;
         }
+        selection.reserve()?;
         tokio::task::coop::consume_budget().await;
     }
     Ok(())
@@ -123,12 +127,22 @@ struct Selection {
     /// The partitions that have lost a record to newer records, so that their older records cannot be selected either.
     displaced: BTreeSet<PartitionIndex>,
     bytes: usize,
+    memory: Reservation,
     is_cut: bool,
 }
 
 impl Selection {
-    fn new(count: usize, bytes_max: usize) -> Self {
-        Self { count, bytes_max, ..Self::default() }
+    fn new(count: usize, bytes_max: usize, memory: Reservation) -> Self {
+        Self { count, bytes_max, memory, ..Self::default() }
+    }
+
+    /// Charges the records to the shared budget.
+    fn reserve(&mut self) -> Result<(), Failure> {
+        if self.memory.try_resize(self.bytes) {
+            return Ok(());
+        }
+        let text = "other requests use all memory for the newest records; try again";
+        Err(Failure::new(FailureKind::Overloaded, text))
     }
 
     fn add(&mut self, record: ConsumedRecord) {
@@ -183,7 +197,7 @@ impl Selection {
     }
 
     fn into_newest(self, ends: Positions) -> Newest {
-        Newest { records: self.merged.into(), ends, is_cut: self.is_cut }
+        Newest { records: self.merged.into(), ends, is_cut: self.is_cut, memory: self.memory }
     }
 }
 
@@ -231,7 +245,8 @@ mod tests {
             value: Some(value.into()),
             headers: Headers::default(),
         };
-        let mut selection = Selection::new(count, records_max * size(&record(0, 0, "a")));
+        let mut selection =
+            Selection::new(count, records_max * size(&record(0, 0, "a")), Reservation::default());
         for (partition, time, value) in
             [(1, 2, "d"), (0, 1, "a"), (1, 4, "e"), (0, 5, "b"), (0, 3, "c")]
         {

@@ -10,13 +10,15 @@ use super::bounds::Bounds;
 use super::newest::{WhenFull, select};
 use super::positions::Positions;
 use super::request::{End, ReadRequest, Start};
-use crate::{Failure, FailureKind, groups, values};
+use crate::{Failure, FailureKind, Reservation, groups, values};
 
 /// Returns the records of a [`ReadRequest`], in order for each partition.
 #[derive(Debug)]
 pub struct Reader {
     /// The newest records, which precede those of the consumer.
     backlog: VecDeque<ConsumedRecord>,
+    /// Held until the backlog is empty.
+    memory: Option<Reservation>,
     rest: Rest,
 }
 
@@ -44,7 +46,11 @@ impl Reader {
                 consumer(client, request, &known, *otherwise).await?
             }
         };
-        Ok(Self { backlog: VecDeque::new(), rest: Rest::Consumer(Box::new(consumer)) })
+        Ok(Self {
+            backlog: VecDeque::new(),
+            memory: None,
+            rest: Rest::Consumer(Box::new(consumer)),
+        })
     }
 
     async fn open_newest(
@@ -68,12 +74,15 @@ impl Reader {
         } else {
             Rest::Nothing(newest.ends)
         };
-        Ok(Self { backlog: newest.records.into(), rest })
+        Ok(Self { backlog: newest.records.into(), memory: Some(newest.memory), rest })
     }
 
     /// Waits for the next record; `None` at the end. Cancel-safe. Reading may continue after
     /// [`ConsumeError::Unreachable`].
     pub async fn next(&mut self) -> Option<Result<ConsumedRecord, ConsumeError>> {
+        if self.backlog.is_empty() && self.memory.take().is_some() {
+            self.backlog.shrink_to_fit();
+        }
         match (self.backlog.pop_front(), &mut self.rest) {
             (Some(record), _) => Some(Ok(record)),
             (None, Rest::Consumer(consumer)) => consumer.next().await,

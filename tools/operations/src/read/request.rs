@@ -7,7 +7,7 @@ use thalweg_client::{
 };
 
 use super::positions::Positions;
-use crate::{Failure, FailureKind};
+use crate::{Failure, FailureKind, MemoryBudget};
 
 /// If an offset that the log does not have is at least this large, the user probably meant a time: as seconds since 1970 it
 /// would be in 2001 or later.
@@ -28,6 +28,8 @@ pub struct ReadRequest {
     pub prefetch_bytes_max: Option<usize>,
     /// The memory for the newest records, which are collected before the first is returned.
     pub newest_bytes_max: usize,
+    /// The memory for the newest records of this and other requests together.
+    pub newest_budget: MemoryBudget,
 }
 
 /// The first records to read.
@@ -88,6 +90,7 @@ impl ReadRequest {
             rack: None,
             prefetch_bytes_max: Some(1024 * 1024),
             newest_bytes_max: 16 * 1024 * 1024,
+            newest_budget: MemoryBudget::default(),
         }
     }
 

@@ -1,6 +1,5 @@
 //! The body of a request, within bounds of size, memory and time.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, HttpBody};
@@ -10,7 +9,7 @@ use axum::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use serde::de::DeserializeOwned;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use thalweg_operations::{Failure, FailureKind, MemoryBudget, Reservation};
 
 use super::parameters;
 use crate::caller::Caller;
@@ -58,10 +57,9 @@ impl FromRequest<Web> for RawBody {
     }
 }
 
-#[derive(Default)]
 struct Budgeted {
     bytes: Vec<u8>,
-    permit: Option<OwnedSemaphorePermit>,
+    memory: Reservation,
 }
 
 impl AsRef<[u8]> for Budgeted {
@@ -71,30 +69,23 @@ impl AsRef<[u8]> for Budgeted {
 }
 
 /// Charges bytes when they arrive, so that a request that only announces a large body takes nothing from others.
-async fn receive(
-    body: Body,
-    bytes_max: usize,
-    budget: &Arc<Semaphore>,
-) -> Result<Bytes, HttpError> {
+async fn receive(body: Body, bytes_max: usize, budget: &MemoryBudget) -> Result<Bytes, HttpError> {
     let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     if announced > bytes_max {
         return Err(too_large(bytes_max));
     }
-    let (mut received, mut chunks) = (Budgeted::default(), body.into_data_stream());
+    let mut received = Budgeted { bytes: Vec::new(), memory: budget.reservation() };
+    let mut chunks = body.into_data_stream();
     while let Some(chunk) = chunks.next().await {
         let chunk =
             chunk.map_err(|error| HttpError::invalid(format!("cannot read the body: {error}")))?;
-        if received.bytes.len() + chunk.len() > bytes_max {
+        let bytes = received.bytes.len() + chunk.len();
+        if bytes > bytes_max {
             return Err(too_large(bytes_max));
         }
-        let permits = u32::try_from(chunk.len()).unwrap_or(u32::MAX);
-        let permit = Arc::clone(budget).try_acquire_many_owned(permits).map_err(|_| {
+        if !received.memory.try_resize(bytes) {
             let message = "other requests use all memory for bodies; try again";
-            HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "overloaded", message)
-        })?;
-        match &mut received.permit {
-            Some(held) => held.merge(permit),
-            None => received.permit = Some(permit),
+            return Err(Failure::new(FailureKind::Overloaded, message).into());
         }
         received.bytes.extend_from_slice(&chunk);
     }

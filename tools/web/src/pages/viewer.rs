@@ -20,6 +20,7 @@ use crate::web::Web;
 
 /// The caller of a page, with the cluster as this caller may see it.
 pub(crate) struct Viewer {
+    pub(crate) web: Web,
     pub(crate) client: Client,
     pub(crate) decoder: Decoder,
     /// The value of `--broker` in shown commands.
@@ -78,6 +79,7 @@ impl FromRequestParts<Web> for Viewer {
         let caller = Caller::from_request_parts(parts, web).await?;
         let sampler = Sampler::visit(&caller, web).await;
         Ok(Self {
+            web: web.clone(),
             client: caller.client().clone(),
             decoder: web.decoder().clone(),
             broker_address: web.broker_address().to_owned(),

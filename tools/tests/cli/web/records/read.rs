@@ -177,3 +177,21 @@ fn a_slow_reader_holds_bounded_memory() {
     assert!(largest < before + 48 * 1024, "from {before} to {largest} KiB");
     assert_eq!(std::iter::from_fn(|| streams[0].line()).count(), RECORDS);
 }
+
+#[test]
+#[ignore = "slow: fills the memory for the newest records"]
+fn stalled_readers_of_last_share_one_budget() {
+    let api = Api::start(1);
+    // JSON has six bytes for each of these bytes, so that no socket's buffer takes a whole response.
+    let body = format!("{}\n", "\u{1}".repeat(100_000)).repeat(150);
+    api.publish("lines=true&format=bytes", BYTES, body).good();
+    let open = || api.http.open("GET", "/v1/topics/events/records?last=150&follow=true", b"");
+    let mut stalled = [(); 4].map(|()| open());
+    assert!(stalled.iter().all(|it| it.status == 200));
+    let refusal = api.read("last=150").failed(503, &["overloaded", "newest records"]);
+    assert_eq!(refusal.json()["retriable"], true);
+
+    api.publish("", JSON, "1").good();
+    assert!(std::iter::from_fn(|| stalled[0].line()).any(|line| line.contains(r#""value":"1""#)));
+    assert_eq!(open().status, 200, "a stream that has caught up holds no memory");
+}

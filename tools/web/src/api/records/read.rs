@@ -63,7 +63,7 @@ pub(super) struct ReadQuery {
 }
 
 impl ReadQuery {
-    fn request(&self, topic: &str, headers: &HeaderMap) -> Result<ReadRequest, HttpError> {
+    fn request(&self, default: ReadRequest, headers: &HeaderMap) -> Result<ReadRequest, HttpError> {
         let last = ("last", self.last.is_some());
         at_most_one(&[last, ("from", self.from.is_some())])?;
         at_most_one(&[last, ("group", self.group.is_some())])?;
@@ -79,7 +79,7 @@ impl ReadQuery {
             start: self.start(headers)?,
             end,
             isolation: self.isolation.unwrap_or_default().into(),
-            ..ReadRequest::new(topic)
+            ..default
         })
     }
 
@@ -111,7 +111,7 @@ pub(super) async fn read(
     Query(query): Query<ReadQuery>,
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
-    let request = query.request(&topic, &headers)?;
+    let request = query.request(web.read_request(&topic), &headers)?;
     let reader = Reader::open(&caller.own_client()?, &request).await?;
     let (framing, positions) = (Framing::accepted(&headers), reader.positions());
     if framing == Framing::Events && positions.0.len() > EVENT_PARTITIONS_MAX {

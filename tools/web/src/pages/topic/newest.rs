@@ -58,14 +58,15 @@ async fn newest(
     if let Some(message) = unreadable(topic, partition) {
         return Ok(Update::failed(&message));
     }
-    let request = ReadRequest { partition, ..ReadRequest::new(&topic.name) };
+    let request = ReadRequest { partition, ..viewer.web.read_request(&topic.name) };
     let reading = read::newest(&viewer.client, &request, NEWEST_COUNT);
     let Ok(newest) = tokio::time::timeout(READ_TIMEOUT, reading).await else {
         return Ok(Update::failed(
             "The newest records did not arrive in time. Choose a partition, or reload.",
         ));
     };
-    let records = newest?.records;
+    let newest = newest?;
+    let records = &newest.records;
     let status = if records.is_empty() {
         ui::empty(
             "There are no records yet",
@@ -74,7 +75,7 @@ async fn newest(
     } else {
         html! { "The newest " (values::count(records.len(), "record")) }
     };
-    Ok(Update { state: State::Newest, status, rows: rows(&viewer.decoder, &records).await })
+    Ok(Update { state: State::Newest, status, rows: rows(&viewer.decoder, records).await })
 }
 
 /// Names a selected partition for which reading would wait in vain.

@@ -68,7 +68,7 @@ async fn follow(
 ) -> Result<Response, HttpError> {
     let (client, decoder) = (caller.own_client()?, web.decoder().clone());
     let request =
-        ReadRequest { partition: form::partition(&query.partition)?, ..ReadRequest::new(&topic) };
+        ReadRequest { partition: form::partition(&query.partition)?, ..web.read_request(&topic) };
     let newest = read::newest(&client, &request, NEWEST_COUNT).await?;
     let request = ReadRequest { start: Start::Resume(newest.ends), end: End::Never, ..request };
     let reader = Reader::open(&client, &request).await?;
