@@ -9,6 +9,7 @@ mod changes;
 mod clock;
 mod error;
 mod extract;
+mod fairness;
 mod link;
 mod openapi;
 mod options;

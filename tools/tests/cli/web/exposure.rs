@@ -103,24 +103,11 @@ fn requests_are_limited_and_keep_out_no_health_check() {
     broker.run(&["topic", "create", "orders"]).good();
     let http = Http::of(&broker);
     let mut stream = http.open("GET", "/v1/topics/orders/records?follow=true", b"");
-    let send = |bytes: &[u8]| {
-        let mut socket = TcpStream::connect(&broker.http).unwrap();
-        socket.write_all(bytes).unwrap();
-        socket
-    };
-    let without_body = b"POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n";
-    let mut stalled = Vec::new();
-    // In steps, because a connection can be evicted until its request is read.
-    for in_flight in (16..=256_u16).step_by(15) {
-        stalled.extend((0..15).map(|_| send(without_body)));
-        broker.metrics_until("the requests have begun", |metrics| {
-            metrics.get("thalweg_http_requests_in_flight") == Some(in_flight.into())
-        });
-    }
+    let _stalled = stall_requests(&broker, 256);
     http.get("/v1/topics").failed(503, &["overloaded"]);
 
     // More silent connections than the port has slots.
-    let _silent: Vec<_> = (0..100).map(|_| send(b"")).collect();
+    let _silent: Vec<_> = (0..100).map(|_| TcpStream::connect(&broker.http).unwrap()).collect();
     http.get("/readyz").good();
     broker.run_with(&["produce", "orders"], b"paid\n").good();
     // Empty lines keep a silent stream open.
@@ -130,4 +117,34 @@ fn requests_are_limited_and_keep_out_no_health_check() {
     drop(stream);
     until_blocking("a closed stream frees its permit", || http.get("/v1/topics").status == 200);
     assert_eq!(broker.stop(), 0, "{}", broker.log());
+}
+
+#[test]
+fn one_address_leaves_requests_to_others() {
+    let folder = tempfile::tempdir().unwrap();
+    let broker = Broker::start_set(&folder.path().join("data"), &["http_api=write"], &[]);
+    broker.run(&["topic", "create", "orders"]).good();
+    let http = Http::of(&broker);
+    let stream = http.open("GET", "/v1/topics/orders/records?follow=true", b"");
+    let _stalled = stall_requests(&broker, 192);
+    http.get("/v1/topics").failed(503, &["overloaded", "from 127.0.0.1"]);
+    drop(stream);
+    until_blocking("a closed stream frees its permit", || http.get("/v1/topics").status == 200);
+}
+
+/// Adds requests without their bodies to the one request that is in flight, up to `total`.
+fn stall_requests(broker: &Broker, total: u16) -> Vec<TcpStream> {
+    let head = b"POST /v1/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\n";
+    let stall = |in_flight: u16| {
+        let mut socket = TcpStream::connect(&broker.http).unwrap();
+        socket.write_all(head).unwrap();
+        // In steps, because a connection can be evicted until its request is read.
+        if (total - in_flight).is_multiple_of(15) {
+            broker.metrics_until("the requests have begun", |metrics| {
+                metrics.get("thalweg_http_requests_in_flight") == Some(in_flight.into())
+            });
+        }
+        socket
+    };
+    (2..=total).map(stall).collect()
 }
