@@ -75,6 +75,51 @@ fn session_ends_with_logout_or_a_new_password() {
 }
 
 #[test]
+fn logout_stops_only_the_streams_of_its_session() {
+    let secured = Secured::start();
+    secured.run("topic create orders").good();
+    let [leaving, staying] =
+        [(); 2].map(|()| Http::secured(&secured).logged_in("admin", ADMIN_PASSWORD));
+    let paths = ["/topics/orders/tail", "/v1/topics/orders/records?follow=true"];
+    let [stopped, running] =
+        [&leaving, &staying].map(|https| paths.map(|path| https.open("GET", path, b"")));
+    assert!(running.iter().all(|it| it.header("x-accel-buffering") == Some("no")));
+    leaving.form("/logout", &[]);
+    staying.post(ORDERS, "text/plain", "paid").good();
+    for mut stream in running {
+        until_blocking("the record arrives", || stream.line().unwrap().contains("paid"));
+    }
+    for mut stream in stopped {
+        let lines = std::iter::from_fn(|| stream.line());
+        let last = lines.inspect(|line| assert!(!line.contains("paid"))).last().unwrap();
+        assert!(last.contains("the session has ended"), "{last}");
+    }
+}
+
+#[test]
+fn cookie_is_secure_behind_a_proxy_that_ends_tls() {
+    let secured = Secured::start_with(
+        &["tls.mode=optional", "access.mode=enforce", "http_api=write"].map(str::to_owned),
+    );
+    let http = Http::of(&secured.broker);
+    let origin = |scheme: &str| format!("{scheme}://{}", secured.broker.http);
+    for (proxied, scheme, has_prefix) in [
+        (http.clone(), "http", false),
+        (http.clone(), "https", false),
+        (http.header("X-Forwarded-Proto", "http, https"), "http", false),
+        (http.header("X-Forwarded-Proto", "https"), "https", true),
+        (http.header("Forwarded", "for=a;Proto=\"https\", proto=http"), "https", true),
+    ] {
+        let fields = [("user", "admin"), ("password", ADMIN_PASSWORD)];
+        let reply = proxied.header("Origin", &origin(scheme)).form("/login", &fields);
+        proxied.with_cookie_of(&reply).get("/v1/topics").good();
+        let cookie = reply.header("set-cookie").unwrap();
+        assert_eq!(cookie.contains("; Secure"), scheme == "https", "{cookie}");
+        assert_eq!(cookie.starts_with("__Host-"), has_prefix, "{cookie}");
+    }
+}
+
+#[test]
 fn token_logs_in_and_anonymous_callers_keep_their_rights() {
     let (signer, keys) = (TokenSigner::new("a"), tempfile::NamedTempFile::new().unwrap());
     std::fs::write(&keys, signer.key_set()).unwrap();

@@ -4,16 +4,26 @@ use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use axum::http::StatusCode;
+use futures_util::future::BoxFuture;
 use thalweg_client::{Client, ClientBuilder, ConfigError};
+use tokio_util::sync::CancellationToken;
 
 use crate::error::HttpError;
 
 /// The time within which a stream notices a new partition of its topic.
 const STREAM_METADATA_AGE_MAX: Duration = Duration::from_secs(3);
 
+/// Becomes ready, with the reason, when a stream has to end early.
+pub(crate) type Interruption = BoxFuture<'static, HttpError>;
+
 /// The sender of a request, whose credentials have been checked. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Caller(Arc<State>);
+pub(crate) struct Caller {
+    state: Arc<State>,
+    /// `None` if the request belongs to no session of the console.
+    session_ended: Option<CancellationToken>,
+}
 
 struct State {
     user: Option<String>,
@@ -31,26 +41,43 @@ impl Caller {
 
     pub(super) fn new(user: Option<String>, builder: ClientBuilder) -> Result<Self, ConfigError> {
         let client = builder.clone().build()?;
-        Ok(Self(Arc::new(State { user, builder, client, cached: Mutex::default() })))
+        let state = Arc::new(State { user, builder, client, cached: Mutex::default() });
+        Ok(Self { state, session_ended: None })
+    }
+
+    pub(super) fn in_session(self, session_ended: Option<CancellationToken>) -> Self {
+        Self { session_ended, ..self }
+    }
+
+    /// The stop of the server, or the end of the caller's session.
+    pub(crate) fn interruption(&self, stopping: &CancellationToken) -> Interruption {
+        let (stopping, ended) = (stopping.clone(), self.session_ended.clone().unwrap_or_default());
+        Box::pin(async move {
+            if stopping.run_until_cancelled(ended.cancelled()).await.is_some() {
+                return HttpError::unauthorized("the session has ended; log in again");
+            }
+            let message = "this server is stopping; continue at another broker, or later";
+            HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "unavailable", message)
+        })
     }
 
     /// The client of all requests with these credentials.
     pub(crate) fn client(&self) -> &Client {
-        &self.0.client
+        &self.state.client
     }
 
     /// A client with connections of its own, because long polls would fill a shared connection.
     pub(crate) fn own_client(&self) -> Result<Client, HttpError> {
-        Ok(self.0.builder.clone().metadata_age_max(STREAM_METADATA_AGE_MAX).build()?)
+        Ok(self.state.builder.clone().metadata_age_max(STREAM_METADATA_AGE_MAX).build()?)
     }
 
     pub(crate) fn user(&self) -> Option<&str> {
-        self.0.user.as_deref()
+        self.state.user.as_deref()
     }
 
     /// The one value of this type for these credentials. It must not contain the caller, or neither would ever be dropped.
     pub(crate) fn cached<T: Default + Send + Sync + 'static>(&self) -> Arc<T> {
-        let mut cached = self.0.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.state.cached.lock().unwrap_or_else(PoisonError::into_inner);
         let found = cached.iter().find_map(|value| Arc::clone(value).downcast::<T>().ok());
         found.unwrap_or_else(|| {
             let value = Arc::new(T::default());

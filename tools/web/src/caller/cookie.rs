@@ -1,6 +1,6 @@
 //! The cookie with a session's id, or with the token of `thalweg console`.
 
-use axum::http::header::{COOKIE, HOST};
+use axum::http::header::{COOKIE, FORWARDED, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderValue};
 
 pub(super) struct Cookie {
@@ -11,11 +11,15 @@ pub(super) struct Cookie {
 }
 
 impl Cookie {
-    pub(super) fn read(headers: &HeaderMap, is_secure: bool) -> Self {
+    pub(super) fn read(headers: &HeaderMap, is_encrypted: bool) -> Self {
+        let is_https = is_encrypted || is_forwarded_https(headers);
+        // A login has an origin even if the proxy adds no header. Other requests have none, so the name cannot depend on it.
+        let is_secure = is_https
+            || headers.get(ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https://"));
         let host = headers.get(HOST).and_then(|host| host.to_str().ok());
         let port = host.and_then(|host| host.rsplit_once(':')?.1.parse::<u16>().ok());
         // With this prefix, a browser accepts the cookie neither over plain HTTP nor from a sibling domain.
-        let prefix = if is_secure { "__Host-" } else { "" };
+        let prefix = if is_https { "__Host-" } else { "" };
         let name = format!("{prefix}thalweg-{}", port.unwrap_or_default());
         let value = headers.get_all(COOKIE).iter().find_map(|line| {
             // Other programs on this host may have set cookies that are not UTF-8.
@@ -42,4 +46,15 @@ impl Cookie {
             format!("{}={value}; Path=/; HttpOnly; SameSite=Lax{secure}{lifetime}", self.name);
         HeaderValue::try_from(text).expect("the name and the token are ASCII")
     }
+}
+
+/// Whether the proxy next to the browser has ended TLS. A forged header only restricts the cookie of its sender.
+fn is_forwarded_https(headers: &HeaderMap) -> bool {
+    let first = |name: &str| headers.get(name)?.to_str().ok()?.split(',').next();
+    let forwarded = first(FORWARDED.as_str()).and_then(|element| {
+        let mut pairs = element.split(';').filter_map(|pair| pair.trim().split_once('='));
+        pairs.find(|(name, _)| name.eq_ignore_ascii_case("proto")).map(|(_, value)| value)
+    });
+    let scheme = forwarded.or_else(|| first("x-forwarded-proto"));
+    scheme.is_some_and(|it| it.trim_matches([' ', '"']).eq_ignore_ascii_case("https"))
 }

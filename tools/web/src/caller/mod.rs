@@ -11,7 +11,7 @@ mod sessions;
 mod visitor;
 
 pub(crate) use cache::Callers;
-pub(crate) use client::Caller;
+pub(crate) use client::{Caller, Interruption};
 pub(crate) use credentials::Credentials;
 pub use credentials::random_token;
 pub(crate) use sessions::Sessions;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use axum::http::HeaderValue;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 /// A further session replaces the idlest session with the same credentials, or else the idlest of all.
 const SESSIONS_MAX: usize = 1024;
@@ -23,6 +24,14 @@ struct Session {
     authorization: HeaderValue,
     began: Instant,
     used: Instant,
+    /// Stops the streams that were opened in this session.
+    ended: CancellationToken,
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.ended.cancel();
+    }
 }
 
 impl Session {
@@ -39,15 +48,20 @@ impl Sessions {
             let evicted = sessions.iter().min_by_key(|(_, it)| rank(it)).map(|(id, _)| id.clone());
             sessions.remove(&evicted.unwrap_or_default());
         }
-        sessions.insert(id, Session { authorization, began: now, used: now });
+        let ended = CancellationToken::new();
+        sessions.insert(id, Session { authorization, began: now, used: now, ended });
     }
 
-    /// The credentials of a session, as the header `Authorization` has them.
-    pub(super) fn resume(&self, id: &str, now: Instant) -> Option<HeaderValue> {
+    /// The credentials of a session, as the header `Authorization` has them, and a token that its end cancels.
+    pub(super) fn resume(
+        &self,
+        id: &str,
+        now: Instant,
+    ) -> Option<(HeaderValue, CancellationToken)> {
         let mut sessions = self.sessions();
         let session = sessions.get_mut(id).filter(|session| session.is_valid(now))?;
         session.used = now;
-        Some(session.authorization.clone())
+        Some((session.authorization.clone(), session.ended.clone()))
     }
 
     pub(super) fn end(&self, id: &str) {

@@ -74,14 +74,15 @@ impl Visitor {
                 self.web.anonymous().ok_or_else(incomplete_setup)
             }
             Access::Logins => {
-                let session =
-                    || self.web.sessions().resume(self.cookie.value.as_ref()?, clock::now());
-                let checked = self.check(self.authorization.clone().or_else(session)).await;
+                let id = self.cookie.value.as_ref().filter(|_| self.authorization.is_none());
+                let session = id.and_then(|id| self.web.sessions().resume(id, clock::now()));
+                let (stored, ended) = session.unzip();
+                let checked = self.check(self.authorization.clone().or(stored)).await;
                 // An open page would repeat a former password every few seconds.
                 if checked.as_ref().is_err_and(|error| error.status == StatusCode::UNAUTHORIZED) {
                     self.end_session();
                 }
-                checked
+                Ok(checked?.in_session(ended))
             }
         }
     }

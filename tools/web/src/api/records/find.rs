@@ -113,7 +113,8 @@ pub(super) async fn find(
         encoding,
         reported: None,
     };
-    respond(Chunk::new(Framing::Lines), search, SILENCE_MAX, web.stopping().clone()).await
+    respond(Chunk::new(Framing::Lines), search, SILENCE_MAX, caller.interruption(web.stopping()))
+        .await
 }
 
 struct Search {

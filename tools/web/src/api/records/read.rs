@@ -132,7 +132,7 @@ pub(super) async fn read(
         follows: query.follow,
     };
     let patience = if query.follow { FOLLOW_PATIENCE } else { SILENCE_MAX };
-    respond(opening, records, patience, web.stopping().clone()).await
+    respond(opening, records, patience, caller.interruption(web.stopping())).await
 }
 
 struct Records {

@@ -7,8 +7,8 @@ use std::io;
 use std::time::Duration;
 
 use axum::body::Body;
+use axum::http::HeaderMap;
 use axum::http::header::ACCEPT;
-use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -17,8 +17,8 @@ use serde::Serialize;
 use thalweg_operations::Failure;
 use tokio::task::yield_now;
 use tokio::time::timeout;
-use tokio_util::sync::CancellationToken;
 
+use crate::caller::Interruption;
 use crate::error::HttpError;
 
 pub(super) const LINES: &str = "application/x-ndjson";
@@ -123,10 +123,10 @@ pub(super) async fn respond(
     opening: Chunk,
     source: impl Source,
     patience: Duration,
-    stopping: CancellationToken,
+    interruption: Interruption,
 ) -> Result<Response, HttpError> {
     let framing = opening.framing;
-    let mut steps = steps(source, framing, stopping);
+    let mut steps = steps(source, framing, interruption);
     let first = match timeout(patience, steps.next()).await.ok().flatten() {
         Some(Step { chunk, end: Some(Err(error)) }) if chunk.bytes.is_empty() => return Err(error),
         first => first,
@@ -152,27 +152,21 @@ pub(super) async fn respond(
 fn steps<S: Source>(
     source: S,
     framing: Framing,
-    stopping: CancellationToken,
+    interruption: Interruption,
 ) -> BoxStream<'static, Step> {
-    let step = move |source: Option<S>| {
-        let stopping = stopping.clone();
-        async move {
-            let (mut source, mut chunk) = (source?, Chunk::new(framing));
-            let filled = stopping.run_until_cancelled(source.fill(&mut chunk)).await;
-            let end = match filled {
-                Some(Ok(true)) => return Some((Step { chunk, end: None }, Some(source))),
-                Some(Ok(false)) => Ok(()),
-                Some(Err(failure)) => Err(failure.into()),
-                None => Err(HttpError::new(
-                    StatusCode::SERVICE_UNAVAILABLE,
-                    "unavailable",
-                    "this server is stopping; continue at another broker, or later",
-                )),
-            };
-            Some((Step { chunk, end: Some(end) }, None))
-        }
+    let step = move |state: Option<(S, Interruption)>| async move {
+        let ((mut source, mut interruption), mut chunk) = (state?, Chunk::new(framing));
+        let filled = tokio::select! {
+            biased;
+            error = &mut interruption => Err(error),
+            filled = source.fill(&mut chunk) => filled.map_err(HttpError::from),
+        };
+        Some(match filled {
+            Ok(true) => (Step { chunk, end: None }, Some((source, interruption))),
+            end => (Step { chunk, end: Some(end.map(drop)) }, None),
+        })
     };
-    stream::unfold(Some(source), step).fuse().boxed()
+    stream::unfold(Some((source, interruption)), step).fuse().boxed()
 }
 
 struct Transfer {

@@ -175,7 +175,7 @@ async fn search(
         let running = (!update.is_last()).then_some(running);
         Some((update, running))
     });
-    Ok(respond(&web, updates))
+    Ok(respond(caller.interruption(web.stopping()), updates))
 }
 
 struct Running {

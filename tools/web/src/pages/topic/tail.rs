@@ -81,7 +81,7 @@ async fn follow(
         let tail = (!update.is_last()).then_some(tail);
         Some((update, tail))
     });
-    Ok(respond(&web, stream::iter([first]).chain(later)))
+    Ok(respond(caller.interruption(web.stopping()), stream::iter([first]).chain(later)))
 }
 
 struct Tail {

@@ -7,15 +7,14 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
-use futures_util::{Stream, StreamExt};
+use futures_util::{Stream, StreamExt, stream};
 use maud::{Markup, html};
 use serde_json::json;
 use thalweg_operations::Failure;
 
+use crate::caller::Interruption;
 use crate::pages::ui::{self, Tone};
-use crate::web::Web;
 
 /// The longest time without an update. An idle connection would be closed.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -76,11 +75,23 @@ impl From<Failure> for Update {
     }
 }
 
-pub(super) fn respond(web: &Web, updates: impl Stream<Item = Update> + Send + 'static) -> Response {
-    let lines = updates.take_until(web.stopping().clone().cancelled_owned()).map(|update| {
+pub(super) fn respond(
+    interruption: Interruption,
+    updates: impl Stream<Item = Update> + Send + 'static,
+) -> Response {
+    let updates = updates.boxed().take_until(interruption);
+    let updates = stream::unfold(updates, |mut updates| async move {
+        let next = updates.next().await;
+        let update =
+            next.or_else(|| updates.take_result().map(|it| Update::failed(&it.message)))?;
+        Some((update, updates))
+    });
+    let lines = updates.map(|update| {
         let (state, rows) = (update.state.name(), update.joined_rows().into_string());
         let line = json!({ "state": state, "status": update.status.into_string(), "rows": rows });
         Ok::<_, Infallible>(format!("{line}\n"))
     });
-    ([(CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(lines)).into_response()
+    // The second header keeps nginx from collecting the stream.
+    let headers = [("content-type", "application/x-ndjson"), ("x-accel-buffering", "no")];
+    (headers, Body::from_stream(lines)).into_response()
 }
