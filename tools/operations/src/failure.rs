@@ -11,6 +11,7 @@ use thalweg_client::{
 use thalweg_tls::FileError;
 
 use crate::failure_kind::FailureKind;
+use crate::wording::{FROM_BEGINNING, UNREACHABLE};
 use crate::{advertised, remedy, values};
 
 /// Why an operation or a command has failed.
@@ -116,9 +117,6 @@ impl From<io::Error> for Failure {
         }
     }
 }
-
-const UNREACHABLE: &str =
-    "is a broker running there? `thalweg serve` starts one; --broker HOST:PORT names another";
 
 const OTHER_RELEASE: &str = "`thalweg cluster status` shows the release of each broker";
 
@@ -324,7 +322,7 @@ impl From<ConsumeError> for Failure {
             ConsumeError::OffsetOutOfRange { .. } => Self::with_hint(
                 FailureKind::Refused(ErrorCode::OffsetOutOfRange),
                 &error.to_string(),
-                Some("`--from beginning` reads from the first record that is still there"),
+                Some(FROM_BEGINNING),
             ),
             _ => Self::with_code(&error.to_string(), error.code()),
         }

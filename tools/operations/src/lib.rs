@@ -23,6 +23,7 @@ pub mod timestamp;
 pub mod topics;
 pub mod transactions;
 pub mod values;
+pub mod wording;
 
 pub use budget::{MemoryBudget, Reservation};
 pub use failure::Failure;

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_operations::Failure;
+use thalweg_operations::{Failure, wording};
 
 /// The reason why a request has failed.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
@@ -31,7 +31,7 @@ impl HttpError {
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, "invalid_request", message)
+        Self::new(StatusCode::BAD_REQUEST, "invalid_request", wording::for_http(message.into()))
     }
 
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
@@ -51,7 +51,7 @@ impl<E: Into<Failure>> From<E> for HttpError {
             status: StatusCode::from_u16(kind.status())
                 .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             error: kind.name().into(),
-            message: failure.into_text(),
+            message: wording::for_http(failure.into_text()),
             retriable: kind.is_retriable(),
         }
     }

@@ -3,13 +3,13 @@
 use thalweg_client::{Offset, TimestampMs};
 
 use crate::timestamp;
+use crate::wording::RESET_TO_ENDS;
 
 /// Parses an offset to reset to.
 pub fn offset(text: &str) -> Result<Offset, String> {
     match text.parse() {
         Ok(number @ 0..) => Ok(Offset::new(number)),
-        _ => Err("expected a non-negative offset; use --to-earliest or --to-latest for the ends"
-            .to_owned()),
+        _ => Err(format!("expected a non-negative offset; {RESET_TO_ENDS}")),
     }
 }
 

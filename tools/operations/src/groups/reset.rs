@@ -17,6 +17,7 @@ use super::show;
 use crate::failure::Failure;
 use crate::failure_kind::FailureKind;
 use crate::results::Warned;
+use crate::wording::RESET_TOPIC;
 
 /// The number of partitions whose offsets are looked up at a time.
 const PLANNED_AT_ONCE: usize = 32;
@@ -182,7 +183,7 @@ async fn selected(
         return Err(Failure::new(
             kind,
             format!(
-                "group {group} {state}: say with --topic where its offsets shall be set\n  \
+                "group {group} {state}: {RESET_TOPIC}\n  \
              hint: `thalweg group list` shows which groups there are"
             ),
         ));

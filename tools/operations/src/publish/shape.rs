@@ -9,6 +9,7 @@ use super::draft::Draft;
 use super::fields::FieldPath;
 use super::json;
 use crate::Failure;
+use crate::wording::FIELDS_NEED_VALUES;
 
 /// The format of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema, clap::ValueEnum)]
@@ -72,9 +73,7 @@ impl Shape {
     pub fn check(&self) -> Result<(), Failure> {
         let takes_fields = self.key != KeySource::Line || self.timestamp_field.is_some();
         if !self.format.is_value() && takes_fields {
-            return Err(Failure::usage(
-                "--key, --key-separator, --key-field and --timestamp-field are for lines that hold values: leave out --format",
-            ));
+            return Err(Failure::usage(FIELDS_NEED_VALUES));
         }
         Ok(())
     }

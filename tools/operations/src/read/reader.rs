@@ -10,6 +10,7 @@ use super::bounds::Bounds;
 use super::newest::{WhenFull, select};
 use super::positions::Positions;
 use super::request::{End, ReadRequest, Start};
+use crate::wording::FROM_OFFSET;
 use crate::{Failure, FailureKind, Reservation, groups, values};
 
 /// Returns the records of a [`ReadRequest`], in order for each partition.
@@ -64,7 +65,7 @@ impl Reader {
             return Err(Failure::new(
                 FailureKind::Conflict,
                 format!(
-                    "the last {count} records take more than {limit} of memory: read fewer, or read them with --from OFFSET"
+                    "the last {count} records take more than {limit} of memory: read fewer, or {FROM_OFFSET}"
                 ),
             ));
         }

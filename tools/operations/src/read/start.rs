@@ -7,6 +7,7 @@ use thalweg_client::{Offset, StartAt};
 
 use crate::timestamp;
 use crate::values;
+use crate::wording::NEGATIVE_START;
 
 /// The position at which to start reading each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +35,7 @@ impl FromStr for StartFrom {
         };
         start.map(Self).ok_or_else(|| match text.trim().strip_prefix('-') {
             Some(count) if number(count).is_some() => {
-                format!("an offset is not negative; --last {count} reads the newest records")
+                format!("{NEGATIVE_START}{count} reads the newest records")
             }
             _ => EXPECTED.to_owned(),
         })

@@ -47,6 +47,24 @@ fn malformed_request_gets_its_cause() {
     assert_eq!(metrics.get("thalweg_http_responses_total{status=\"4xx\"}"), Some(14.0));
 }
 
+#[test]
+fn errors_name_parameters_instead_of_options() {
+    let (_folder, broker) = crate::command_line::broker();
+    broker.run(&["topic", "create", "orders"]).good();
+    let http = Http::of(&broker);
+    for (method, path, status, advice) in [
+        ("GET", "/v1/topics/orders/records?from=-5", 400, "last=5 reads"),
+        ("GET", "/v1/topics/orders/records?resume=0:9", 404, "from=beginning"),
+        ("POST", "/v1/topics/orders/records?format=json&key=a", 400, "key_field"),
+        ("POST", "/v1/groups/billing/reset?to_offset=-1", 400, "to_earliest"),
+        ("POST", "/v1/groups/billing/reset?to_latest", 404, "name the topic"),
+    ] {
+        let text = http.send(method, path, b"").failed(status, &[advice]).text();
+        assert!(!text.contains("--"), "{text}");
+    }
+    http.get("/v1/topics/--from").failed(404, &["--from"]);
+}
+
 fn references<'a>(value: &'a Value, found: &mut BTreeSet<&'a str>) {
     found.extend(value["$ref"].as_str());
     let fields = value.as_object().into_iter().flat_map(|fields| fields.values());

@@ -14,6 +14,7 @@ use serde_json::json;
 use thalweg_operations::Failure;
 
 use crate::caller::Interruption;
+use crate::error::HttpError;
 use crate::pages::ui::{self, Tone};
 
 /// The longest time without an update. An idle connection would be closed.
@@ -71,7 +72,7 @@ impl Update {
 
 impl From<Failure> for Update {
     fn from(failure: Failure) -> Self {
-        Self::failed(&failure.into_text())
+        Self::failed(&HttpError::from(failure).message)
     }
 }
 
