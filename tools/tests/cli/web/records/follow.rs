@@ -1,5 +1,7 @@
 //! Following a topic, as JSON lines and as server-sent events.
 
+use std::collections::BTreeSet;
+
 use rustix::process::Signal;
 use serde_json::Value;
 use thalweg_harness::{Broker, until_blocking};
@@ -118,4 +120,55 @@ fn streams_and_pages_see_new_partitions() {
     assert!(api.http.get("/topics/events").good().text().contains("latecomer"));
     until_blocking("the record arrives", || stream.line().unwrap().contains("latecomer"));
     assert_eq!(stream.line().unwrap(), "id: 0:0,1:1");
+}
+
+/// Adds two brokers, and replaces `events` by a topic in which each broker leads one partition.
+fn replicate(api: &Api) -> [Broker; 2] {
+    let join = format!("join={}", api.broker.address);
+    let others = ["second", "third"]
+        .map(|name| Broker::start_set(&api.folder.path().join(name), &[&join], &[]));
+    until_blocking("three brokers vote", || {
+        let quorum = api.run("cluster voters --output json --timeout 1m").json();
+        quorum["voters"].as_array().unwrap().iter().filter(|it| it["role"] != "learner").count()
+            == 3
+    });
+    api.run("topic delete events --yes --timeout 1m");
+    api.run("topic create events --partitions 3 --replication-factor 3 --timeout 1m");
+    until_blocking("each broker leads a partition", || {
+        let topic = api.run("topic describe events --output json --timeout 1m").json();
+        let leaders =
+            topic["partitions"].as_array().unwrap().iter().filter_map(|it| it["leader"].as_u64());
+        leaders.collect::<BTreeSet<_>>().len() == 3
+    });
+    others
+}
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn publishing_and_following_survive_a_killed_leader() {
+    let api = Api::start(1);
+    let [mut leader, _third] = replicate(&api);
+    let values: Vec<String> = (100..400).map(|id| format!("{{\"id\":{id}}}")).collect();
+    let publish = |values: &[String]| {
+        let publication = api.publish("key_field=id", LINES, values.join("\n")).good().json();
+        assert_eq!(publication["offsets"].as_array().unwrap().len(), 3, "{publication}");
+    };
+    let (mut stream, _) = events(&api.http, "follow=true");
+    publish(&values[..100]);
+    assert_eq!(take(&mut stream, 100).0, values[..100]);
+
+    // The pause keeps the request waiting until the kill.
+    leader.signal(Signal::STOP);
+    std::thread::scope(|scope| {
+        let request = scope.spawn(|| publish(&values[100..200]));
+        api.broker.metrics_until("the request has begun", |metrics| {
+            metrics.get("thalweg_http_requests_in_flight") == Some(2.0) || request.is_finished()
+        });
+        leader.kill();
+    });
+    publish(&values[200..]);
+    assert_eq!(take(&mut stream, 200).0, values[100..]);
+    let mut stored = api.values("");
+    stored.sort();
+    assert_eq!(stored, values);
 }
