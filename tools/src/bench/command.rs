@@ -3,15 +3,17 @@
 use clap::Subcommand;
 use thalweg_operations::failure::Failure;
 
+use super::curve::{Curve, Plot, PlotArgs, check_target, table};
 use super::groups::GroupsArgs;
-use super::machine::MachineArgs;
+use super::machine::{MachineArgs, machine_line};
 use super::options::WorkloadArgs;
-use super::plan::Workload;
+use super::plan::{Plan, Workload};
 use super::progress::Progress;
+use super::report::Report;
 use super::run::run;
 use super::show::show;
 use super::transactions::TransactionsArgs;
-use crate::console::Console;
+use crate::console::{Console, Paint};
 use crate::runtime::runtime;
 use crate::signals::until_interrupted;
 
@@ -31,38 +33,88 @@ pub(crate) enum BenchCommand {
     Groups(GroupsArgs),
     /// Transactions: one after another, and the cost of regular commits at full speed
     Transactions(TransactionsArgs),
+    /// Draw latency against rate from the JSON results of earlier runs, and compare them
+    Plot(PlotArgs),
 }
 
 impl BenchCommand {
     pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
-        if cfg!(debug_assertions) {
+        if cfg!(debug_assertions) && !matches!(self, Self::Plot(_)) {
             console.note("warning: this is a debug build, which is many times slower: measure with the one of `make release`");
         }
         let (workload, args) = match self {
             Self::Machine(args) => return args.run(console),
             Self::Groups(args) => return args.run(console),
             Self::Transactions(args) => return args.run(console),
+            Self::Plot(args) => return args.run(console),
             Self::Produce(args) => (Workload::Produce, args),
             Self::Consume(args) => (Workload::Consume, args),
             Self::EndToEnd(args) => (Workload::EndToEnd, args),
             Self::Mixed(args) => (Workload::Mixed, args),
         };
-        let plan = args.plan(workload)?;
-        let progress = Progress::new(console.errors_are_terminal());
-        let runtime = runtime()?;
-        let result = runtime.block_on(until_interrupted(run(&args, plan, &progress)));
-        progress.finish();
-        // After an interrupt, a control may still run on a thread of the runtime: do not wait for it.
-        runtime.shutdown_background();
-        let report = result?;
-        if console.is_json() {
-            console.json(&report)?;
-        } else {
-            show(console, &report)?;
+        let plans = args.plans(workload)?;
+        if let Some(path) = &args.plot {
+            check_target(path)?;
         }
-        if report.is_intact == Some(false) {
-            return Err(Failure::failed("records are missing, duplicated, reordered or changed"));
+        let mut reports = Vec::new();
+        let measured = measure(&args, plans, console, &mut reports);
+        // A failure at a high rate must not discard the results of the lower rates.
+        let presented = present(&args, &reports, console);
+        measured.and(presented)
+    }
+}
+
+/// Executes the plans until one fails. Prints JSON after each run.
+fn measure(
+    args: &WorkloadArgs,
+    plans: Vec<Plan>,
+    console: &mut Console,
+    reports: &mut Vec<Report>,
+) -> Result<(), Failure> {
+    let runtime = runtime()?;
+    let mut progress = Progress::new(false);
+    let result = runtime.block_on(until_interrupted(async {
+        for plan in plans {
+            progress = Progress::new(console.errors_are_terminal());
+            let report = run(args, plan, &progress).await?;
+            progress.finish();
+            if console.is_json() {
+                console.json(&report)?;
+                console.flush()?;
+            }
+            let is_damaged = report.is_intact == Some(false);
+            reports.push(report);
+            if is_damaged {
+                return Err(Failure::failed(
+                    "records are missing, duplicated, reordered or changed",
+                ));
+            }
         }
         Ok(())
+    }));
+    progress.finish();
+    // After an interrupt, a control may still run on a thread of the runtime: do not wait for it.
+    runtime.shutdown_background();
+    result
+}
+
+/// Prints the table and draws the plot.
+fn present(args: &WorkloadArgs, reports: &[Report], console: &mut Console) -> Result<(), Failure> {
+    let Some(last) = reports.last() else { return Ok(()) };
+    let curves = [Curve::of(last.workload, reports)];
+    if !console.is_json() {
+        if args.rates.len() > 1 {
+            console.table(&table(&curves))?;
+            if let Some(error) = reports.iter().find_map(|report| report.first_error.as_ref()) {
+                console.line(&console.paint(Paint::Red, &format!("first error: {error}")))?;
+            }
+            console.line("")?;
+            console.line(&format!("latency {}", last.latency_of))?;
+            console.line(&console.paint(Paint::Dim, &machine_line(&last.machine)))?;
+        } else {
+            show(console, last)?;
+        }
     }
+    let plot = Plot { title: None, curves: &curves, limit_us: None };
+    args.plot.as_ref().map_or(Ok(()), |path| plot.save(path))
 }

@@ -12,6 +12,7 @@ mod chain;
 mod collect;
 mod command;
 mod counters;
+mod curve;
 mod errors;
 mod figure;
 mod folder;

@@ -1,5 +1,6 @@
 //! The options of a run, and the check of their combinations.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
@@ -77,9 +78,13 @@ pub(crate) struct WorkloadArgs {
     #[arg(long, value_name = "TIME", value_parser = values::duration)]
     pub(super) linger: Option<Duration>,
 
-    /// Records per second, over all producers; latency then counts from the scheduled time
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
-    pub(super) rate: Option<u64>,
+    /// Records per second, over all producers; latency then counts from the scheduled time. Rising rates, separated by commas, give one run each
+    #[arg(long = "rate", value_name = "COUNT[,…]", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
+    pub(super) rates: Vec<u64>,
+
+    /// Draw latency against rate into this SVG file
+    #[arg(long, value_name = "FILE", requires = "rates")]
+    pub(super) plot: Option<PathBuf>,
 
     /// Each producer waits for the acknowledgement before it sends the next record
     #[arg(long)]
@@ -114,6 +119,22 @@ pub(super) enum Spread {
 }
 
 impl WorkloadArgs {
+    /// One plan for each rate, or a single plan without a rate.
+    pub(super) fn plans(&self, workload: Workload) -> Result<Vec<Plan>, Failure> {
+        if let Some([before, after]) = self.rates.windows(2).find(|pair| pair[0] >= pair[1]) {
+            return Err(Failure::usage(format!(
+                "--rate: {after} follows {before}; expected rising rates without thousands separators, such as 1000,2000,5000"
+            )));
+        }
+        let first = self.plan(workload)?;
+        let mut plans = vec![first.clone()];
+        plans.extend(
+            self.rates.iter().skip(1).map(|&rate| Plan { rate: Some(rate), ..first.clone() }),
+        );
+        Ok(plans)
+    }
+
+    /// The plan of the first run.
     pub(super) fn plan(&self, workload: Workload) -> Result<Plan, Failure> {
         if self.record_size == 0 {
             return Err(Failure::usage("--record-size 0: expected at least one byte"));
@@ -141,10 +162,10 @@ impl WorkloadArgs {
             compression: self.compression.into(),
             batch_bytes,
             linger: self.linger,
-            rate: self.rate,
+            rate: self.rates.first().copied(),
             // The end-to-end workload measures single records, unless a rate is given.
             one_at_a_time: self.one_at_a_time
-                || (workload == Workload::EndToEnd && self.rate.is_none()),
+                || (workload == Workload::EndToEnd && self.rates.is_empty()),
             send_many: self.send_many.into(),
             spread_records: self.spread == Spread::Record,
             payload: self.payload.clone(),
@@ -179,7 +200,7 @@ impl WorkloadArgs {
                     .to_owned(),
             );
         }
-        if self.send_many > 1 && (is_stamped || self.one_at_a_time || self.rate.is_some()) {
+        if self.send_many > 1 && (is_stamped || self.one_at_a_time || !self.rates.is_empty()) {
             return wrong(
                 "--send-many: cannot be used with --verify, --rate, --one-at-a-time, end-to-end or mixed, which send records one by one".to_owned(),
             );
@@ -190,7 +211,7 @@ impl WorkloadArgs {
                     .to_owned(),
             );
         }
-        if workload == Workload::Consume && (self.rate.is_some() || self.one_at_a_time) {
+        if workload == Workload::Consume && (!self.rates.is_empty() || self.one_at_a_time) {
             return wrong(
                 "--rate and --one-at-a-time: only for workloads with producers".to_owned(),
             );

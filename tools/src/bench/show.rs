@@ -140,7 +140,7 @@ fn unknown() -> String {
 }
 
 /// Formats a number without decimals, with thousands separators.
-fn whole(number: f64) -> String {
+pub(super) fn whole(number: f64) -> String {
     grouped(format!("{number:.0}").parse::<i64>().unwrap_or(i64::MAX))
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Checks the counts and fields of short runs, but never a speed.
 
+mod curves;
 mod faults;
 mod reports;
 mod usage;

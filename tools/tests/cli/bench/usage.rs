@@ -12,6 +12,14 @@ fn invalid_options_are_rejected() {
     rejected(&["produce", "--embedded", "--broker", "a:1"], &["cannot be used with"]);
     rejected(&["produce", "--records", "0"], &["0 is not in 1.."]);
     rejected(&["produce", "--rate", "0"], &["0 is not in 1.."]);
+    rejected(&["produce", "--embedded", "--rate", "5,9,9"], &["9 follows 9", "rising"]);
+    rejected(&["produce", "--embedded", "--plot", "a.svg"], &["--rate"]);
+    rejected(&["plot", "--to", "a.svg"], &["FILE"]);
+    rejected(&["plot", "--to", "a.svg", "=a"], &["NAME=FILE"]);
+    rejected(&["plot", "--to", "a.json", "b.json"], &["a.json", ".svg"]);
+    rejected(&["plot", "--to", "a.svg", "x/a.json", "y/a.json"], &["two series", "NAME=FILE"]);
+    rejected(&["plot", "--to", "a.svg", "a", "b", "c", "d", "e", "f", "g"], &["at most 6"]);
+    rejected(&["plot", "--to", "a.svg", "a", "--p99-below", "0ms"], &["--p99-below 0"]);
     rejected(&["produce", "--duration", "0"], &["--duration 0", "10s"]);
     rejected(&["produce", "--duration", "soon"], &["500ms"]);
     rejected(&["produce", "--record-size", "0"], &["at least one byte"]);
@@ -30,7 +38,7 @@ fn invalid_options_are_rejected() {
 #[test]
 fn every_command_has_help() {
     for workload in
-        ["machine", "produce", "consume", "end-to-end", "mixed", "groups", "transactions"]
+        ["machine", "produce", "consume", "end-to-end", "mixed", "groups", "transactions", "plot"]
     {
         let ran = run(thalweg().args(["bench", workload, "--help"]), b"").good();
         assert!(ran.stdout.contains("Usage: thalweg bench"), "{ran:?}");
