@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
+.PHONY: help demo demo-cluster demo-console run test test-slow verify lint fix sim sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -141,7 +141,7 @@ bench: release ## what this machine can do, and what a broker makes of it
 		echo; target/release/thalweg bench $$workload --embedded --record-size 1024 --duration 10s || exit 1; \
 	done
 
-bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and half an hour
+bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and 40 minutes; ROWS=production takes seven
 	@scripts/bench-peers.sh
 
 bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; five minutes
@@ -149,6 +149,9 @@ bench-starts: ## what a start, a kill, an idle broker or cluster and many partit
 
 bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; three minutes
 	@scripts/bench-moves.sh
+
+bench-partitions: ## synced writes to 1,000 partitions against 8: latency, peak rate and CPU; as root also on a slow disk; five minutes
+	@scripts/bench-partitions.sh
 
 bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; ten minutes
 	@scripts/bench-search.sh

@@ -11,6 +11,7 @@ export LC_ALL=C.UTF-8
 cd "$(dirname "$0")/.."
 source scripts/bench-peers/kafka-broker.sh
 source scripts/bench-peers/thalweg-broker.sh
+source scripts/bench-peers/ratios.sh
 
 records=${RECORDS:-500000}
 [ -n "${THALWEG:-}" ] || cargo build --quiet --release --package thalweg
@@ -58,9 +59,6 @@ live_p99_during_moves() {
     wait "$mover"
 }
 
-# note <name> <figure> <control>
-note() { printf '%s\t%s\t%s\t%s\n' "$1" "$2" "$3" "$(awk "BEGIN { print $2 / $3 }")" | tee -a "$work/rounds.txt" >&2; }
-
 measure_round() {
     local result control
     create_topic plain 2
@@ -88,12 +86,6 @@ measure_round() {
     rm -rf "$work/backup" "$work/restored"
 }
 
-# median <name> <column>
-median() {
-    awk -F '\t' -v name="$1" -v column="$2" '$1 == name { print $column }' "$work/rounds.txt" |
-        sort -g | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'
-}
-
 start_thalweg 3
 export THALWEG_BROKER=$thalweg_address
 quietly cluster set balance=off
@@ -104,7 +96,4 @@ for _ in $(seq "${ROUNDS:-3}"); do
     measure_round
 done
 
-printf '\n| figure | result | control | ratio |\n|---|--:|--:|--:|\n'
-cut -f 1 "$work/rounds.txt" | awk '!seen[$0]++' | while read -r name; do
-    printf '| %s | %.0f | %.0f | %.2f |\n' "$name" "$(median "$name" 2)" "$(median "$name" 3)" "$(median "$name" 4)"
-done
+print_ratios result control 0

@@ -5,14 +5,16 @@
 #   CLIENTS=own scripts/bench-peers.sh       Kafka's Java client drives Kafka, `thalweg bench` drives Thalweg
 #   TLS=1 scripts/bench-peers.sh             librdkafka's rows with TLS, also between brokers; needs OpenSSL's headers
 #   ROWS='flushed' scripts/bench-peers.sh    the rows whose names match
+#   ROWS=production scripts/bench-peers.sh   latency at rising rates with 1,000 partitions; see bench-peers/production.sh
 #   THALWEG=PATH scripts/bench-peers.sh      this binary instead of a new release build
 #   RECORDS=20000 ROUND_MS=300 WARM_UPS_MAX=1 scripts/bench-peers.sh    less of everything: to see whether it works
 #
-# All rows take about half an hour, in which nothing else should run on the machine, and 3 GB of disk.
+# All rows take about 40 minutes, in which nothing else should run on the machine, and 10 GB of disk.
 #
 # The same on both sides: record and batch bytes, partitions, acks=all, durability, and one client on the brokers' cores.
 # With three brokers a partition has a replica on each, and needs two of them for an answer. The brokers of both sides stay
-# up for all rows, and are idle while the other side runs. Kafka runs in KRaft mode, with a heap of 1 GB for each broker.
+# up for all rows but `production`, and are idle while the other side runs. Kafka runs in KRaft mode, with a heap of 1 GB for
+# each broker.
 #
 # bench-peers/rounds.sh says when brokers count as warm, and when a rate counts as sustained.
 # The tables are left in target/bench-peers/table.md, and the figures of every round in rounds.txt beside it.
@@ -26,6 +28,7 @@ source scripts/bench-peers/thalweg-broker.sh
 source scripts/bench-peers/clients.sh
 source scripts/bench-peers/rounds.sh
 source scripts/bench-peers/table.sh
+source scripts/bench-peers/production.sh
 
 clients=${CLIENTS:-same}
 # A producer's round ends after this time or these records of 1 KiB, whichever comes first.
@@ -109,13 +112,14 @@ results=$PWD/target/bench-peers
 mkdir -p "$results"
 : >"$results/rounds.txt"
 work=$(mktemp -d "$results/run-XXXXXX")
-trap 'stop_thalweg; stop_kafka; rm -rf "$work"' EXIT
+trap 'stop_production; stop_thalweg; stop_kafka; rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
 [ -z "${TLS:-}" ] || use_tls
 build_clients
 compare 1 "${one_broker[@]}"
 compare 3 "${three_brokers[@]}"
+if [[ $clients = same && production =~ ${ROWS:-.} ]]; then compare_production; fi
 [ -s "$results/rounds.txt" ] || { echo "bench-peers: no row has a name like ${ROWS:-}" >&2; exit 1; }
 echo
 cat "$results/table.md"

@@ -9,7 +9,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of bench-peers.sh share its variables
 
 build_clients() {
-    local libraries=()
+    local program libraries=()
     javac -nowarn -proc:none -cp "$kafka_jars/*" -d "$work/classes" scripts/bench-peers/Workload.java
     [ "$clients" = same ] || return 0
     if [ -n "${TLS:-}" ]; then
@@ -18,8 +18,10 @@ build_clients() {
     else
         build_librdkafka "$librdkafka"
     fi
-    cc -O2 "-I$librdkafka/src" -o "$work/workload" scripts/bench-peers/workload.c "$librdkafka/src/librdkafka.a" \
-        "${libraries[@]}" -lm -lz -ldl -lpthread -lrt
+    for program in workload production; do
+        cc -O2 "-I$librdkafka/src" -o "$work/$program" "scripts/bench-peers/$program.c" "$librdkafka/src/librdkafka.a" \
+            "${libraries[@]}" -lm -lz -ldl -lpthread -lrt
+    done
 }
 
 # drive kafka|thalweg

@@ -2,7 +2,7 @@
 
 # shellcheck shell=bash disable=SC2034,SC2154 # the files of bench-peers.sh share its variables
 
-throughput_rows='' latency_rows='' transaction_rows='' remarks=''
+throughput_rows='' latency_rows='' transaction_rows='' production_table='' remarks=''
 
 # figure <decimals> kafka|thalweg <expression of awk over a round's line>
 figure() { printf "%.$1f" "$(median "$2" "$3")"; }
@@ -67,7 +67,9 @@ write_tables() {
         echo "|---|--:|--:|--:|--:|--:|--:|"
         echo "$transaction_rows"
     fi
+    [ -z "$production_table" ] || printf '%s\n\n' "$production_table"
     [ -z "$remarks" ] || echo "$remarks"
     echo "Kafka $kafka_version and $("$thalweg" --version) on $(nproc) cores, kernel $(uname -r); $driven."
+    [ -n "$throughput_rows$latency_rows$transaction_rows" ] || return 0
     echo "Medians of the three rounds after the warm-up. CPU is the time of all brokers; flushed is synced before the answer."
 }

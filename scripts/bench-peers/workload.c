@@ -5,153 +5,12 @@
 // clients.sh describes the line. The topic is created before and deleted after, with a replica on each broker. Each workload
 // first warms up the client and its connections.
 
-#include <inttypes.h>
-#include <limits.h>
-#include <pthread.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <time.h>
-#include <unistd.h>
-
-#include "rdkafka.h"
+#include "client.h"
 
 #define TOPIC "bench"
-#define LATENCIES_MAX 10000000
 #define POLLED_MAX 10000
 
-static char **settings;
-static int partitions;
-static size_t size;
-static char *value;
 static long warm_up_nanos, measured_nanos;
-
-static long *latencies;
-static long latency_count;
-static long delivered;
-
-static void fail(const char *format, ...) {
-    va_list args;
-    va_start(args, format);
-    vfprintf(stderr, format, args);
-    va_end(args);
-    fputc('\n', stderr);
-    exit(1);
-}
-
-static const char *setting(const char *name) {
-    size_t length = strlen(name);
-    for (char **at = settings; *at; at++)
-        if (!strncmp(*at, name, length) && (*at)[length] == '=')
-            return *at + length + 1;
-    fail("missing setting: %s=", name);
-    return NULL;
-}
-
-static long number(const char *name) { return atol(setting(name)); }
-
-static long nanos(clockid_t clock) {
-    struct timespec now;
-    clock_gettime(clock, &now);
-    return now.tv_sec * 1000000000L + now.tv_nsec;
-}
-
-static long now(void) { return nanos(CLOCK_MONOTONIC); }
-
-static double process_seconds(long pid) {
-    char path[64], stat[1024];
-    unsigned long user, system;
-    snprintf(path, sizeof(path), "/proc/%ld/stat", pid);
-    FILE *file = fopen(path, "r");
-    if (!file || !fgets(stat, sizeof(stat), file))
-        fail("cannot read %s", path);
-    fclose(file);
-    if (sscanf(strrchr(stat, ')') + 2, "%*c %*d %*d %*d %*d %*d %*u %*u %*u %*u %*u %lu %lu", &user, &system) != 2)
-        fail("unexpected format of %s", path);
-    return (double)(user + system) / (double)sysconf(_SC_CLK_TCK);
-}
-
-// CPU time of all brokers. The setting `pids` separates their ids by spaces.
-static double broker_seconds(void) {
-    double seconds = 0;
-    for (char *rest = (char *)setting("pids"); *rest;)
-        seconds += process_seconds(strtol(rest, &rest, 10));
-    return seconds;
-}
-
-static int broker_count(void) {
-    int count = 1;
-    for (const char *rest = setting("pids"); *rest; rest++)
-        count += *rest == ' ';
-    return count;
-}
-
-// The time that has been used until now.
-struct usage {
-    long started;
-    double broker, client;
-};
-
-static struct usage usage(void) {
-    return (struct usage){now(), broker_seconds(), nanos(CLOCK_PROCESS_CPUTIME_ID) / 1e9};
-}
-
-static double rate_since(struct usage before, long records) { return records * 1e9 / (now() - before.started); }
-
-static void print_work(struct usage before, double rate, long records) {
-    struct usage after = usage();
-    printf("%.1f %ld %.2f %.2f", rate, records, after.broker - before.broker, after.client - before.client);
-}
-
-static int ascending(const void *left, const void *right) {
-    long a = *(const long *)left, b = *(const long *)right;
-    return (a > b) - (a < b);
-}
-
-static void print_latencies(void) {
-    double parts[] = {0.5, 0.99, 0.999};
-    if (!latency_count)
-        fail("no record was measured");
-    qsort(latencies, latency_count, sizeof(*latencies), ascending);
-    for (int part = 0; part < 3; part++)
-        printf(" %.1f", latencies[(long)(latency_count * parts[part])] / 1000.0);
-}
-
-// The opaque value of a record is the time from which on its latency counts; NULL: it is not measured.
-static void on_delivery(rd_kafka_t *client, const rd_kafka_message_t *record, void *opaque) {
-    (void)client, (void)opaque;
-    if (record->err)
-        fail("record not stored: %s", rd_kafka_err2str(record->err));
-    if (record->_private)
-        latencies[latency_count++] = now() - (long)record->_private;
-    __atomic_add_fetch(&delivered, 1, __ATOMIC_RELEASE);
-}
-
-// client <type> <names and values of settings>...: the list ends with NULL.
-static rd_kafka_t *client(rd_kafka_type_t type, ...) {
-    char error[512];
-    const char *name;
-    va_list args;
-    rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    va_start(args, type);
-    while ((name = va_arg(args, const char *)))
-        if (rd_kafka_conf_set(conf, name, va_arg(args, const char *), error, sizeof(error)))
-            fail("%s", error);
-    va_end(args);
-    if (rd_kafka_conf_set(conf, "bootstrap.servers", setting("address"), error, sizeof(error)))
-        fail("%s", error);
-    const char *ca_file = getenv("CA_FILE");
-    if (ca_file && (rd_kafka_conf_set(conf, "security.protocol", "SSL", error, sizeof(error)) ||
-                    rd_kafka_conf_set(conf, "ssl.ca.location", ca_file, error, sizeof(error))))
-        fail("%s", error);
-    if (type == RD_KAFKA_PRODUCER)
-        rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
-    rd_kafka_t *made = rd_kafka_new(type, conf, error, sizeof(error));
-    if (!made)
-        fail("%s", error);
-    return made;
-}
 
 static rd_kafka_t *batching_producer(void) {
     return client(RD_KAFKA_PRODUCER, "acks", "all", "batch.size", setting("batch"), "batch.num.messages", "1000000",
@@ -377,51 +236,6 @@ static void run_at_rate(void) {
     rd_kafka_destroy(producer);
 }
 
-// Waits for the response to a request that creates or deletes the topic.
-static void await_topic(rd_kafka_queue_t *queue) {
-    size_t count = 0;
-    rd_kafka_event_t *event = rd_kafka_queue_poll(queue, 60000);
-    if (!event || rd_kafka_event_error(event))
-        fail("topic: %s", event ? rd_kafka_event_error_string(event) : "no response within a minute");
-    const rd_kafka_topic_result_t **topics = NULL;
-    if (rd_kafka_event_type(event) == RD_KAFKA_EVENT_CREATETOPICS_RESULT)
-        topics = rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event), &count);
-    else
-        topics = rd_kafka_DeleteTopics_result_topics(rd_kafka_event_DeleteTopics_result(event), &count);
-    if (count != 1 || rd_kafka_topic_result_error(topics[0]))
-        fail("topic: %s", count == 1 ? rd_kafka_topic_result_error_string(topics[0]) : "not in the response");
-    rd_kafka_event_destroy(event);
-}
-
-static void create_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
-    char error[512];
-    int flushed = !strcmp(setting("flushed"), "yes");
-    rd_kafka_NewTopic_t *topic = rd_kafka_NewTopic_new(TOPIC, partitions, broker_count(), error, sizeof(error));
-    if (!topic)
-        fail("%s", error);
-    // Thalweg flushes before each acknowledgement unless it is told not to. Kafka's default is the second value.
-    rd_kafka_NewTopic_set_config(topic, "flush.messages", flushed ? "1" : "9223372036854775807");
-    rd_kafka_NewTopic_set_config(topic, "min.insync.replicas", broker_count() > 1 ? "2" : "1");
-    rd_kafka_NewTopic_set_config(topic, "max.message.bytes", "8388608");
-    rd_kafka_CreateTopics(admin, &topic, 1, NULL, queue);
-    await_topic(queue);
-    rd_kafka_NewTopic_destroy(topic);
-}
-
-// Waits until the leader of every partition answers, so that the creation of the topic is not measured.
-static void await_leaders(rd_kafka_t *admin) {
-    long deadline = now() + 60000000000L;
-    for (int partition = 0; partition < partitions;) {
-        int64_t low, high;
-        if (!rd_kafka_query_watermark_offsets(admin, TOPIC, partition, &low, &high, 200))
-            partition++;
-        else if (now() > deadline)
-            fail("partition %d has no leader after a minute", partition);
-        else
-            usleep(10000);
-    }
-}
-
 static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
     rd_kafka_DeleteTopic_t *topic = rd_kafka_DeleteTopic_new(TOPIC);
     rd_kafka_DeleteTopics(admin, &topic, 1, NULL, queue);
@@ -432,23 +246,14 @@ static void delete_topic(rd_kafka_t *admin, rd_kafka_queue_t *queue) {
 int main(int count, char **args) {
     if (count < 2)
         fail("usage: workload produce|consume|ack|read|rate|transact NAME=VALUE...");
-    settings = args + 2;
-    partitions = (int)number("partitions");
-    size = number("size");
+    prepare(args + 2);
     measured_nanos = number("millis") * 1000000L;
     warm_up_nanos = measured_nanos / 4;
-    value = malloc(size);
-    latencies = malloc(LATENCIES_MAX * sizeof(*latencies));
-    if (!value || !latencies)
-        fail("not enough memory");
-    srandom(7);
-    for (size_t at = 0; at < size; at++)
-        value[at] = (char)random();
 
     rd_kafka_t *admin = client(RD_KAFKA_PRODUCER, "allow.auto.create.topics", "false", NULL);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
-    create_topic(admin, queue);
-    await_leaders(admin);
+    create_topic(admin, queue, TOPIC, partitions);
+    await_leaders(admin, TOPIC, partitions);
     if (!strcmp(args[1], "produce"))
         run_produce();
     else if (!strcmp(args[1], "consume"))
