@@ -1,12 +1,12 @@
 //! The sequence numbers of idempotent producers: what a client gets for a batch that comes twice, too early or too late.
 
-use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::init_producer_id::{InitProducerIdRequest, InitProducerIdResponse};
-use thalweg_protocol::kafka::produce::ProducedPartition;
+use thalweg_protocol::kafka::produce::{ProduceRequest, ProducedPartition};
+use thalweg_protocol::kafka::{ErrorCode, request_frame};
 use thalweg_protocol::{ProducerEpoch, Sequence};
 
 use crate::client::{KafkaClient, start_with_events};
-use crate::data::idempotent_batch;
+use crate::data::{fetched_values, idempotent_batch, produce};
 
 async fn send(
     client: &mut KafkaClient,
@@ -50,4 +50,45 @@ async fn batch_of_an_earlier_epoch_is_refused() {
     assert_eq!(send(&mut client, &new, 0).await.base_offset.get(), 1);
     let refused = send(&mut client, &old, 1).await;
     assert_eq!(refused.error_code, ErrorCode::INVALID_PRODUCER_EPOCH);
+}
+
+/// The broker appends such batches with one write, where it can.
+#[tokio::test]
+async fn batches_in_one_packet_are_judged_in_order() {
+    let (_fixture, mut client) = start_with_events().await;
+    let given = client.call(4, &InitProducerIdRequest::default()).await;
+    let large = "v".repeat(40_000);
+    // Sequence, value and the expected offset: with a duplicate, a gap, other bytes, and a batch that is too large to queue.
+    let batches = [
+        (0, "a", 0),
+        (1, "b", 1),
+        (1, "b", 1),
+        (3, "gap", -1),
+        (1, "other", -1),
+        (2, "c", 2),
+        (3, &large, 3),
+        (4, "d", 4),
+        (5, "e", 5),
+    ];
+    let mut packet = Vec::new();
+    for (sequence, value, _) in batches {
+        let records = idempotent_batch(
+            &[value],
+            given.producer_id,
+            given.producer_epoch,
+            Sequence::new(sequence),
+        );
+        packet.extend(request_frame(9, 0, None, &produce(-1, &[("events", records)])).concat());
+    }
+    client.send_bytes(&vec![packet.into()]).await;
+    for (sequence, _, offset) in batches {
+        let (_, response) = client.receive::<ProduceRequest>(9).await;
+        let produced = &response.responses[0].partition_responses[0];
+        assert_eq!(produced.base_offset.get(), offset, "sequence {sequence}");
+        assert_eq!(produced.error_code == ErrorCode::NONE, offset >= 0, "sequence {sequence}");
+    }
+    assert_eq!(
+        fetched_values(&client.fetch(11, "events", 0).await),
+        ["a", "b", "c", &large, "d", "e"]
+    );
 }

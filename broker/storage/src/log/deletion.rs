@@ -108,11 +108,9 @@ impl Log {
             return Ok(DeletedSegments::default());
         }
         let (leave, stay) = segments.as_slice().split_at(count);
-        if leave.iter().any(|segment| segment.is_dirty()) {
-            // No later sync covers these files. If a crash brought a torn file back, the log would seem to end there.
-            let folder = &shared.partition_dir.path;
-            self.reader().sync().map_err(|error| self.failed("sync", folder, error))?;
-        }
+        // No later sync covers these files. If a crash brought a torn file back, the log would seem to end there.
+        let synced = self.reader().sync_segments(leave);
+        synced.map_err(|error| LogError::io("sync", &shared.partition_dir.path, error))?;
         let start = stay.first().map_or(self.log_end(), |segment| segment.base_offset());
         let producers = self.producers_below(start);
         let producers = producers

@@ -6,6 +6,7 @@
 //! Invariant: everything below the synced end is on stable storage, including the names of its files.
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use thalweg_protocol::Offset;
@@ -14,6 +15,7 @@ use super::reader::LogReader;
 use crate::defects::{Defect, planted};
 use crate::fs::is_full;
 use crate::locks::MutexExt;
+use crate::segment::Segment;
 use crate::state::{EPOCH_FILE, checkpoint};
 
 impl LogReader {
@@ -42,6 +44,17 @@ impl LogReader {
             return Ok(shared.ends.finish_sync(shared.ends.begin_sync()));
         }
         Ok(shared.ends.finish_sync(pending))
+    }
+
+    /// Syncs only these segments, and publishes nothing. After an error the directory is offline.
+    pub(crate) fn sync_segments(&self, segments: &[Arc<Segment>]) -> io::Result<()> {
+        segments.iter().filter(|segment| segment.is_dirty()).try_for_each(|segment| {
+            let _one_at_a_time = self.shared.syncing.locked();
+            self.check_online()?;
+            segment.sync().inspect_err(|error| {
+                self.dir().fail(&format!("cannot sync {}: {error}", segment.log_path().display()));
+            })
+        })
     }
 
     fn check_online(&self) -> io::Result<()> {

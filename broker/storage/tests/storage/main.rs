@@ -17,4 +17,5 @@ mod kafka_segments;
 mod key_index;
 mod lives;
 mod model;
+mod runs;
 mod transactions;

@@ -83,7 +83,10 @@ impl World {
 
     pub(crate) fn sync(&mut self) -> Verdict {
         self.machine.maintain_journal();
-        let synced = lives::sync_first(&[self.reader()]);
+        // Only records that are synced in place get compacted.
+        let by_journal = self.machine.has_journal && self.machine.rng.bool();
+        let synced =
+            if by_journal { lives::sync_first(&[self.reader()]) } else { self.reader().sync() };
         if let Some(end) = self.settle("a sync", synced)? {
             self.model.synced = self.model.synced.max(end.get());
             self.machine.seen.synced += 1;
