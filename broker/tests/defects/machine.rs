@@ -70,6 +70,8 @@ impl Machine {
         config.storage.free_bytes_min = ByteSize::mib(1);
         // The sync of a checkpoint must not trigger a fault that is planned for a log.
         config.storage.checkpoint_interval_ms = Millis::new(3_600_000);
+        // Nor must the background syncs of the journal. `journal.rs` switches it on.
+        config.storage.journal_bytes_max = ByteSize::new(0);
         change(&mut config);
         let fs: Arc<dyn FileSystem> = Arc::new(self.disk.clone());
         self.broker = Some(Broker::start_on(&fs, config).unwrap());

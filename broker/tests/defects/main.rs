@@ -20,6 +20,7 @@ mod failed_sync;
 mod flushed;
 mod full_disk;
 mod groups;
+mod journal;
 mod lanes;
 mod machine;
 mod making;

@@ -18,7 +18,8 @@ const VICTIM: usize = 0;
 const NO_CHECKPOINTS: &str = "storage.checkpoint_interval_ms=10m";
 
 async fn start(settings: &[&str]) -> (Cluster, Admin) {
-    let cluster = Cluster::start(settings);
+    // A replay of the journal would undo the damage that these tests do to a segment.
+    let cluster = Cluster::start(&[settings, &["storage.journal_bytes_max=0"]].concat());
     let admin = cluster.client().admin();
     voters(&admin).await;
     cluster.run(&["topic", "create", TOPIC, "-p", "1"]).good();

@@ -142,8 +142,8 @@ impl<L> Ledger<L> {
         let file_bytes = self.limits.file_bytes;
         let needed = frame_bytes(entry_bytes.min(file_bytes / 2));
         if self.active.is_none_or(|(_, position)| position + needed > file_bytes) {
-            let filled = self.active.replace((self.free.pop()?, 0));
-            self.full.extend(filled.map(|(file, _)| (file, self.next)));
+            self.full.extend(self.active.map(|(file, _)| (file, self.next)));
+            self.active = self.free.pop().map(|file| (file, 0));
         }
         let (file, position) = self.active?;
         self.next = self.next.next();

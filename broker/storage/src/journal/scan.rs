@@ -53,7 +53,7 @@ pub(crate) struct Scan {
     pub(super) files: Vec<Arc<dyn File>>,
     /// By partition and base offset.
     pub(super) segments: BTreeMap<(TopicPartition, Offset), SegmentPieces>,
-    pub(crate) report: JournalReport,
+    report: JournalReport,
     intact: BTreeSet<FrameNumber>,
     /// All frames below this frame were synced.
     synced_end: FrameNumber,
@@ -62,7 +62,8 @@ pub(crate) struct Scan {
 /// Reads the journal of the log directory `dir`, without replaying it. `None` if there is no journal.
 pub fn inspect_journal(fs: &Arc<dyn FileSystem>, dir: &Path) -> io::Result<Option<JournalReport>> {
     let load = || JournalCheckpoint::load(&**fs, dir).map_err(io::Error::other);
-    let read = |checkpoint| scan(&JournalFiles::new(fs, dir), Some(checkpoint)).map(|it| it.report);
+    let read =
+        |checkpoint| scan(&JournalFiles::new(fs, dir), Some(checkpoint)).map(Scan::into_report);
     let Some(checkpoint) = load()? else { return Ok(None) };
     let mut report = read(&checkpoint)?;
     // A running broker writes frames and reuses files during the scan. Real damage stays the same.
@@ -122,6 +123,11 @@ fn without_old_files(
 }
 
 impl Scan {
+    /// Closes the files, so that their removal frees space.
+    pub(crate) fn into_report(self) -> JournalReport {
+        self.report
+    }
+
     /// Looks for a frame at every block, because damage may hide where a frame ends.
     fn add_file(&mut self, file: Arc<dyn File>, checkpoint: &JournalCheckpoint) -> io::Result<()> {
         let length = usize::try_from(file.length()?).unwrap_or(usize::MAX);

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use thalweg_protocol::{BrokerId, ClusterId, ErrorCode, TopicPartition};
 
-use crate::state::checkpoint::CheckpointError;
+use crate::state::checkpoint::{CheckpointError, Damage};
 
 /// Why a log directory cannot be used at all.
 #[derive(Debug, thiserror::Error)]
@@ -80,6 +80,11 @@ pub enum OpenDirError {
          Do not delete the journal, because it holds acknowledged records", dir.display()
     )]
     Journal { dir: PathBuf, source: io::Error },
+    #[error(
+        "{}: checkpoint is damaged: {damage}; do not restore an older copy. Delete the file to start without the journal: \
+         after a power failure, the latest records then have to come from other replicas", file.display()
+    )]
+    JournalCheckpoint { file: PathBuf, damage: Damage },
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
 }

@@ -141,24 +141,38 @@ impl LogDir {
             return Ok(None);
         }
         let failed = |source| OpenDirError::Journal { dir: self.path.clone(), source };
-        let checkpoint = JournalCheckpoint::load(&*self.fs, &self.path)?;
+        let checkpoint =
+            JournalCheckpoint::load(&*self.fs, &self.path).map_err(|error| match error {
+                CheckpointError::Damaged { file, damage } => {
+                    OpenDirError::JournalCheckpoint { file, damage }
+                }
+                CheckpointError::Io { source, .. } => failed(source),
+            })?;
         let scan = scan(files, checkpoint.as_ref()).map_err(failed)?;
         let mut replayed = replay(files, &scan, run_jobs);
         if replayed.as_ref().is_err_and(is_full) && self.reserve.release(&*self.fs) {
             replayed = replay(files, &scan, run_jobs);
         }
         let ends = replayed.map_err(failed)?;
-        let is_damaged = scan.report.damage.is_some();
+        let report = scan.into_report();
+        let is_damaged = report.damage.is_some();
         if is_damaged {
             self.keep_records_after_gaps(ends).map_err(failed)?;
         }
-        self.set_has_journal(false)?;
+        self.set_has_journal(false).or_else(|error| {
+            if !error.is_full() {
+                return Err(error);
+            }
+            // The segments have all records, so a crash here costs no more than a false report of damage.
+            files.remove();
+            self.set_has_journal(false)
+        })?;
         if is_damaged {
             // The copy is only for administrators.
             drop(files.set_aside());
         }
         files.remove();
-        Ok(Some(scan.report))
+        Ok(Some(report))
     }
 
     /// A lost frame may leave a gap in a segment. Above the recovery point, recovery would take the gap for a torn tail and

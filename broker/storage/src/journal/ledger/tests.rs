@@ -111,3 +111,13 @@ fn write_back_speeds_up_as_the_journal_fills() {
     });
     assert_eq!(pauses, [16, 13, 10, 6, 3, 0]);
 }
+
+/// A nearly full disk may leave the journal with a single file.
+#[test]
+fn only_file_is_reused() {
+    let mut ledger = ledger(1, 10);
+    assert_eq!([1, 1, 1].map(|log| write(&mut ledger, [log])), [Some((0, 0)), Some((0, 1)), None]);
+    sync(&mut ledger, 1);
+    store(&mut ledger);
+    assert_eq!(write(&mut ledger, [1]), Some((0, 0)));
+}

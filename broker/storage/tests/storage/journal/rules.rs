@@ -126,3 +126,16 @@ fn version_is_raised_until_a_clean_stop() {
         ["journal", "journal.checkpoint"].iter().all(|it| !bench.machine.disk.exists(&path(it)))
     );
 }
+
+#[test]
+fn replay_succeeds_on_a_full_disk() {
+    let mut bench = Bench::new(1);
+    bench.commit(0);
+    let disk = &bench.machine.disk;
+    disk.kill();
+    // The start would free the block of this file.
+    disk.remove(&path("boot.checkpoint")).unwrap();
+    disk.set_capacity(Some(disk.used_bytes()));
+    assert_eq!(bench.machine.open_dir(0, 0).unwrap().journal_report().unwrap().segments, 1);
+    assert!(disk.stats().refused_as_full > 0, "vacuous: the disk had space");
+}

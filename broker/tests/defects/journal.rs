@@ -1,0 +1,55 @@
+//! A whole broker with a journal: its threads reuse the files, and neither a power cut nor a failed sync loses a record.
+
+use thalweg_broker::base::ByteSize;
+use thalweg_harness::until_blocking;
+use thalweg_storage::fs::sim::{Crash, Survivors};
+
+use crate::machine::Machine;
+
+const PARTITIONS: i32 = 4;
+
+fn journal_metric(machine: &Machine, name: &str) -> f64 {
+    machine.metric(&format!(r#"thalweg_journal_{name}{{directory="/data"}}"#)).unwrap()
+}
+
+/// A broker that has written more bytes to its journal than the journal's files hold.
+fn with_reused_journal() -> Machine {
+    let mut machine = Machine::start_with(|it| it.storage.journal_bytes_max = ByteSize::kib(64));
+    machine.create_topic(PARTITIONS, &[]);
+    until_blocking("files of the journal are reused", || {
+        for partition in 0..PARTITIONS {
+            machine.publish(partition, &machine.acknowledged_count().to_string());
+        }
+        journal_metric(&machine, "written_bytes_total") > 65_536.0
+    });
+    machine
+}
+
+fn check_after_power_cut(mut machine: Machine) {
+    machine.lose_power(Crash::seeded(1).leaving(Survivors::Nothing));
+    machine.start_broker();
+    machine.check_acknowledged().unwrap();
+}
+
+#[test]
+fn power_cut_keeps_journaled_records() {
+    check_after_power_cut(with_reused_journal());
+}
+
+#[test]
+fn idle_broker_writes_all_logs_back() {
+    let machine = with_reused_journal();
+    until_blocking("no log waits", || journal_metric(&machine, "waiting_logs") < 1.0);
+    check_after_power_cut(machine);
+}
+
+#[test]
+#[ignore = "slow: takes seconds"]
+fn failed_sync_takes_the_directory_offline() {
+    let mut machine = with_reused_journal();
+    machine.disk.fail_sync(1);
+    machine.publish_into(0, "in doubt", |disk| disk.stats().syncs_failed == 1);
+    until_blocking("the directory is offline", || machine.get("/readyz").1.contains("offline"));
+    machine.refused(1, "refused", &["offline"]);
+    check_after_power_cut(machine);
+}
