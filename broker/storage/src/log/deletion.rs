@@ -108,9 +108,11 @@ impl Log {
             return Ok(DeletedSegments::default());
         }
         let (leave, stay) = segments.as_slice().split_at(count);
-        // No later sync covers these files. If a crash brought a torn file back, the log would seem to end there.
-        let synced = self.reader().sync_segments(leave);
-        synced.map_err(|error| LogError::io("sync", &shared.partition_dir.path, error))?;
+        if shared.dir.journal().write_back_of(shared.partition).is_some() {
+            // The write-back will not cover these files. If a crash brought a torn file back, the log would seem to end there.
+            let synced = self.reader().sync_segments(leave);
+            synced.map_err(|error| LogError::io("sync", &shared.partition_dir.path, error))?;
+        }
         let start = stay.first().map_or(self.log_end(), |segment| segment.base_offset());
         let producers = self.producers_below(start);
         let producers = producers

@@ -43,7 +43,7 @@ impl Flusher {
         let jobs: [(_, Job); 3] = [
             ("flusher", |shared, dir, threads| run_lane(shared, &shared.urgent, dir, threads)),
             ("late-flusher", |shared, dir, threads| {
-                run_lane(shared, &shared.background, dir, threads)
+                run_lane(shared, &shared.background, dir, threads);
             }),
             ("write-back", run_write_back),
         ];
