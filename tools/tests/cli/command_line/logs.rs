@@ -180,8 +180,26 @@ fn torn_tail_is_distinguished_from_damage() {
     let file = std::fs::File::options().append(true).open(&segment).unwrap();
     std::io::Write::write_all(&mut &file, &[7; 100]).unwrap();
     let sum = verify(&data).good().json();
-    assert_eq!(sum["notes"][0]["bytes"], serde_json::json!([end, end + 100]), "{sum}");
-    assert!(sum["notes"][0]["what"].as_str().unwrap().contains("torn tail"), "{sum}");
+    // A note about the journal may come first.
+    let note = sum["notes"].as_array().unwrap().last().unwrap();
+    assert_eq!(note["bytes"], serde_json::json!([end, end + 100]), "{sum}");
+    assert!(note["what"].as_str().unwrap().contains("torn tail"), "{sum}");
+}
+
+#[test]
+fn journal_is_checked_frame_by_frame() {
+    let golden =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../broker/storage/tests/golden/journal");
+    let data = tempfile::tempdir().unwrap();
+    std::fs::create_dir(data.path().join("journal")).unwrap();
+    for file in ["meta.properties", "journal.checkpoint", "journal/000.journal"] {
+        std::fs::copy(golden.join(file), data.path().join(file)).unwrap();
+    }
+    let notes = verify(data.path()).good().json()["notes"].to_string();
+    assert!(notes.contains("16 bytes of records"), "{notes}");
+    overwrite(&data.path().join("journal/000.journal"), 90, b"?");
+    let damages = verify(data.path()).json()["damages"].to_string();
+    assert!(damages.contains("frame 7 was synced, but is not intact"), "{damages}");
 }
 
 #[test]

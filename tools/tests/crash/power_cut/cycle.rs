@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use fastrand::Rng;
 use thalweg_client::{Client, Record};
-use thalweg_harness::DEADLINE;
+use thalweg_harness::{DEADLINE, until};
 use thalweg_shutdown::Image;
 use thalweg_test::history::ViolationKind::{Anomaly, Vanished};
 use thalweg_test::history::{Evidence, Journal, assert_none, check_strictly};
@@ -149,6 +149,7 @@ async fn load_until_cut(
         reach(progress, progress.counts().sent + AFTER_HOLD, server).await;
     } else {
         reach(progress, Rng::with_seed(seed).usize(200..6_000), server).await;
+        until("the consumer has read a record", || progress.counts().seen > 0).await;
     }
     progress.end();
     image.cut_power().unwrap();
