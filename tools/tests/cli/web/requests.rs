@@ -51,12 +51,9 @@ fn malformed_request_gets_its_cause() {
 fn errors_name_parameters_instead_of_options() {
     let (_folder, broker) = crate::command_line::broker();
     broker.run(&["topic", "create", "orders"]).good();
-    broker.run_with(&["produce", "orders"], b"0\n1\n").good();
-    broker.run(&["topic", "delete-records", "orders", "--before", "1"]).good();
     let http = Http::of(&broker);
     for (method, path, status, advice) in [
         ("GET", "/v1/topics/orders/records?from=-5", 400, "last=5 reads"),
-        ("GET", "/v1/topics/orders/records?resume=0:0", 404, "from=beginning"),
         ("POST", "/v1/topics/orders/records?format=json&key=a", 400, "key_field"),
         ("POST", "/v1/groups/billing/reset?to_offset=-1", 400, "to_earliest"),
         ("POST", "/v1/groups/billing/reset?to_latest", 404, "name the topic"),

@@ -8,6 +8,7 @@ impl World {
     pub(crate) fn any_step(&mut self) -> Verdict {
         self.machine.now += self.machine.rng.i64(0..1000);
         let (name, result) = match self.machine.rng.u8(0..100) {
+            0..3 if self.machine.has_journal => ("burst", self.append_burst()),
             0..50 => ("append", self.append()),
             50..65 => ("sync", self.sync()),
             65..70 => ("roll", self.roll()),
@@ -24,5 +25,10 @@ impl World {
         };
         self.trace(name);
         result
+    }
+
+    /// Leaves enough keys for a run of several passes even in a short life.
+    fn append_burst(&mut self) -> Verdict {
+        (0..15).try_for_each(|_| if self.is_stopped() { Ok(()) } else { self.append() })
     }
 }
