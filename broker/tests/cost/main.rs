@@ -20,6 +20,7 @@ mod support;
 use bytes::Bytes;
 use raw::{Kafka, Native, Raw, Requests, batch};
 use support::{Fixture, create};
+use thalweg_broker::base::ByteSize;
 use thalweg_counting::measure_others;
 use thalweg_protocol::TopicId;
 
@@ -36,6 +37,10 @@ const MANY: usize = 5_000;
 /// The maximum number of allocations for a produce request: its decoded parts, the response, and with `acks=all` a
 /// waiter and an entry in the group commit.
 const PRODUCE_MAX: usize = 24;
+
+/// The lists of one round of the journal: logs, tails, results, and the logs to sync in place. Here each request has a round
+/// of its own.
+const JOURNAL_ROUND_MAX: usize = 4;
 
 /// The maximum for a fetch request, whose response is a slice of a mapped file.
 const FETCH_MAX: usize = 20;
@@ -85,7 +90,9 @@ fn allocations(
 #[test]
 #[ignore = "slow: takes seconds"]
 fn record_count_does_not_change_memory_use() {
-    let fixture = Fixture::start();
+    // On a slow machine, a pass of the key indexer would be counted for the requests.
+    let fixture =
+        Fixture::start_with(|it| it.storage.key_index_bytes_per_second = ByteSize::new(0));
     for (name, acks_all) in [("replicated", false), ("synced", true)] {
         let native = Native(made(&fixture, name));
         let protocols: [(&str, &dyn Requests, usize); 2] =
@@ -96,7 +103,8 @@ fn record_count_does_not_change_memory_use() {
             let told = format!(
                 "{protocol}, {name}: produce and fetch, {FEW} records {few:?}, {MANY} {many:?}"
             );
-            assert!(few[0] <= PRODUCE_MAX + more && few[1] <= FETCH_MAX + more, "{told}");
+            let produce_max = PRODUCE_MAX + if acks_all { JOURNAL_ROUND_MAX } else { 0 };
+            assert!(few[0] <= produce_max + more && few[1] <= FETCH_MAX + more, "{told}");
             assert!(many.iter().zip(few).all(|(many, few)| *many <= few + BESIDES_MAX), "{told}");
         }
     }
