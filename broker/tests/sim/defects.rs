@@ -132,7 +132,7 @@ const DEFECTS_OF_TRANSACTIONS: [Shown<Defect>; 8] = [
 
 /// The first of these seeds whose history fails, with the first line of the error.
 fn caught(setup: Setup, seeds: impl Iterator<Item = u64>) -> Option<(u64, String)> {
-    let mut seeds = seeds;
+    let (mut seeds, setup) = (seeds, Setup { syncs_in_place: true, ..setup });
     seeds.find_map(|seed| {
         // A failed assertion in the code under test counts, like a violated invariant.
         let ran =

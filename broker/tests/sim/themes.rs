@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
-use thalweg_broker::base::ByteSize;
-use thalweg_broker::base::Millis;
+use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::BrokerConfig;
 
 use crate::faults::Fault;
@@ -201,7 +200,7 @@ impl Theme {
 
     /// The broker settings. Some themes shorten the allowed replica lag, so that replicas leave the ISR within a short
     /// history.
-    pub fn config(self, rng: &mut Rng) -> Arc<BrokerConfig> {
+    pub fn config(self, has_journal: bool, rng: &mut Rng) -> Arc<BrokerConfig> {
         let lag_ms_max = match self {
             Self::Load => 400,
             Self::Absence | Self::Joining | Self::Alterations => 2_000,
@@ -210,7 +209,7 @@ impl Theme {
         let replica_lag_ms_max = Millis::new(lag_ms_max);
         let mut config = BrokerConfig { replica_lag_ms_max, ..BrokerConfig::default() };
         // Small, so that the journal's files are reused.
-        config.storage.journal_bytes_max = ByteSize::kib(128);
+        config.storage.journal_bytes_max = ByteSize::kib(if has_journal { 128 } else { 0 });
         Arc::new(config)
     }
 

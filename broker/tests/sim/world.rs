@@ -66,6 +66,8 @@ pub struct Setup {
     pub has_moves: bool,
     /// Whether coordinators run and the clients use transactions; not together with moves.
     pub has_transactions: bool,
+    /// Whether the brokers have no journal, as in the known seeds of planted defects.
+    pub syncs_in_place: bool,
     pub driver_defect: Option<DriverDefect>,
 }
 
@@ -153,7 +155,7 @@ impl World {
         let quorum = Arc::new(Mutex::new(Quorum::new(seed, driver_defect)));
         let counts = if setup.has_moves { [4, 4, 5, 5, 5] } else { [3, 3, 3, 4, 5] };
         let count = rng.choice(counts).unwrap();
-        let (config, speed) = (theme.config(&mut rng), theme.disk_speed());
+        let (config, speed) = (theme.config(!setup.syncs_in_place, &mut rng), theme.disk_speed());
         let machine = |index| {
             let quorum = QuorumHandle { broker: index, quorum: Arc::clone(&quorum) };
             let mut machine = Machine::new(index, &config, speed, quorum, driver_defect, &mut rng);
