@@ -134,7 +134,10 @@ impl World {
             batches.pop();
             batches.retain(|(_, batch)| epoch(batch.start) == epoch(batch.end));
         }
-        if matches!(damage, Damage::FlippedBit | Damage::RaisedEpoch) {
+        // A replay appends to a shortened file, and so leaves damage inside the log. Below the recovery point that needs a
+        // repair from another replica, which the simulation does not have.
+        let is_replayed = disk.exists(Path::new("/data/journal.checkpoint"));
+        if is_replayed || matches!(damage, Damage::FlippedBit | Damage::RaisedEpoch) {
             batches.retain(|(base_offset, _)| *base_offset >= checked_from);
         }
         let reach = self.rng.choice([1, 3, 30]).unwrap();
