@@ -53,6 +53,8 @@ pub(crate) struct Accumulator {
     replaced: Mutex<Vec<Arc<PartitionBuffer>>>,
     /// Wakes the sender.
     pub(crate) wake: Notify,
+    /// Announces a new open batch. The sender does not listen while that batch would only linger.
+    pub(crate) opened: Notify,
     pub(crate) memory: Memory,
     /// Delivery statistics.
     pub(super) counters: Counters,
@@ -86,6 +88,7 @@ impl Accumulator {
             changed: Mutex::default(),
             replaced: Mutex::default(),
             wake: Notify::new(),
+            opened: Notify::new(),
             memory: Memory::new(options.memory_bytes_max),
             counters: Counters::default(),
             spare: Mutex::default(),
@@ -352,7 +355,6 @@ impl Accumulator {
             .expect("an empty batch holds any record within the batch size");
         buffer.backlog.fetch_add(1, Ordering::Relaxed);
         self.notify_sender(buffer, batches);
-        self.wake.notify_one();
         Ok(())
     }
 
@@ -361,7 +363,9 @@ impl Accumulator {
     fn notify_sender(&self, buffer: &Arc<PartitionBuffer>, batches: &BufferedBatches) {
         if batches.full.len() <= 1 {
             lock(&self.changed).push(buffer.clone());
-            self.wake.notify_one();
+            // While a task waits for memory, no batch lingers.
+            let may_linger = batches.full.is_empty() && !self.memory.has_waiters();
+            if may_linger { &self.opened } else { &self.wake }.notify_one();
         }
     }
 

@@ -60,8 +60,9 @@ impl ProducerBuilder {
     /// How long a batch that is not full waits for more records.
     ///
     /// By default, a batch is sent at once if no request is in flight to its broker. Otherwise it
-    /// collects records until a response arrives, the batch is full, or 5 ms have passed. So a
-    /// single record has low latency, and under load batches become large.
+    /// collects records until a response arrives, the batch is full, or the oldest batch for that
+    /// broker has waited 5 ms. So a single record has low latency, and under load batches become
+    /// large.
     ///
     /// With a linger time set, every batch that is not full waits that long. With zero, none waits,
     /// except while many slow requests are in flight: then up to 5 ms pass between two requests, so

@@ -124,6 +124,7 @@ pub(super) struct Sender {
     identity: identity::IdentityState,
     refresh: Refresh,
     next_expiry: Instant,
+    turn_began: Instant,
     /// The latest time of the next turn.
     wake_at: Instant,
     last_trouble: String,
@@ -160,6 +161,7 @@ impl Sender {
             next_id: 0,
             events: FuturesUnordered::new(),
             next_expiry: started_at + IDLE,
+            turn_began: started_at,
             wake_at: started_at,
             last_trouble: String::new(),
         }
@@ -174,6 +176,7 @@ impl Sender {
             tokio::select! {
                 () = stop.cancelled() => break,
                 () = accumulator.wake.notified() => {}
+                () = accumulator.opened.notified(), if self.awaits_open_batches() => {}
                 Some(event) = self.events.next(), if !self.events.is_empty() => {
                     self.handle(event);
                     // Handle all available events in one turn.
@@ -191,7 +194,7 @@ impl Sender {
     /// Does everything that is possible without waiting.
     fn work(&mut self) {
         let now = now();
-        self.wake_at = now + IDLE;
+        (self.turn_began, self.wake_at) = (now, now + IDLE);
         self.take_changed(now);
         self.end_replaced();
         if now >= self.next_expiry {

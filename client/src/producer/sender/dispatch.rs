@@ -62,6 +62,20 @@ impl Sender {
         }
     }
 
+    /// Whether a new open batch may be due before the next turn. Otherwise the sender does not wake
+    /// for that batch, which saves a wake-up for each record if there are many partitions.
+    pub(super) fn awaits_open_batches(&self) -> bool {
+        let is_idle =
+            |address| self.brokers.get(address).is_none_or(|it| it.requests_in_flight == 0);
+        let linger = match self.options.linger {
+            // The batch may need a leader or a connection first, so never overlook it for long.
+            Some(linger) => linger.min(NATURAL_LINGER),
+            None if self.leaders_from.brokers.values().any(is_idle) => return true,
+            None => NATURAL_LINGER,
+        };
+        self.wake_at > self.turn_began + linger
+    }
+
     fn dispatch_to(&mut self, address: &Arc<str>, now: Instant) {
         let Some(broker) = self.brokers.get_mut(address) else {
             return;
@@ -89,17 +103,24 @@ impl Sender {
             self.wake_at = self.wake_at.min(at);
             return;
         }
-        // With nothing in flight, open batches are sent at once.
-        let mut quiet = broker.requests_in_flight == 0;
-        let has_waited = quiet || wanted;
+        // Without a linger option, the open batches of a broker leave together. If each batch had
+        // its own time, a thousand partitions would send a steady stream of tiny requests.
+        let is_due = |(_, index): &(Instant, usize)| {
+            let ready = self.queues.get(index).map(|queue| queue.buffer.ready());
+            matches!(ready, Some(Ready::Open(since)) if since + NATURAL_LINGER <= now)
+        };
+        let mut sends_open = self.options.linger.is_none()
+            && (broker.requests_in_flight == 0
+                || broker.lingering.range(..=(now, usize::MAX)).any(is_due));
+        let has_waited = sends_open || wanted;
         broker.end_linger(if has_waited { None } else { Some(now) });
         loop {
-            let round = self.select(address, &connection, requests_max, quiet, now);
+            let round = self.select(address, &connection, requests_max, sends_open, now);
             if round.is_empty() {
                 break;
             }
             self.send_round(address, &connection, round);
-            quiet = false;
+            sends_open = false;
             // The connection has just closed and would refuse the same batches forever. They wait
             // for the next connection.
             let failed = self.brokers.get(address).and_then(|broker| broker.retry_at);
@@ -141,7 +162,7 @@ impl Sender {
         address: &Arc<str>,
         connection: &Connection,
         requests_max: usize,
-        quiet: bool,
+        sends_open: bool,
         now: Instant,
     ) -> Vec<SelectedBatch> {
         let mut round = Vec::new();
@@ -162,7 +183,7 @@ impl Sender {
             if bytes >= bytes_max {
                 return true;
             }
-            match self.next_step(*index, quiet, now) {
+            match self.next_step(*index, sends_open, now) {
                 NextStep::Send(selected) => {
                     bytes += selected.bytes.len();
                     round.push(selected);
@@ -195,7 +216,7 @@ impl Sender {
     }
 
     /// The partition's next batch, if it is due: one to send again, or a new one.
-    fn next_step(&mut self, index: usize, quiet: bool, now: Instant) -> NextStep {
+    fn next_step(&mut self, index: usize, sends_open: bool, now: Instant) -> NextStep {
         let linger = self.options.linger;
         let wanted = self.accumulator.memory.has_waiters();
         let counters = &self.accumulator.counters;
@@ -227,7 +248,7 @@ impl Sender {
                 Ready::Open(since) => {
                     let due_at = match linger {
                         _ if wanted => since,
-                        None if quiet => since,
+                        None if sends_open => since,
                         None => since + NATURAL_LINGER,
                         Some(linger) => since + linger,
                     };

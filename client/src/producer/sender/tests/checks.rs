@@ -25,7 +25,12 @@ impl World {
             if queue.is_idle() || known.is_some_and(|topic| topic.id != queue.buffer.topic_id) {
                 continue;
             }
-            assert!(sender.active.contains(number), "{number} is not active");
+            if !sender.active.contains(number) {
+                let is_seen_soon = matches!(queue.buffer.ready(), Ready::Open(since)
+                    if sender.wake_at <= since + NATURAL_LINGER);
+                assert!(is_seen_soon && !sender.awaits_open_batches(), "{number} is not active");
+                continue;
+            }
             let leader = known.and_then(|topic| topic.leadership(queue.buffer.partition));
             let address = leader.and_then(|leader| image.address(leader.leader));
             let due = match address {

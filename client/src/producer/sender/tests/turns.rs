@@ -41,6 +41,35 @@ async fn partition_has_one_linger_entry() {
     assert!(lingering.len() <= 2, "{} entries of two partitions", lingering.len());
 }
 
+/// Regression: each open batch lingered for its own 5 ms, so a request was always in flight, and
+/// each request had a single batch.
+#[tokio::test(start_paused = true)]
+async fn open_batches_leave_together() {
+    let mut world = ready(None, 1 << 20);
+    for partition in [0, 1, 2] {
+        world.append(Some(partition), 100);
+        world.work();
+        advance(2 * MS).await;
+    }
+    assert_eq!(world.brokers.asked.len(), 1);
+    advance(MS).await;
+    world.work();
+    assert_eq!(world.brokers.asked[1].request.topics[0].partitions.len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lingering_sender_wakes_only_for_full_batches() {
+    let mut world = ready(Some(3 * MS), 1 << 20);
+    world.work();
+    world.append(Some(0), 600);
+    assert!(world.hear());
+    world.work();
+    world.append(Some(1), 600);
+    assert!(!world.hear());
+    world.append(Some(1), 600);
+    assert!(world.hear());
+}
+
 /// Regression: each round started with the first partition, so the first ones used up the broker's
 /// limit.
 #[tokio::test(start_paused = true)]

@@ -2,6 +2,7 @@
 //! that a seed determines the whole run.
 
 use futures_util::FutureExt;
+use tokio::sync::Notify;
 use tokio::task::unconstrained;
 
 use super::super::super::accumulator::Blocked;
@@ -129,7 +130,10 @@ impl World {
             self.sender.handle(event);
             heard = true;
         }
-        heard | unconstrained(self.sender.accumulator.wake.notified()).now_or_never().is_some()
+        let Accumulator { wake, opened, .. } = &*self.sender.accumulator;
+        let is_notified =
+            |notify: &Notify| unconstrained(notify.notified()).now_or_never().is_some();
+        heard | is_notified(wake) | (self.sender.awaits_open_batches() && is_notified(opened))
     }
 
     /// Runs the sender until it would sleep.
