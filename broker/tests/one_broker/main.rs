@@ -34,3 +34,4 @@ mod support;
 mod topics;
 mod transactions;
 mod upkeep;
+mod waiting_fetch;

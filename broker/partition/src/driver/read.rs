@@ -90,6 +90,12 @@ pub struct Found {
 }
 
 impl Partition {
+    /// Counts the changes that wake a [`Reader`](crate::Reader). Call this before a read, to tell later whether the read is
+    /// outdated.
+    pub fn changes_for_readers(&self) -> u64 {
+        self.waiters.reader_wakes()
+    }
+
     /// Reads committed records from an offset on. May block on the disk.
     pub fn fetch(&self, request: &ReadRequest) -> Result<Fetched, PartitionError> {
         self.fetch_by(request, |below| {

@@ -4,7 +4,7 @@
 //! dropped.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use thalweg_protocol::{ErrorCode, Offset};
@@ -49,6 +49,8 @@ pub type Commit = oneshot::Receiver<Outcome>;
 pub struct Waiters {
     commits: Mutex<VecDeque<(Offset, oneshot::Sender<Outcome>)>>,
     readers: Mutex<Vec<Arc<Notify>>>,
+    /// The number of calls of [`Waiters::wake_readers`].
+    reader_wakes: AtomicU64,
     replicas: Mutex<Vec<Arc<GrowthListener>>>,
 }
 
@@ -103,9 +105,14 @@ impl Waiters {
 
     /// Wakes all registered readers.
     pub fn wake_readers(&self) {
+        self.reader_wakes.fetch_add(1, Ordering::Release);
         for reader in self.readers.locked().iter() {
             reader.notify_one();
         }
+    }
+
+    pub(crate) fn reader_wakes(&self) -> u64 {
+        self.reader_wakes.load(Ordering::Acquire)
     }
 
     /// Registers a reader until [`Waiters::leave`].

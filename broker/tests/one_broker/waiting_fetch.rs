@@ -1,0 +1,47 @@
+//! A fetch that waits skips idle partitions, and still returns the records of all partitions that have changed.
+
+use thalweg_protocol::batch::BatchReader;
+use thalweg_protocol::native::{
+    DescribeClusterRequest, DescribeClusterResponse, FetchPartition, FetchRequest, FetchResponse,
+    FetchTopic, FetchedPartition,
+};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex};
+
+use crate::bad_input::{Raw, request};
+use crate::support::{Fixture, create, publish};
+
+#[tokio::test]
+async fn records_of_several_wake_ups_add_up() {
+    let fixture = Fixture::start();
+    let client = fixture.client();
+    create(&client, "events", 4, &[]).await;
+    let topic = client.admin().describe_topic("events").await.unwrap().id;
+    let producer = client.producer().build().await.unwrap();
+    let partitions = (0..4).map(|index| FetchPartition {
+        partition: PartitionIndex::new(index),
+        leader_epoch: LeaderEpoch::UNCHECKED,
+        last_epoch: LeaderEpoch::UNCHECKED,
+        offset: Offset::ZERO,
+        bytes_max: 1 << 20,
+    });
+    let fetch = FetchRequest {
+        wait_ms_max: 100_000,
+        rack: None,
+        bytes_min: 4_000,
+        bytes_max: 1 << 20,
+        topics: vec![FetchTopic { topic, partitions: partitions.collect() }],
+        isolation: Isolation::ReadCommitted,
+    };
+    let mut raw = Raw::open(&fixture).await;
+    raw.send(&request(1, &fetch)).await;
+    // Requests start in order, so the fetch is waiting when this request is answered.
+    raw.send(&request(2, &DescribeClusterRequest {})).await;
+    raw.answer::<DescribeClusterResponse>().await.unwrap();
+    for partition in [3, 0, 3, 2] {
+        publish(&producer, "events", partition, &["x".repeat(1_000)]).await;
+    }
+    let (_, response) = raw.answer::<FetchResponse>().await.unwrap();
+    let batches = |it: &FetchedPartition| BatchReader::new(it.records.clone()).count();
+    let batches: Vec<_> = response.unwrap().topics[0].partitions.iter().map(batches).collect();
+    assert_eq!(batches, [1, 0, 1, 2]);
+}
