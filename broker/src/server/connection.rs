@@ -179,7 +179,7 @@ impl Connection {
         let mut alarm = std::pin::pin!(sleep_until(self.deadline()));
         loop {
             let begun = self.begin_received().await;
-            self.append_queue.flush();
+            self.flush_appends();
             begun?;
             let writes = !self.unsent.is_empty() || self.stream.split().1.needs_flush();
             if !self.is_busy()
@@ -271,7 +271,7 @@ impl Connection {
             if self.login.as_ref().is_none_or(|login| login.lets_pass(&frame, self.arrived)) {
                 self.begin(frame)?;
             } else {
-                self.append_queue.flush();
+                self.flush_appends();
                 // Boxed, so that the task of every connection does not grow by the state of a login.
                 Box::pin(self.screen(frame)).await?;
             }
@@ -280,7 +280,7 @@ impl Connection {
             }
             if begun_bytes > TURN_BYTES {
                 begun_bytes = 0;
-                self.append_queue.flush();
+                self.flush_appends();
                 tokio::task::yield_now().await;
             }
         }

@@ -38,6 +38,10 @@ impl Connection {
             usage.received(&incoming);
         }
         let kind = incoming.kind;
+        if !kind.is_some_and(RequestKind::is_produce) {
+            // This request must find the earlier batches in their logs.
+            self.flush_appends();
+        }
         self.throttling.begun(kind, bytes);
         let metrics = kind.map(|kind| Arc::clone(self.requests.of(kind)));
         let in_flight = self.metrics.request();
@@ -86,15 +90,23 @@ impl Connection {
         }
     }
 
-    /// The queue for a produce request that has arrived together with other requests. Any other request must find the earlier
-    /// batches in their logs.
+    /// The queue for a produce request that has arrived together with other requests.
     fn append_queue_for(&self, kind: Option<RequestKind>) -> Option<AppendQueue> {
         if !kind.is_some_and(RequestKind::is_produce) {
-            self.append_queue.flush();
             return None;
         }
         let has_next_frame = self.frames.buffered_bytes() > self.frames.announced_bytes();
         (has_next_frame || !self.append_queue.is_empty()).then(|| self.append_queue.clone())
+    }
+
+    /// Appends the queued batches, and charges the time for that to the connection's quota.
+    pub(super) fn flush_appends(&mut self) {
+        if self.append_queue.is_empty() {
+            return;
+        }
+        let began = self.clock.now();
+        self.append_queue.flush();
+        self.throttling.handled(None, self.clock.now().since(began));
     }
 
     pub(super) fn unblock(&mut self, progress: Progress) -> Result<(), Closed> {
