@@ -99,6 +99,10 @@ impl Journal {
         self.ledger.locked().set_limits(limits);
     }
 
+    pub(crate) fn set_affordable(&self, bytes: u64) {
+        self.ledger.locked().set_affordable(bytes);
+    }
+
     /// Makes the tails of the first logs durable with one frame. Returns a result for at least one log: its tail, or `None` if
     /// the log has to be synced in place. After an error the journal must not be used again.
     pub(crate) fn copy(&self, logs: &[Arc<dyn JournaledLog>]) -> io::Result<Vec<Option<Tail>>> {

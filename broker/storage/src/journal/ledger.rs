@@ -45,6 +45,8 @@ const URGENT_FILL: usize = 750;
 pub struct JournalWork {
     /// A checkpoint or a new file is due.
     pub needs_maintenance: bool,
+    /// That maintenance is a checkpoint.
+    pub needs_checkpoint: bool,
     /// The time between two write-backs; `None` if no log waits. Zero if the journal is about to be full.
     pub write_back_pause: Option<Duration>,
 }
@@ -83,6 +85,8 @@ pub(super) struct Ledger<L> {
     waiting: BTreeSet<(FrameNumber, TopicPartition)>,
     /// The number of running operations that may replace bytes of each log.
     withdrawn: BTreeMap<TopicPartition, usize>,
+    /// The size up to which the free space of the disk lets the journal grow.
+    affordable_bytes: usize,
     free: Vec<FileNumber>,
     /// The file of the last frame, and the position after that frame.
     active: Option<(FileNumber, usize)>,
@@ -101,6 +105,7 @@ impl<L> Ledger<L> {
             members: BTreeMap::new(),
             waiting: BTreeSet::new(),
             withdrawn: BTreeMap::new(),
+            affordable_bytes: usize::MAX,
             free: Vec::new(),
             active: None,
             full: VecDeque::new(),
@@ -135,6 +140,11 @@ impl<L> Ledger<L> {
 
     pub(super) fn file_created(&mut self, file: FileNumber) {
         self.free.push(file);
+    }
+
+    /// Paces the write-back so that a journal of `bytes` is enough.
+    pub(super) fn set_affordable(&mut self, bytes: u64) {
+        self.affordable_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
     }
 
     /// Begins a frame for entries of `entry_bytes`, or for at least half a file of them. `None` if the journal is full.
@@ -271,6 +281,7 @@ impl<L> Ledger<L> {
     pub(super) fn work(&self) -> JournalWork {
         JournalWork {
             needs_maintenance: self.is_checkpoint_due() || self.wanted_file().is_some(),
+            needs_checkpoint: self.is_checkpoint_due(),
             write_back_pause: self.write_back_pause(),
         }
     }
@@ -281,7 +292,9 @@ impl<L> Ledger<L> {
         let logs = count(self.waiting.len());
         let relaxed = (PAUSE * logs).clamp(PASS_MIN, PASS_MAX).checked_div(logs)?;
         let share = |used: usize, limit: usize| 1000 * used / limit.max(1);
-        let fill = share(self.used_files(), self.limits.files_max)
+        let affordable = self.affordable_bytes / self.limits.file_bytes.max(1);
+        let files_max = affordable.max(self.files()).min(self.limits.files_max);
+        let fill = share(self.used_files(), files_max)
             .max(share(self.waiting.len(), self.limits.logs_max));
         Some(relaxed * count(URGENT_FILL.saturating_sub(fill)) / count(URGENT_FILL))
     }

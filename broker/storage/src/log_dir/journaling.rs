@@ -62,13 +62,14 @@ impl LogDir {
     /// Frees files of the journal, or creates a file. Returns false if neither was needed or possible; a failure changes the
     /// directory's state. Blocks on the disk. Call this from one thread.
     pub fn maintain_journal(&self) -> bool {
+        let affordable = self.free_bytes_left.load(Ordering::Relaxed) / FREE_SPACE_FACTOR;
+        self.journal.set_affordable(affordable);
         if self.journal.is_checkpoint_due() {
             return self.store_journal_checkpoint().is_ok();
         }
         let has_space = |bytes| {
-            let needed = (self.journal.usage().size_bytes + bytes) * FREE_SPACE_FACTOR;
             self.refusal().is_none()
-                && self.free_bytes_left.load(Ordering::Relaxed) >= needed
+                && self.journal.usage().size_bytes + bytes <= affordable
                 && self.take_free_bytes(bytes)
         };
         self.journal.grow(has_space, || self.announce_journal()).unwrap_or_else(|error| {

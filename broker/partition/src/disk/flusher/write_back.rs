@@ -32,7 +32,8 @@ impl WriteBackAlarm {
         let mut state = self.state.locked();
         let work = dir.journal_work();
         let pause = |work: JournalWork| work.write_back_pause.unwrap_or(Duration::MAX);
-        let is_new = work.needs_maintenance && !state.known.needs_maintenance;
+        let is_new = (work.needs_maintenance && !state.known.needs_maintenance)
+            || (work.needs_checkpoint && !state.known.needs_checkpoint);
         if is_new || pause(work) < pause(state.known) / 2 {
             state.known = work;
             self.wake.notify_one();
@@ -67,25 +68,36 @@ impl WriteBackAlarm {
 pub(super) struct WriteBackSchedule {
     /// When the last write-back began, or the first log began to wait; `None` while no log waits.
     pause_began: Option<Monotonic>,
-    maintenance_not_before: Monotonic,
+    checkpoint_not_before: Monotonic,
+    growth_not_before: Monotonic,
 }
 
 impl WriteBackSchedule {
+    /// A journal that cannot grow depends on its checkpoints, so a refused file must not delay them.
+    const fn maintenance_not_before(&mut self, work: JournalWork) -> &mut Monotonic {
+        if work.needs_checkpoint {
+            &mut self.checkpoint_not_before
+        } else {
+            &mut self.growth_not_before
+        }
+    }
+
     fn write_back_due(&mut self, work: JournalWork, now: Monotonic) -> Option<Monotonic> {
         self.pause_began = work.write_back_pause.map(|_| self.pause_began.unwrap_or(now));
         Some(self.pause_began?.plus(work.write_back_pause?))
     }
 
     fn next_due(&mut self, work: JournalWork, now: Monotonic) -> Option<Monotonic> {
-        let maintenance = work.needs_maintenance.then_some(self.maintenance_not_before);
+        let maintenance = work.needs_maintenance.then_some(*self.maintenance_not_before(work));
         self.write_back_due(work, now).into_iter().chain(maintenance).min()
     }
 
     /// Does the work that is due. Returns false if the directory has gone offline by it.
     pub(super) fn run_due(&mut self, dir: &LogDir, now: Monotonic, threads_max: usize) -> bool {
         let work = dir.journal_work();
-        if work.needs_maintenance && now >= self.maintenance_not_before && !dir.maintain_journal() {
-            self.maintenance_not_before = now.plus(RETRY_AFTER);
+        let not_before = self.maintenance_not_before(work);
+        if work.needs_maintenance && now >= *not_before && !dir.maintain_journal() {
+            *not_before = now.plus(RETRY_AFTER);
             return !dir.is_offline();
         }
         if self.write_back_due(work, now).is_none_or(|due| now < due) {

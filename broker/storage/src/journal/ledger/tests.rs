@@ -121,3 +121,14 @@ fn only_file_is_reused() {
     store(&mut ledger);
     assert_eq!(write(&mut ledger, [1]), Some((0, 0)));
 }
+
+#[test]
+fn write_back_speeds_up_on_a_nearly_full_disk() {
+    let mut ledger = ledger(100, 100_000);
+    write(&mut ledger, 0..1000);
+    let pauses = [1000, 4, 0].map(|files| {
+        ledger.set_affordable(files * 2 * BLOCK_BYTES as u64);
+        ledger.write_back_pause().unwrap().as_millis()
+    });
+    assert_eq!(pauses, [19, 13, 0]);
+}
