@@ -33,7 +33,9 @@ pub use background::scrub::{Scrub, ScrubOptions};
 pub use disk::directory::{
     Directory, SteppedDirectory, no_directory, refusal_of_all, too_little_space,
 };
-pub use disk::flusher::{DueSync, Flusher, SteppedFlusher, Worker as FlusherWorker, WrittenSync};
+pub use disk::flusher::{
+    DueSync, Flusher, SteppedFlusher, Worker as FlusherWorker, WrittenSync, append_together,
+};
 pub use disk::preparer::{Preparer, PreparerWorker, SteppedPreparer};
 pub use driver::active_producers::ActiveProducer;
 pub use driver::append::{Accepted, AppendAttempt};

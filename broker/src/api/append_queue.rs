@@ -9,7 +9,7 @@ use thalweg_protocol::{LeaderEpoch, TimestampMs};
 use thalweg_storage::{CheckedBatch, MutexExt};
 use tokio::sync::oneshot;
 
-use crate::partition::{AppendAttempt, Partition, PartitionError};
+use crate::partition::{AppendAttempt, Partition, PartitionError, append_together};
 
 /// Has the result of [`Partition::try_append`] once the queue is flushed.
 pub(super) type QueuedResult = oneshot::Receiver<Result<AppendAttempt, PartitionError>>;
@@ -59,13 +59,15 @@ impl AppendQueue {
         // A stable sort, which keeps the order within each partition.
         batches.sort_by_key(|queued| queued.partition.at());
         let mut left = batches.into_iter();
-        while let Some(first) = left.as_slice().first() {
-            let results = append_first(first, left.as_slice());
-            for (result, queued) in results.into_iter().zip(&mut left) {
-                // Fails if the connection has ended.
-                drop(queued.result.send(result));
+        append_together(|| {
+            while let Some(first) = left.as_slice().first() {
+                let results = append_first(first, left.as_slice());
+                for (result, queued) in results.into_iter().zip(&mut left) {
+                    // Fails if the connection has ended.
+                    drop(queued.result.send(result));
+                }
             }
-        }
+        });
     }
 }
 

@@ -23,7 +23,7 @@ use super::{
     AppendQueue, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
     Started, Verdict, Wait,
 };
-use crate::partition::{Accepted, AppendAttempt, Partition, PartitionError};
+use crate::partition::{Accepted, AppendAttempt, Partition, PartitionError, append_together};
 
 /// When a producer gets its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -122,7 +122,7 @@ impl Call for Request {
             earlier.flush();
         }
         let mut appending = Appending::new(self, context.timeout);
-        match appending.go_on(&services, queue.as_ref()) {
+        match append_together(|| appending.go_on(&services, queue.as_ref())) {
             None if appending.unpermitted.is_empty() => appending.finish(services),
             slow => Started::Blocking(Box::pin(appending.append_slowly(services, slow))),
         }

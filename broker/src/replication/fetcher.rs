@@ -15,8 +15,8 @@ use super::repairs::{Repair, Repaired, Repairs};
 use crate::base::run_blocking;
 use crate::metrics::LagMetrics;
 use crate::partition::{
-    Deletion, Divergence, Partition, PartitionError, ReplicaPosition, delete_as_leaders,
-    truncate_diverged,
+    Deletion, Divergence, Partition, PartitionError, ReplicaPosition, append_together,
+    delete_as_leaders, truncate_diverged,
 };
 use crate::transport::PeerError;
 
@@ -88,13 +88,15 @@ impl Fetcher {
             }
             Event::Fetched(id, Ok(fetched)) => {
                 let now = self.options.clock.now();
-                let (mut deletions, mut diverged) = (Vec::new(), Vec::new());
+                let (mut appends, mut deletions, mut diverged) =
+                    (Vec::new(), Vec::new(), Vec::new());
                 for (at, step) in self.state.answered(id, fetched, now) {
                     let Ok(partition) = self.options.table.get(at) else {
                         self.state.forget(at);
                         continue;
                     };
                     match self.state.resolve(&partition, step) {
+                        step @ FollowerStep::Append(..) => appends.push((partition, step)),
                         FollowerStep::Delete(epoch, log_start) => {
                             deletions.push(Deletion { partition, epoch, log_start });
                         }
@@ -107,6 +109,7 @@ impl Fetcher {
                         step => self.execute(&partition, step).await,
                     }
                 }
+                append_together(|| self.append(appends));
                 self.delete(deletions).await;
                 self.truncate(diverged).await;
                 let now = self.options.clock.now();
@@ -138,6 +141,18 @@ impl Fetcher {
         ReplicaSynced { follower: self.options.me, ends: std::mem::take(&mut self.to_report) }
     }
 
+    fn append(&mut self, appends: Vec<(Arc<Partition>, FollowerStep)>) {
+        let now = self.options.clock.wall();
+        for (partition, step) in appends {
+            if let FollowerStep::Append(_, fetched) = &step {
+                self.options.metrics.copied_bytes.increment(fetched.records.len() as u64);
+            }
+            let done = step.execute(&partition, now);
+            self.executed(&partition, false, done);
+        }
+    }
+
+    /// Executes a step that may wait for the disk.
     async fn execute(&mut self, partition: &Arc<Partition>, step: FollowerStep) {
         let now = self.options.clock.wall();
         let halts = matches!(step, FollowerStep::Halt(_));
@@ -149,13 +164,8 @@ impl Fetcher {
             };
             tracing::info!(%partition, leader = %self.leader, %at, "copying the whole log again, because {reason}");
         }
-        let done = if let FollowerStep::Append(_, fetched) = &step {
-            self.options.metrics.copied_bytes.increment(fetched.records.len() as u64);
-            step.execute(partition, now)
-        } else {
-            let partition = Arc::clone(partition);
-            run_blocking(move || step.execute(&partition, now)).await
-        };
+        let target = Arc::clone(partition);
+        let done = run_blocking(move || step.execute(&target, now)).await;
         self.executed(partition, halts, done);
     }
 

@@ -14,6 +14,7 @@
     reason = "tests fail by panicking"
 )]
 
+mod burst;
 mod cold;
 mod covered;
 mod failed_sync;

@@ -15,6 +15,7 @@
 //!
 //! `flusher/threads.rs` runs the rounds in a broker, `flusher/stepped.rs` in simulations and tests.
 
+mod burst;
 mod lane;
 mod stepped;
 mod threads;
@@ -32,6 +33,7 @@ use thalweg_storage::{
     FlushLimits, JournalLimits, LogDir, MutexExt, SyncResult, Urgency, sync_by_journal,
 };
 
+pub use self::burst::append_together;
 use self::lane::Lane;
 pub use self::stepped::{DueSync, SteppedFlusher, WrittenSync};
 pub use self::threads::Worker;
@@ -73,12 +75,15 @@ impl Flusher {
         let Shared { urgent, background, .. } = &*self.shared;
         let lane = if partition.is_awaited() { urgent } else { background };
         let mut state = lane.state.locked();
-        state.commit.appended(partition.at(), partition.reader().log_end(), bytes, urgency, now);
+        let log_end = partition.reader().log_end();
+        let due = state.commit.appended(partition.at(), log_end, bytes, urgency, now);
         let before = state.partitions.len();
         state.partitions.entry(partition.at()).or_insert_with(|| partition.clone());
         self.shared.metrics.queued(before, state.partitions.len());
-        drop(state);
-        lane.wake.notify_one();
+        let is_deferred = || std::ptr::eq(lane, urgent) && burst::defer_wake(&self.shared);
+        if state.sleeps_until.is_some_and(|until| due < until) && !is_deferred() {
+            lane.wake_thread(state);
+        }
     }
 
     /// Has the journal of `dir` created, unless it exists.

@@ -84,8 +84,15 @@ impl<K: Clone + Ord> GroupCommit<K> {
         Self { limits, dirty: BTreeMap::new(), in_flight: BTreeMap::new(), failed: false }
     }
 
-    /// Call this after `bytes` were written to `log`, whose end is now `end`.
-    pub fn appended(&mut self, log: K, end: Offset, bytes: u64, urgency: Urgency, now: Duration) {
+    /// Call this after `bytes` were written to `log`, whose end is now `end`. Returns when its sync is due.
+    pub fn appended(
+        &mut self,
+        log: K,
+        end: Offset,
+        bytes: u64,
+        urgency: Urgency,
+        now: Duration,
+    ) -> Duration {
         let latest = match urgency {
             Urgency::Now => now,
             Urgency::Within(time) => now.saturating_add(time.min(self.limits.wait_max)),
@@ -97,6 +104,7 @@ impl<K: Clone + Ord> GroupCommit<K> {
         if dirty.bytes >= self.limits.bytes_max {
             dirty.due = dirty.due.min(now);
         }
+        dirty.due
     }
 
     /// Call this after `log` was truncated to `end`. The round in flight must not publish a higher end, even if new

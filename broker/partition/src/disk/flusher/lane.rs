@@ -1,7 +1,7 @@
 //! One lane of a flusher: the logs that wait for a sync, and the progress of the current round.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Condvar, Mutex, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use thalweg_base::metrics::SyncMetrics;
@@ -31,6 +31,8 @@ pub(super) struct State {
     /// The partitions that have a log in `commit`.
     pub(super) partitions: BTreeMap<TopicPartition, Arc<dyn SyncTarget>>,
     pub(super) round: Tally,
+    /// Set while the lane's thread sleeps and has not been woken. A wake-up is a system call even if no thread sleeps.
+    pub(super) sleeps_until: Option<Duration>,
     pub(super) stopping: bool,
 }
 
@@ -49,8 +51,13 @@ pub(super) struct Tally {
 impl Lane {
     pub(super) fn new(limits: FlushLimits) -> Self {
         let commit = GroupCommit::new(limits);
-        let state =
-            State { commit, partitions: BTreeMap::new(), round: Tally::default(), stopping: false };
+        let state = State {
+            commit,
+            partitions: BTreeMap::new(),
+            round: Tally::default(),
+            sleeps_until: None,
+            stopping: false,
+        };
         Self { state: Mutex::new(state), wake: Condvar::new() }
     }
 
@@ -66,13 +73,25 @@ impl Lane {
             if state.stopping {
                 return None;
             }
-            state = match state.commit.next_due() {
+            let due = state.commit.next_due();
+            state.sleeps_until = Some(due.unwrap_or(Duration::MAX));
+            state = match due {
                 Some(due) => {
                     let wait = due.saturating_sub(now.get());
                     self.wake.wait_timeout(state, wait).unwrap_or_else(PoisonError::into_inner).0
                 }
                 None => self.wake.wait(state).unwrap_or_else(PoisonError::into_inner),
             };
+            state.sleeps_until = None;
+        }
+    }
+
+    /// Unlocks `state` first, so that the thread does not wake only to wait for the lock.
+    pub(super) fn wake_thread(&self, mut state: MutexGuard<'_, State>) {
+        let sleeps = state.sleeps_until.take().is_some();
+        drop(state);
+        if sleeps {
+            self.wake.notify_one();
         }
     }
 }

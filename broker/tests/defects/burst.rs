@@ -1,0 +1,28 @@
+//! Appends whose wake-up of the flusher is deferred are synced however their burst ends.
+
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
+use thalweg_broker::partition::append_together;
+use thalweg_harness::until_blocking;
+
+use crate::flushed::{EPOCH, Flushed, append};
+
+#[test]
+fn burst_wakes_every_flusher_even_after_a_panic() {
+    let directories = [Flushed::start(3, 1), Flushed::start(3, 1)];
+    let partitions = || directories.iter().flat_map(|it| &it.partitions);
+    // The test cannot see whether a flusher sleeps already, so it has several bursts.
+    for sequence in 0..20 {
+        let panics = sequence % 2 == 1;
+        let appends = || {
+            partitions().for_each(|it| drop(append(it, sequence, EPOCH).unwrap()));
+            if panics {
+                resume_unwind(Box::new(()));
+            }
+        };
+        assert_eq!(catch_unwind(AssertUnwindSafe(|| append_together(appends))).is_err(), panics);
+        until_blocking("all records are committed", || {
+            partitions().all(|it| it.high_watermark().get() > i64::from(sequence))
+        });
+    }
+}
