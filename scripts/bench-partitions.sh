@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures synced writes to 1,000 partitions and to 8 in turn: latency at 20 MB/s, the same on a slow disk, and the peak rate.
 #
-#   scripts/bench-partitions.sh                 takes about five minutes, and 8 GB of disk; the slow disk needs root
+#   scripts/bench-partitions.sh                 takes about five minutes, and 11 GB of disk; the slow disk needs root
 #   THALWEG=PATH scripts/bench-partitions.sh    this binary instead of a new release build
 #   ROWS=latency scripts/bench-partitions.sh    the rows whose names match: latency, slow-disk, peak
 #   IOPS=1000 scripts/bench-partitions.sh       the slow disk's operations a second, instead of 3,000
@@ -84,8 +84,8 @@ measure_peak() {
     compare "peak: broker's CPU time, s/GB" broker_cpu_seconds_per_gb 1
 }
 
-# The broker keeps 1 GiB free, and preallocates its files.
-if is_selected slow-disk; then create_slow_disk "$iops" $((3000 + 50 * latency_seconds)) || true; fi
+# The broker keeps 1 GiB free, and preallocates its files. Its journal takes at most an eighth of the free space.
+if is_selected slow-disk; then create_slow_disk "$iops" $((6000 + 50 * latency_seconds)) || true; fi
 for _ in $(seq "${ROUNDS:-3}"); do
     if is_selected latency; then measure_latency; fi
     if [ -n "$slow_disk" ]; then measure_slow_disk; fi

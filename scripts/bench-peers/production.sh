@@ -10,7 +10,7 @@
 #
 #   RATES='500 1000'    exactly these records a second
 #   ROUND_MS=8000       the measured time at each rate
-#   WARM_UPS_MAX=20     Kafka's rounds of warm-up, of five seconds each; Thalweg, which compiles nothing, gets two
+#   WARM_UPS_MAX=20     Kafka's rounds of warm-up, of five seconds each; Thalweg, which compiles nothing, gets five
 #   SIDES=thalweg       only this side
 #
 # Leaves production.svg beside the tables, and its data in production-kafka.json and production-thalweg.json.
@@ -83,7 +83,7 @@ offer() {
 # priority during the warm-up, if this user may give it.
 warm_up_production() {
     local count=${WARM_UPS_MAX:-20}
-    [ "$1" = kafka ] || count=$((count < 2 ? count : 2))
+    [ "$1" = kafka ] || count=$((count < 5 ? count : 5))
     find_compilers
     if [ "$1" = kafka ] && ! renice --priority -15 --pid "${compilers[@]##*/}" >/dev/null 2>&1; then
         remarks+="- production: the JVM's compilers got no priority for the warm-up; run as root, or raise WARM_UPS_MAX."$'\n'
