@@ -111,13 +111,15 @@ impl Content {
         }
     }
 
-    /// Drops lost sectors from the page cache, so that the process reads the durable bytes.
-    pub(super) fn evict(&mut self, mut chooses: impl FnMut() -> bool, stats: &mut SimStats) {
+    /// Drops lost sectors from the page cache, so that the process reads the durable bytes. Returns their number.
+    pub(super) fn evict(&mut self, mut chooses: impl FnMut() -> bool) -> u64 {
+        let mut evicted = 0;
         for sector in self.lost.iter().copied().filter(|_| chooses()) {
             let held = sector_of(&self.durable, sector).to_vec();
             lay(&mut self.live, sector * SECTOR_BYTES, SECTOR_BYTES, &held);
-            stats.sectors_evicted += 1;
+            evicted += 1;
         }
+        evicted
     }
 
     /// Flips a bit on the disk and in the cache. Returns false after the end of the file.

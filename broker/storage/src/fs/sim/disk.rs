@@ -44,9 +44,14 @@ impl SimDisk {
         let state = &mut *self.state();
         state.end_process();
         state.stats.kills += 1;
-        for node in state.nodes.values_mut() {
+        let named = state.named_files();
+        for (id, node) in &mut state.nodes {
             if let Node::File { content, .. } = node {
-                content.evict(|| state.rng.u8(0..4) == 0, &mut state.stats);
+                let evicted = content.evict(|| state.rng.u8(0..4) == 0);
+                // A removed file returns only with a power failure, so no process can miss its pages.
+                if named.contains(id) {
+                    state.stats.sectors_evicted += evicted;
+                }
             }
         }
     }

@@ -122,8 +122,8 @@ impl State {
         id
     }
 
-    /// The size of all blocks of named or open files. Walks the whole tree, so call it only if there is a capacity.
-    pub(super) fn used(&self) -> u64 {
+    /// The files that have a live name.
+    pub(super) fn named_files(&self) -> BTreeSet<NodeId> {
         let mut held = BTreeSet::new();
         let mut folders = vec![ROOT];
         while let Some(node) = folders.pop() {
@@ -133,6 +133,12 @@ impl State {
                 None => {}
             }
         }
+        held
+    }
+
+    /// The size of all blocks of named or open files. Walks the whole tree, so call it only if there is a capacity.
+    pub(super) fn used(&self) -> u64 {
+        let held = self.named_files();
         let files = self.nodes.iter().filter_map(|(id, node)| match node {
             Node::File { content, opened } if *opened > 0 || held.contains(id) => Some(content),
             _ => None,

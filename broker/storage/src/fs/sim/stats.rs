@@ -43,7 +43,7 @@ counters! {
     syncs_failed,
     /// Sectors of 512 B that a failed sync marked clean without writing them.
     sectors_lost_by_failed_sync,
-    /// Such sectors that a kill then dropped from the page cache, too.
+    /// Such sectors that a kill then dropped from the page cache, too, except those of removed files.
     sectors_evicted,
     /// Successful writes.
     writes,

@@ -228,6 +228,20 @@ fn kill_may_evict_pages_of_failed_sync() {
 }
 
 #[test]
+fn kill_counts_no_eviction_from_a_removed_file() {
+    let (disk, file) = with_synced(b"synced");
+    file.write_at(0, &[&[1; 16_000]]).unwrap();
+    disk.fail_sync(1);
+    assert!(file.sync().is_err());
+    disk.kill();
+    let evicted = disk.stats().sectors_evicted;
+    assert!(evicted > 0, "vacuous: nothing was evicted");
+    disk.remove(path()).unwrap();
+    disk.kill();
+    assert_eq!(disk.stats().sectors_evicted, evicted);
+}
+
+#[test]
 fn write_during_sync_is_not_covered() {
     let (disk, file) = with_synced(b"a");
     file.write_at(1, &[b"b"]).unwrap();

@@ -75,6 +75,12 @@ fn removed_records_stay_removed() {
     }
 }
 
+/// The sync of a new journal file fails, and the next start removes the file. A later kill loses nothing.
+#[test]
+fn kill_after_a_removed_journal_loses_nothing() {
+    lives(&mut World::new(477)).unwrap();
+}
+
 /// Runs all seeds, and fails with the first few errors.
 fn every_seed(seeds: u64, run: impl Fn(&mut World) -> Verdict) -> Total<Seen> {
     let mut total = Total::new(None);
