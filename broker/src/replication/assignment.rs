@@ -151,7 +151,12 @@ impl Assignment {
         image: &Arc<Image>,
         plan: &Plan,
     ) -> Vec<ControllerRequest> {
+        // The request that first unfences a broker names the logs that lack records.
+        let has_reported = image.broker(self.options.broker).is_some_and(|it| it.was_unfenced);
         for directory in self.options.table.directories() {
+            if has_reported {
+                directory.dir().forget_lost_frame();
+            }
             directory.dir().set_producer_next(image.producer_next());
             if image.metadata_version() >= OPERATIONS_SINCE && image.topics().next().is_some() {
                 directory.allow_journal(self.journal_limits(directory.dir()));

@@ -99,11 +99,8 @@ fn lacks_records(partition: &Partition) -> bool {
     let (dir, reader) = (partition.dir(), partition.reader());
     let is_cut = !reader.was_complete() && dir.last_stop() != LastStop::Unclean;
     let committed = dir.high_watermark(partition.at());
-    // The lost frame may have had the last records of any log.
-    let has_lost_frame = dir.last_stop() == LastStop::Unclean
-        && dir.journal_report().is_some_and(|report| report.damage.is_some());
     is_cut
-        || has_lost_frame
+        || dir.has_lost_frame()
         || reader.bad_ranges().iter().any(|range| range.next_good >= reader.log_end())
         || committed.is_some_and(|committed| reader.log_end() < committed)
 }

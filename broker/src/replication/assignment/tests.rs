@@ -321,6 +321,28 @@ fn replica_without_folder_may_not_be_elected() {
     assert_eq!(reported(&world), [], "no other replica can be elected, and the folder may return");
 }
 
+#[test]
+fn lost_frame_is_reported_until_the_broker_is_unfenced() {
+    let (mut world, _) = World::with_events();
+    world.register(OTHER, DirectoryId::from_bytes([9; 16]));
+    assert!(world.table().directories()[0].dir().maintain_journal());
+    // The next start finds a damaged journal, and cannot rely on the page cache.
+    for file in ["/data/journal.checkpoint", "/data/boot.checkpoint"] {
+        world.fs.remove(Path::new(file)).unwrap();
+    }
+    let lacks_records_after_restart = |world: &mut World| {
+        world.restart();
+        world.apply();
+        let logs = LogReports::of_opened(ME, Arc::clone(&world.assignment().options.table));
+        logs.reports(&world.image, true).iter().any(|it| it.lacks_records)
+    };
+    assert!(lacks_records_after_restart(&mut world));
+    assert!(lacks_records_after_restart(&mut world), "a registration is no report");
+    world.unfence();
+    world.apply();
+    assert!(!lacks_records_after_restart(&mut world));
+}
+
 /// A replica may be rebuilt several times while its broker is offline. The first folder is then set aside, and later ones are
 /// deleted.
 #[test]

@@ -9,6 +9,7 @@
 //!     marks=00c0ffee00c0ffee,…         (absent until the broker has registered; older releases ignore it)
 //!     recovery=1                       (absent until the cluster was recovered from a copy of its metadata)
 //!     claimed.by=8c3e…                 (absent unless that cluster has this broker's address)
+//!     lost.frame=true                  (absent unless the controller has yet to learn of a damaged journal)
 //!     crc32=4f1c22aa                   (of everything above)
 //! ```
 
@@ -86,15 +87,24 @@ pub(super) struct Properties {
     pub(super) claimed_by: Option<ClusterId>,
     /// Whether a start has to replay the journal.
     pub(super) has_journal: bool,
+    /// Whether a damaged journal may have cost records, and the controller does not know yet.
+    pub(super) has_lost_frame: bool,
 }
 
 impl Properties {
     pub(super) const fn new(identity: Identity) -> Self {
-        Self { identity, marks: Vec::new(), recovery: 0, claimed_by: None, has_journal: false }
+        Self {
+            identity,
+            marks: Vec::new(),
+            recovery: 0,
+            claimed_by: None,
+            has_journal: false,
+            has_lost_frame: false,
+        }
     }
 
     fn encode(&self) -> String {
-        let Self { identity, marks, recovery, claimed_by, has_journal } = self;
+        let Self { identity, marks, recovery, claimed_by, has_journal, has_lost_frame } = self;
         let version = if *has_journal { VERSION_WITH_JOURNAL } else { VERSION };
         let Identity { node, directory, cluster } = identity;
         let marks: Vec<String> = marks.iter().map(|mark| format!("{mark:016x}")).collect();
@@ -103,6 +113,7 @@ impl Properties {
             (!marks.is_empty()).then(|| format!("marks={}\n", marks.join(","))),
             (*recovery > 0).then(|| format!("recovery={recovery}\n")),
             claimed_by.map(|id| format!("claimed.by={id}\n")),
+            has_lost_frame.then(|| "lost.frame=true\n".to_owned()),
         ];
         let later = later.into_iter().flatten().collect::<String>();
         let text = format!(
@@ -151,6 +162,7 @@ impl Properties {
             recovery: recovery.unwrap_or_default(),
             claimed_by,
             has_journal,
+            has_lost_frame: value("lost.frame").is_some(),
         })
     }
 
@@ -209,8 +221,14 @@ mod tests {
             [(vec![], 0, None), (vec![7], 1, claimed_by), (vec![u64::MAX, 0], u32::MAX, None)]
         {
             let has_journal = recovery > 0;
-            let expected =
-                Properties { identity: identity(), marks, recovery, claimed_by, has_journal };
+            let expected = Properties {
+                identity: identity(),
+                marks,
+                recovery,
+                claimed_by,
+                has_journal,
+                has_lost_frame: recovery == 1,
+            };
             let text = expected.encode();
             assert_eq!(Properties::decode(text.as_bytes()), Ok(expected));
             assert_eq!(Identity::decode(text.as_bytes()), Ok(identity()));

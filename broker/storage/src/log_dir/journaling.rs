@@ -15,6 +15,7 @@ use thalweg_protocol::{Offset, TopicPartition};
 
 use super::error::OpenDirError;
 use super::identity::Properties;
+use super::last_stop::LastStop;
 use super::open::LogDir;
 use super::points::RecoveryMark;
 use crate::defects::{Defect, planted};
@@ -48,6 +49,19 @@ impl LogDir {
     /// The findings of the replay at the start; `None` if there was no journal.
     pub const fn journal_report(&self) -> Option<&JournalReport> {
         self.journal_report.as_ref()
+    }
+
+    /// Whether any log may lack its last synced records, because both a frame and the page cache were lost. Stays true across
+    /// restarts, until [`forget_lost_frame`](Self::forget_lost_frame).
+    pub fn has_lost_frame(&self) -> bool {
+        self.properties.locked().has_lost_frame
+    }
+
+    /// Call this once the controller has the report of this start's logs. A failure changes the directory's state.
+    pub fn forget_lost_frame(&self) {
+        if self.has_lost_frame() && !self.is_offline() {
+            drop(self.change_properties(|it| Properties { has_lost_frame: false, ..it }));
+        }
     }
 
     pub fn journal_work(&self) -> JournalWork {
@@ -160,13 +174,17 @@ impl LogDir {
         if is_damaged {
             self.keep_records_after_gaps(ends).map_err(failed)?;
         }
-        self.set_has_journal(false).or_else(|error| {
+        let has_lost_frame =
+            self.has_lost_frame() || (is_damaged && self.last_stop() == LastStop::Unclean);
+        // One write, so that the next start finds either the damage or its record.
+        let replayed = |it| Properties { has_journal: false, has_lost_frame, ..it };
+        self.change_properties(replayed).or_else(|error| {
             if !error.is_full() {
                 return Err(error);
             }
             // The segments have all records, so a crash here costs no more than a false report of damage.
             files.remove();
-            self.set_has_journal(false)
+            self.change_properties(replayed)
         })?;
         if is_damaged {
             // The copy is only for administrators.

@@ -87,3 +87,13 @@ fn damaged_checkpoint_stops_the_start() {
     assert!(error.contains("journal.checkpoint: checkpoint is damaged"), "{error}");
     assert!(bench.machine.disk.exists(&path("journal/000.journal")));
 }
+
+#[test]
+fn lost_frame_is_remembered_across_restarts() {
+    let bench = restart_with_flipped_bit(six_frames(), 2, 100);
+    bench.dir.keep_mark(7).unwrap();
+    let bench = bench.cut_power();
+    assert!(bench.dir.has_lost_frame() && bench.dir.journal_report().is_none());
+    bench.dir.forget_lost_frame();
+    assert!(!bench.cut_power().dir.has_lost_frame());
+}
