@@ -68,9 +68,18 @@ pub(super) fn open_directories(
 }
 
 fn log_replay(dir: &LogDir) {
-    let Some(JournalReport { segments, bytes, damage }) = dir.journal_report() else { return };
+    let Some(JournalReport { segments, bytes, damage, shortened }) = dir.journal_report() else {
+        return;
+    };
     let dir = dir.path().display();
     tracing::info!(%dir, segments, bytes, "journal replayed");
+    for segment in shortened {
+        tracing::error!(
+            segment = %segment.display(),
+            "a segment has lost synced bytes. Its missing records are copied from other replicas if there are any; check \
+             the disk"
+        );
+    }
     if let Some(damage) = damage {
         tracing::error!(
             %dir,

@@ -29,17 +29,21 @@ pub(crate) fn one_by_one(
 /// Returns for each log the offset below which it was on stable storage before the crash.
 pub(crate) fn replay(
     files: &JournalFiles,
-    scan: &Scan,
+    scan: &mut Scan,
     run_jobs: RunJobs<'_>,
 ) -> io::Result<BTreeMap<TopicPartition, Offset>> {
     let (mut targets, mut ends) = (Vec::new(), BTreeMap::new());
     for ((partition, base_offset), segment) in &scan.segments {
         let name = FileName::new(*base_offset, FileKind::Log);
         let path = name.path(&files.dir.join(FolderName::new(*partition).to_string()));
-        match files.fs.open(&path) {
+        let length = match files.fs.open(&path).and_then(|file| file.length()) {
             // The name was on stable storage before its first entry, so the segment or its folder was deleted since.
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            opened => drop(opened.map_err(|error| naming(&path, &error))?),
+            length => length.map_err(|error| naming(&path, &error))?,
+        };
+        // The replay fills the gap with zeros. Recovery may not read them, or may take them for a torn tail.
+        if scan.report.damage.is_none() && segment.pieces.iter().all(|it| it.target > length) {
+            scan.report.shortened.insert(path.clone());
         }
         targets.push((path, &segment.pieces));
         ends.extend(segment.log_end.map(|end| (*partition, end)));

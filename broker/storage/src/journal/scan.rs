@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use thalweg_protocol::{Offset, TopicPartition};
@@ -29,6 +29,8 @@ pub struct JournalReport {
     pub bytes: u64,
     /// A description of synced data that is missing or damaged.
     pub damage: Option<String>,
+    /// Segments that ended before their first entry in an intact journal, so they have lost synced bytes. Set by a replay.
+    pub shortened: BTreeSet<PathBuf>,
 }
 
 /// The place of an entry's bytes in the journal, and in their segment.
@@ -53,7 +55,7 @@ pub(crate) struct Scan {
     pub(super) files: Vec<Arc<dyn File>>,
     /// By partition and base offset.
     pub(super) segments: BTreeMap<(TopicPartition, Offset), SegmentPieces>,
-    report: JournalReport,
+    pub(super) report: JournalReport,
     intact: BTreeSet<FrameNumber>,
     /// All frames below this frame were synced.
     synced_end: FrameNumber,

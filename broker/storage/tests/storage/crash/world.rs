@@ -208,6 +208,7 @@ impl Life for World {
         self.group = GroupCommit::new(FlushLimits::default());
         if let Some(report) = dir.journal_report() {
             ensure!(report.damage.is_none(), "damage was found where there is none: {report:?}");
+            ensure!(report.shortened.is_empty(), "a segment has lost synced bytes: {report:?}");
             self.machine.seen.journals_replayed += u64::from(report.bytes > 0);
         }
         let clean = dir.was_clean();

@@ -4,7 +4,7 @@ use thalweg_protocol::Offset;
 use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 
-use super::bench::{BLOCK_BYTES, Bench, path};
+use super::bench::{BLOCK_BYTES, Bench, partition, path};
 
 /// The bytes of a frame with one small record, without the zeros after them.
 const FRAME_BYTES: usize = 44 + 44 + 170;
@@ -96,4 +96,40 @@ fn lost_frame_is_remembered_across_restarts() {
     assert!(bench.dir.has_lost_frame() && bench.dir.journal_report().is_none());
     bench.dir.forget_lost_frame();
     assert!(!bench.cut_power().dir.has_lost_frame());
+}
+
+/// Records 0 and 1 are synced in place, and 2 and 3 are in the journal. Then the segment loses all but record 0.
+fn restart_with_shortened_segment(stores_recovery_point: bool) -> Bench {
+    let mut bench = Bench::new(1);
+    let reader = bench.logs[0].reader();
+    let segment = bench.dir.folder(partition(0)).join("00000000000000000000.log");
+    let file = bench.machine.disk.open(&segment).unwrap();
+    bench.append(0, 100);
+    let length = file.length().unwrap();
+    bench.append(0, 100);
+    reader.sync().unwrap();
+    if stores_recovery_point {
+        bench.dir.write_recovery_points(|| [reader.recovery_mark()]).unwrap();
+    }
+    (0..2).for_each(|_| bench.commit(0));
+    file.set_length(length).unwrap();
+    file.sync().unwrap();
+    drop((file, reader));
+    let bench = bench.cut_power();
+    assert!(bench.dir.journal_report().unwrap().shortened.contains(&segment));
+    bench
+}
+
+#[test]
+fn gap_below_the_recovery_point_is_quarantined() {
+    let bench = restart_with_shortened_segment(true);
+    assert_eq!(bench.logs[0].reader().bad_ranges().len(), 1);
+    assert_eq!(bench.readable(0), [0, 2, 3]);
+}
+
+#[test]
+fn gap_above_the_recovery_point_is_reported() {
+    let bench = restart_with_shortened_segment(false);
+    assert!(bench.logs[0].reader().was_truncated());
+    assert_eq!(bench.readable(0), [0]);
 }
