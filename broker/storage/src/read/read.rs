@@ -289,6 +289,13 @@ impl LogReader {
             InSegment::TooLong => Ok(InLog::Cold),
             // A truncation changed the epochs during the read.
             InSegment::Bad(_) if self.log_end() < log_end => Ok(InLog::Nothing),
+            // A failed write-back may lose pages that the journal still has, so readers must not skip these records.
+            InSegment::Bad(range)
+                if self.dir().is_offline() && range.next_good > self.recovery_point() =>
+            {
+                let reason = "the log directory is offline; repair the disk and restart the broker";
+                Err(ReadError::io("read", &path(), io::Error::other(reason)))
+            }
             InSegment::Bad(range) => Err(corrupt(range, false)),
             InSegment::Lost(range) => Err(corrupt(range, true)),
         }

@@ -1,6 +1,6 @@
 //! Damage in the journal is reported, and costs only the records of its own frame.
 
-use thalweg_protocol::Offset;
+use thalweg_protocol::{ErrorCode, Offset};
 use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 
@@ -132,4 +132,19 @@ fn gap_above_the_recovery_point_is_reported() {
     let bench = restart_with_shortened_segment(false);
     assert!(bench.logs[0].reader().was_truncated());
     assert_eq!(bench.readable(0), [0]);
+}
+
+#[test]
+fn pages_lost_by_a_write_back_are_no_damage() {
+    let mut bench = Bench::new(1);
+    bench.commit(0);
+    bench.machine.disk.fail_sync(1);
+    bench.dir.write_backs(1)[0].run().unwrap_err();
+    assert_eq!(bench.readable(0), [0]);
+    // The kernel evicts the page that never reached the disk.
+    let segment = bench.dir.folder(partition(0)).join("00000000000000000000.log");
+    bench.machine.disk.open(&segment).unwrap().write_at(0, &[&[0; 170]]).unwrap();
+    let read = bench.logs[0].reader().read(Offset::ZERO, 1, Offset::new(1), true);
+    assert_eq!(read.unwrap_err().code(), ErrorCode::StorageOffline);
+    assert_eq!(bench.cut_power().readable(0), [0]);
 }
