@@ -12,7 +12,7 @@ use thalweg_protocol::Offset;
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_storage::{
     AbortedFile, EpochTable, FileKind, FolderName, Identity, JOURNAL_CHECKPOINT_FILE,
-    JOURNAL_FOLDER, JournalReport, PartitionMetadata, inspect_journal,
+    JOURNAL_FOLDER, JournalReport, LogDir, PartitionMetadata, inspect_journal,
 };
 
 use super::checkpoints::{self, Kind};
@@ -136,7 +136,7 @@ fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
             (PartitionMetadata::decode(&bytes).map(drop).map_err(|error| error.to_string()), true)
         }
         FileType::Identity if is_kafkas(&bytes) => (Ok(()), false),
-        FileType::Identity => (Identity::decode(&bytes).map(drop), true),
+        FileType::Identity => (check_properties(path, &bytes), true),
         FileType::Checkpoint if path.ends_with(JOURNAL_CHECKPOINT_FILE) => {
             (check_journal(path, findings), true)
         }
@@ -158,6 +158,14 @@ fn check_file(path: &Path, findings: &mut Findings) -> Result<(), Failure> {
     if let Err(reason) = result {
         let target = if is_vital { &mut findings.damages } else { &mut findings.notes };
         target.push(Finding::of_file(path, reason));
+    }
+    Ok(())
+}
+
+fn check_properties(path: &Path, bytes: &[u8]) -> Result<(), String> {
+    Identity::decode(bytes)?;
+    if path.parent().is_some_and(|dir| LogDir::lacks_journal_checkpoint(&OsFileSystem, dir)) {
+        return Err(format!("the folder has a journal, but {JOURNAL_CHECKPOINT_FILE} is missing"));
     }
     Ok(())
 }

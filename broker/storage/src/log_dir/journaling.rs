@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use thalweg_protocol::{Offset, TopicPartition};
@@ -19,7 +20,7 @@ use super::last_stop::LastStop;
 use super::open::LogDir;
 use super::points::RecoveryMark;
 use crate::defects::{Defect, planted};
-use crate::fs::is_full;
+use crate::fs::{FileSystem, is_full};
 use crate::journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FORMAT, Journal, JournalCheckpoint, JournalLimits,
     JournalReport, JournalUsage, JournalWork, RunJobs, WriteBack, replay, scan,
@@ -32,6 +33,14 @@ use crate::state::checkpoint::CheckpointError;
 const FREE_SPACE_FACTOR: u64 = 8;
 
 impl LogDir {
+    /// Whether the directory at `path` has a journal according to `meta.properties`, but no checkpoint of it. Changes no file.
+    pub fn lacks_journal_checkpoint(fs: &dyn FileSystem, path: &Path) -> bool {
+        let has_journal = || matches!(Properties::load(fs, path), Ok(Some(it)) if it.has_journal);
+        let is_missing = has_journal() && !fs.exists(&path.join(JOURNAL_CHECKPOINT_FILE));
+        // A running broker may have removed its journal meanwhile.
+        is_missing && has_journal()
+    }
+
     pub(crate) const fn journal(&self) -> &Journal {
         &self.journal
     }

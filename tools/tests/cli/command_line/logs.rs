@@ -200,6 +200,9 @@ fn journal_is_checked_frame_by_frame() {
     overwrite(&data.path().join("journal/000.journal"), 90, b"?");
     let damages = verify(data.path()).json()["damages"].to_string();
     assert!(damages.contains("frame 7 was synced, but is not intact"), "{damages}");
+    std::fs::remove_file(data.path().join("journal.checkpoint")).unwrap();
+    let damages = verify(data.path()).json()["damages"].to_string();
+    assert!(damages.contains("journal.checkpoint is missing"), "{damages}");
 }
 
 #[test]
