@@ -182,9 +182,11 @@ impl Assignment {
         requests.into_iter().flatten().collect()
     }
 
-    /// A log in a journal keeps its file open, so the directories share the limit of open files.
+    /// A log in a journal keeps its file open, so the directories share the limit of open files. A quarter stays
+    /// for reads, which would otherwise open and map a file each time.
     fn journal_limits(&self, dir: &LogDir) -> JournalLimits {
-        let logs_max = dir.open_files().counts().open_max / self.options.table.directories().len();
+        let pinned_max = dir.open_files().counts().open_max * 3 / 4;
+        let logs_max = pinned_max / self.options.table.directories().len();
         JournalLimits::new(self.options.config.storage.journal_bytes_max.bytes(), logs_max)
     }
 

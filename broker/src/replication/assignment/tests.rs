@@ -569,3 +569,11 @@ fn unclean_replica_is_reported_late() {
     }
     assert_eq!(world.image.partition(at).unwrap().leader, ME);
 }
+
+#[test]
+fn journals_leave_open_files_for_reads() {
+    let world = World::with_second_disk(Some(Arc::new(SimDisk::new(2))));
+    let (assignment, _) = world.running.as_ref().unwrap();
+    let limits = assignment.journal_limits(world.table().directories()[0].dir());
+    assert_eq!(limits.logs_max, 24, "two journals share 48 of 64 files");
+}
