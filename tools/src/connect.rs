@@ -47,7 +47,12 @@ impl Connect {
     /// A client with these options, which connects with its first request. Called on a runtime, it also prints a message on
     /// standard error when an answer takes long.
     pub(crate) fn client(&self) -> Result<Client, Failure> {
-        let client = self.builder()?.build()?;
+        Self::build(self.builder()?)
+    }
+
+    /// Like [`Self::client`], for a command that has changed the options of [`Self::builder`].
+    pub(crate) fn build(builder: ClientBuilder) -> Result<Client, Failure> {
+        let client = builder.build()?;
         if let Ok(runtime) = Handle::try_current() {
             runtime.spawn(tell_waits(client.clone()));
         }

@@ -10,6 +10,7 @@ use thalweg_operations::read::{Bounds, Reader, Start};
 
 use super::format::{Format, Printer};
 use super::options::{ConsumeArgs, Subject};
+use crate::connect::Connect;
 use crate::console::Console;
 use crate::runtime::runtime;
 use crate::schema_registry::WarningDecoder;
@@ -28,7 +29,7 @@ impl ConsumeArgs {
 
     async fn read(self, console: &mut Console) -> Result<(), Failure> {
         let decoder = WarningDecoder::new(self.registry.decoder()?, self.encoding);
-        let client = self.connect.client()?;
+        let client = self.client()?;
         let format = self.format.clone().unwrap_or(if console.is_json() {
             Format::Json
         } else {
@@ -66,6 +67,15 @@ impl ConsumeArgs {
             _ => {}
         }
         Ok(())
+    }
+
+    fn client(&self) -> Result<Client, Failure> {
+        let mut builder = self.connect.builder()?;
+        // A member of a group gets new partitions from its coordinator.
+        if self.follow && self.group.is_none() {
+            builder = builder.metadata_age_max(Reader::METADATA_AGE_MAX);
+        }
+        Connect::build(builder)
     }
 
     /// Whether an open transaction hides records from this reader. False if that cannot be found out.

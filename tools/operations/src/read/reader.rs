@@ -1,6 +1,7 @@
 //! A reader of a topic that belongs to no group.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Consumer, Offset, PartitionIndex, StartAt,
@@ -31,6 +32,9 @@ enum Rest {
 }
 
 impl Reader {
+    /// The `metadata_age_max` for the client of a reader that follows a topic: the time within which it notices a new partition.
+    pub const METADATA_AGE_MAX: Duration = Duration::from_secs(3);
+
     /// Checks the request, and starts to prefetch.
     pub async fn open(client: &Client, request: &ReadRequest) -> Result<Self, Failure> {
         request.check(client).await?;

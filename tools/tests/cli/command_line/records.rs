@@ -232,6 +232,21 @@ fn last_records_are_selected_by_time() {
 }
 
 #[test]
+fn following_sees_new_partitions() {
+    let (_folder, broker) = broker();
+    create(&broker, "1");
+    produce(&broker, &[], b"early\n").good();
+    let args = ["consume", "events", "--from", "beginning", "--follow", "--count", "2"];
+    let mut follow = broker.command(&args).stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(follow.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert_eq!(lines.next().as_deref(), Some("early"));
+    broker.run(&["topic", "alter", "events", "--partitions", "2"]).good();
+    produce(&broker, &["--partition", "1"], b"late\n").good();
+    assert!(wait(&mut follow).success());
+    assert_eq!(lines.next().as_deref(), Some("late"));
+}
+
+#[test]
 fn member_ends_when_its_output_is_closed() {
     let (_folder, broker) = broker();
     create(&broker, "1");

@@ -2,17 +2,14 @@
 
 use std::any::Any;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use axum::http::StatusCode;
 use futures_util::future::BoxFuture;
 use thalweg_client::{Client, ClientBuilder, ConfigError};
+use thalweg_operations::read::Reader;
 use tokio_util::sync::CancellationToken;
 
 use crate::error::HttpError;
-
-/// The time within which a stream notices a new partition of its topic.
-const STREAM_METADATA_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// Becomes ready, with the reason, when a stream has to end early.
 pub(crate) type Interruption = BoxFuture<'static, HttpError>;
@@ -68,7 +65,7 @@ impl Caller {
 
     /// A client with connections of its own, because long polls would fill a shared connection.
     pub(crate) fn own_client(&self) -> Result<Client, HttpError> {
-        Ok(self.state.builder.clone().metadata_age_max(STREAM_METADATA_AGE_MAX).build()?)
+        Ok(self.state.builder.clone().metadata_age_max(Reader::METADATA_AGE_MAX).build()?)
     }
 
     pub(crate) fn user(&self) -> Option<&str> {
