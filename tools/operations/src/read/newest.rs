@@ -95,6 +95,7 @@ async fn read(
         return Ok(());
     }
     let mut consumer = request.builder(client).assign(starts).build().await?;
+    let mut previous = None;
     while let Some(record) = consumer.next().await {
         let record = record?;
         let partition = record.partition;
@@ -106,6 +107,14 @@ async fn read(
         if left == 1 {
             selection.finish(partition);
         }
+        // A partition that ends with a marker or an empty batch has no record at its last offset. Only its position shows its end.
+        if previous != Some(partition) {
+            selection.finish_if(|unfinished| {
+                let end = bounds.ranges.get(&unfinished).map(|it| it.end);
+                unfinished != partition && consumer.position(&request.topic, unfinished) >= end
+            });
+        }
+        previous = Some(partition);
         if selection.is_cut && when_full == WhenFull::Stop {
             break;
         }
@@ -177,10 +186,16 @@ impl Selection {
         }
     }
 
-    fn finish_all(&mut self) {
-        while let Some(&partition) = self.unfinished.keys().next() {
+    fn finish_if(&mut self, is_read: impl Fn(PartitionIndex) -> bool) {
+        let partitions: Vec<_> =
+            self.unfinished.keys().copied().filter(|it| is_read(*it)).collect();
+        for partition in partitions {
             self.finish(partition);
         }
+    }
+
+    fn finish_all(&mut self) {
+        self.finish_if(|_| true);
     }
 
     /// Whether records before those that were added could be selected. All partitions must be finished.

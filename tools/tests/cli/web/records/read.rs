@@ -59,6 +59,20 @@ fn last_reaches_behind_an_aborted_end() {
     }
 }
 
+/// Regression: the records of all partitions that ended with a marker counted against the 16 MiB together.
+#[test]
+fn last_of_a_wide_transactional_topic_fits_its_memory() {
+    let api = Api::start(32);
+    let value = "x".repeat(100_000);
+    let lines: Vec<_> = (0..200).map(|key| format!("{key}:{value}")).collect();
+    let args = ["produce", "events", "--key-separator", ":", "--transaction", "import"];
+    api.broker.run_with(&args, lines.join("\n").as_bytes()).good();
+    until_blocking("all partitions have their markers", || {
+        api.run("consume events --format %k").stdout.lines().count() == lines.len()
+    });
+    assert_eq!(api.values("last=20").len(), 20);
+}
+
 #[test]
 fn a_group_gives_the_start_and_commits_nothing() {
     let api = Api::start(2);
