@@ -9,7 +9,6 @@ mod changes;
 mod clock;
 mod error;
 mod extract;
-mod fairness;
 mod link;
 mod openapi;
 mod options;

@@ -13,7 +13,6 @@ use thalweg_operations::Failure;
 use crate::caller::{Credentials, Visitor};
 use crate::changes::guard_changes;
 use crate::error::HttpError;
-use crate::fairness::{AddressPermits, limit_address};
 use crate::options::{Access, Options};
 use crate::route::{API_PREFIX, Route};
 use crate::web::Web;
@@ -34,11 +33,7 @@ pub fn router(options: Options) -> Result<Router, Failure> {
         router.route(route.path, route.handler.route_layer(guard))
     };
     let router = routes.into_iter().fold(Router::new(), add);
-    let mut router = router.fallback(unknown_path).method_not_allowed_fallback(unknown_method);
-    // Local callers all have the same address.
-    if !web.options().is_local {
-        router = router.layer(from_fn_with_state(AddressPermits::default(), limit_address));
-    }
+    let router = router.fallback(unknown_path).method_not_allowed_fallback(unknown_method);
     Ok(router.layer(from_fn_with_state(web.clone(), serve)).with_state(web))
 }
 

@@ -15,7 +15,7 @@ use tokio::sync::SetOnce;
 use super::guarded::HttpPeer;
 use crate::api::Services;
 use crate::auth::{Applicant, LoginError, Resource, Session, log_in_over_http};
-use crate::config::{AccessMode, BrokerConfig};
+use crate::config::{AccessMode, BrokerConfig, HttpApiMode};
 use crate::server::listener_context::ClientService;
 use crate::server::login_policy::LoginPolicy;
 
@@ -28,6 +28,7 @@ const LOGIN_MAX: Duration = Duration::from_secs(10);
 pub(in crate::server) struct HttpAccess {
     mode: AccessMode,
     has_open_metrics: bool,
+    pub(super) is_api_local: bool,
     policy: LoginPolicy,
     /// Set when the broker has started, and with that knows its users and ACLs.
     started: Arc<SetOnce<ClientService>>,
@@ -75,6 +76,7 @@ impl HttpAccess {
         Self {
             mode: config.access.mode(),
             has_open_metrics: config.access.open_metrics,
+            is_api_local: config.http_api == HttpApiMode::Local,
             policy: LoginPolicy::new(config, config.http_logins(), bound),
             started,
         }

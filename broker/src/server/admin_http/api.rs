@@ -1,5 +1,6 @@
 //! Passes requests to the routes of the HTTP API and the console, and limits their number.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -12,15 +13,18 @@ use axum::routing::{MethodRouter, any_service};
 use axum::{Json, Router};
 use http_body_util::BodyExt;
 use serde::Serialize;
-use tokio::sync::Semaphore;
 
 use super::access::HttpAccess;
 use super::caller::HttpCaller;
 use super::guarded::HttpPeer;
 use crate::metrics::{HttpMetrics, UnderWay};
+use crate::server::admission::{Admission, Refused};
 
 /// Requests at a time, with those whose responses are still streamed. Further requests get the status 503.
 const REQUESTS_MAX: usize = 256;
+
+/// The share of one address. Generous, because all callers behind a proxy have its address.
+const ADDRESS_REQUESTS_MAX: usize = 192;
 
 /// The routes that the program has supplied.
 pub(super) struct Api {
@@ -28,7 +32,7 @@ pub(super) struct Api {
     /// The paths that the broker serves itself.
     own_paths: [&'static str; 4],
     access: Arc<HttpAccess>,
-    permits: Arc<Semaphore>,
+    admission: Arc<Admission>,
     metrics: Arc<HttpMetrics>,
 }
 
@@ -39,17 +43,20 @@ impl Api {
         access: Arc<HttpAccess>,
         metrics: Arc<HttpMetrics>,
     ) -> Self {
-        let permits = Arc::new(Semaphore::new(REQUESTS_MAX));
-        Self { routes: any_service(routes), own_paths, access, permits, metrics }
+        // Local callers all have the same address.
+        let share = if access.is_api_local { REQUESTS_MAX } else { ADDRESS_REQUESTS_MAX };
+        let admission = Admission::new(REQUESTS_MAX, share);
+        Self { routes: any_service(routes), own_paths, access, admission, metrics }
     }
 
     async fn respond(&self, peer: &HttpPeer, mut request: Request) -> Response {
         if self.access.services().is_none() {
             return unavailable("unavailable", "the broker is starting; /readyz says more");
         }
-        let Ok(permit) = Arc::clone(&self.permits).try_acquire_owned() else {
-            let message = format!("{REQUESTS_MAX} requests and streams are in flight; try again");
-            return unavailable("overloaded", &message);
+        let address = peer.address.ip().to_canonical();
+        let permit = match self.admission.admit(address) {
+            Ok(permit) => permit,
+            Err(refused) => return overloaded(refused, address),
         };
         // A stream must neither be evicted nor keep health checks out, so it leaves the slots of connections.
         let held = (permit, peer.vacate_slot(), UnderWay::new(&self.metrics.requests_in_flight));
@@ -77,6 +84,14 @@ pub(super) async fn pass_to_api(
     let response = api.respond(&peer, request).await;
     api.metrics.responded(response.status().as_u16());
     response
+}
+
+fn overloaded(refused: Refused, address: IpAddr) -> Response {
+    let requests = match refused {
+        Refused::Total(count) => format!("{count} requests and streams"),
+        Refused::Address(count) => format!("{count} requests and streams from {address}"),
+    };
+    unavailable("overloaded", &format!("{requests} are in flight; try again"))
 }
 
 /// Has the form of the API's own errors.
