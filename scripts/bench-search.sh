@@ -6,6 +6,7 @@
 #   SIZE=64MiB ROUNDS=1 scripts/bench-search.sh    less of everything: to see whether it works
 #
 # Records have 1 KiB and distinct keys, in PARTITIONS partitions (4). A round of producing writes a fifth of SIZE.
+# A search by key has one hit, and reads its whole batch of up to 1 MiB.
 # Times include the start of the client. The table has the median of the rounds for each figure, its control and their ratio.
 set -euo pipefail
 export LC_ALL=C.UTF-8
@@ -62,6 +63,7 @@ indexed_bytes() {
 await_indexes() {
     local before=-1 now
     until now=$(indexed_bytes) && [ "$now" = "$before" ]; do
+        kill -0 "$pid" 2>/dev/null || fail "the broker has ended: $(tail -n 20 "$work/broker.txt")"
         before=$now
         sleep 3
     done
