@@ -10,6 +10,7 @@ The broker's data is in TMPDIR. A missed goal is printed, and is no failure.
 
 import json
 import os
+import re
 import statistics
 import sys
 import time
@@ -27,7 +28,8 @@ ROUNDS = int(os.environ.get("ROUNDS", "3"))
 
 EARTHQUAKES = Path(__file__).resolve().parents[2] / "tools/data/earthquakes.jsonl"
 BODY_BYTES = 8_000_000
-TOPIC_PARTITIONS = 1000
+# The widest topic whose page still reads the newest records of all partitions.
+TOPIC_PARTITIONS = 500
 PAGE_GOAL_MS = 100
 PAGE_VISITS = 20
 
@@ -113,6 +115,7 @@ def publishing() -> None:
 
 def pages() -> None:
     print(f"pages with {PARTITIONS:,} partitions, {PAGE_VISITS} visits; goal: {PAGE_GOAL_MS} ms")
+    print(f"t0 has {min(TOPIC_PARTITIONS, PARTITIONS)} partitions")
     print(f"{'':<32}{'first ms':>9}{'median':>9}{'slowest':>9}{'KB':>7}")
     with new_broker() as broker:
         for number, first in enumerate(range(0, PARTITIONS, TOPIC_PARTITIONS)):
@@ -133,8 +136,12 @@ def time_page(broker: Broker, path: str) -> None:
     times, size = [], 0
     for _ in range(PAGE_VISITS):
         started = time.perf_counter()
-        size = len(broker.request(path))
+        page = broker.request(path)
         times.append((time.perf_counter() - started) * 1000)
+        size = len(page)
+        # A page that has skipped its records, or failed to read them, has the status 200 too.
+        if path == "/topics/t0" and not re.search(rb"The newest \d+ records", page):
+            raise Failure(f"{path} shows no records")
         # The visits span several samples, so that some wait for the sampler.
         time.sleep(0.2)
     median = statistics.median(times)
