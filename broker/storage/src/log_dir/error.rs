@@ -76,8 +76,8 @@ pub enum OpenDirError {
         found: BrokerId,
     },
     #[error(
-        "log directory {}: cannot replay its journal: {source}; free space or repair the disk, and start again. \
-         Do not delete the journal, because it holds acknowledged records", dir.display()
+        "log directory {}: cannot replay its journal: {source}; make the file writable for this user, free space or \
+         repair the disk, and start again. Do not delete the journal, because it holds acknowledged records", dir.display()
     )]
     Journal { dir: PathBuf, source: io::Error },
     #[error(

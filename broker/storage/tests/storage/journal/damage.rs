@@ -148,3 +148,14 @@ fn pages_lost_by_a_write_back_are_no_damage() {
     assert_eq!(read.unwrap_err().code(), ErrorCode::StorageOffline);
     assert_eq!(bench.cut_power().readable(0), [0]);
 }
+
+#[test]
+fn failed_replay_names_the_segment_and_keeps_the_journal() {
+    let bench = six_frames();
+    bench.machine.disk.kill();
+    // The first write of a start probes the directory.
+    bench.machine.disk.fail_write(2);
+    let error = bench.machine.open_dir(0, 0).unwrap_err().to_string();
+    assert!(error.contains("0.log") && error.contains("make the file writable"), "{error}");
+    assert_eq!(bench.cut_power().readable(0), [0, 1, 2, 3, 4, 5]);
+}
