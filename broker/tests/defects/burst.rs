@@ -26,3 +26,17 @@ fn burst_wakes_every_flusher_even_after_a_panic() {
         });
     }
 }
+
+#[test]
+fn hanging_burst_keeps_no_log_unsynced() {
+    let directory = Flushed::start(1, 1);
+    let partition = &directory.partitions[0];
+    append_together(|| {
+        for sequence in 0..20 {
+            append(partition, sequence, EPOCH).unwrap();
+            until_blocking("the record is committed", || {
+                partition.high_watermark().get() > i64::from(sequence)
+            });
+        }
+    });
+}

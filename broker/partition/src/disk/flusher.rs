@@ -34,7 +34,7 @@ use thalweg_storage::{
 };
 
 pub use self::burst::append_together;
-use self::lane::Lane;
+use self::lane::{FIRST_SLEEP_MAX, Lane};
 pub use self::stepped::{DueSync, SteppedFlusher, WrittenSync};
 pub use self::threads::Worker;
 use self::write_back::WriteBackAlarm;
@@ -80,8 +80,9 @@ impl Flusher {
         let before = state.partitions.len();
         state.partitions.entry(partition.at()).or_insert_with(|| partition.clone());
         self.shared.metrics.queued(before, state.partitions.len());
-        let is_deferred = || std::ptr::eq(lane, urgent) && burst::defer_wake(&self.shared);
-        if state.sleeps_until.is_some_and(|until| due < until) && !is_deferred() {
+        let Some(until) = state.sleeps_until.filter(|until| due < *until) else { return };
+        let may_defer = std::ptr::eq(lane, urgent) && until <= now + FIRST_SLEEP_MAX;
+        if !(may_defer && burst::defer_wake(&self.shared)) {
             lane.wake_thread(state);
         }
     }

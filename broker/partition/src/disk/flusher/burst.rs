@@ -2,6 +2,9 @@
 //!
 //! An idle flusher that woke at the first append would sync that log alone, and the other logs would wait for a second round.
 //! Only the wake-up is deferred: the logs are announced at once, and join any round that begins meanwhile.
+//!
+//! A burst may hang on another disk. So a wake-up is deferred only shortly after a round, when the flusher is about to wake by
+//! itself. A flusher that has been idle for longer has time for a second round.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -16,7 +19,7 @@ thread_local! {
     static DEFERRED: RefCell<Vec<Arc<Shared>>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Runs `appends`, and only then wakes the flushers of their logs. `appends` must not wait for a round.
+/// Runs `appends`, and only then wakes the flushers of their logs.
 pub fn append_together<T>(appends: impl FnOnce() -> T) -> T {
     IS_IN_BURST.set(true);
     let _end = EndOfBurst;

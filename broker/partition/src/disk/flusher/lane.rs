@@ -17,6 +17,9 @@ const RECENT_SYNCS: usize = 5;
 /// The age after which a sync says nothing about the disk.
 const RECENT_AGE_MAX: Duration = Duration::from_secs(20);
 
+/// The limit of the first sleep after a round, and so of the delay by a [burst](super::burst).
+pub(super) const FIRST_SLEEP_MAX: Duration = Duration::from_millis(10);
+
 #[derive(Debug)]
 pub(super) struct Lane {
     /// Each call changes the pure value as a whole, so a panic elsewhere leaves a consistent state.
@@ -64,6 +67,7 @@ impl Lane {
     /// Waits for the next round. `None` when the flusher is stopping and everything is synced.
     pub(super) fn next_round(&self, clock: &dyn Clock) -> Option<Vec<Arc<dyn SyncTarget>>> {
         let mut state = self.state.locked();
+        let mut sleep_max = Some(FIRST_SLEEP_MAX);
         loop {
             let now = clock.now();
             let round = state.begin(now);
@@ -73,7 +77,8 @@ impl Lane {
             if state.stopping {
                 return None;
             }
-            let due = state.commit.next_due();
+            let limit = sleep_max.take().map(|sleep_max| now.get() + sleep_max);
+            let due = state.commit.next_due().into_iter().chain(limit).min();
             state.sleeps_until = Some(due.unwrap_or(Duration::MAX));
             state = match due {
                 Some(due) => {
