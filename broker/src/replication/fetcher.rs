@@ -88,8 +88,8 @@ impl Fetcher {
             }
             Event::Fetched(id, Ok(fetched)) => {
                 let now = self.options.clock.now();
-                let (mut appends, mut deletions, mut diverged) =
-                    (Vec::new(), Vec::new(), Vec::new());
+                let (mut appends, mut slow_steps) = (Vec::new(), Vec::new());
+                let (mut deletions, mut diverged) = (Vec::new(), Vec::new());
                 for (at, step) in self.state.answered(id, fetched, now) {
                     let Ok(partition) = self.options.table.get(at) else {
                         self.state.forget(at);
@@ -106,10 +106,13 @@ impl Fetcher {
                         FollowerStep::Repair(epoch, range) => {
                             self.repairs.add(Repair { partition, epoch, range }, &self.options);
                         }
-                        step => self.execute(&partition, step).await,
+                        step => slow_steps.push((partition, step)),
                     }
                 }
                 append_together(|| self.append(appends));
+                for (partition, step) in slow_steps {
+                    self.execute(&partition, step).await;
+                }
                 self.delete(deletions).await;
                 self.truncate(diverged).await;
                 let now = self.options.clock.now();
