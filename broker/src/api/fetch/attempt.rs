@@ -60,7 +60,7 @@ impl Attempt {
     fn update(&mut self, table: &Table, request: &Request, reading: Reading) -> bool {
         (self.bytes, self.failed) = (0, false);
         for (index, item) in request.items.iter().enumerate() {
-            if self.is_still_idle(index, item) {
+            if self.is_still_idle(index, item) && !table.doubts().contains(item.partition) {
                 continue;
             }
             let (wanted, mut source) = (self.wanted(request, item), None);
