@@ -46,7 +46,7 @@ static void create_topics(void) {
     rd_kafka_destroy(admin);
 }
 
-// Acknowledgements, linger and requests in flight are the defaults of Kafka's own client.
+// Acknowledgements, linger and requests in flight are the defaults of Kafka's own client. Idempotence is off, as in librdkafka.
 static void start_producers(void) {
     producers = calloc(producer_count, sizeof(*producers));
     outputs = calloc(producer_count, sizeof(*outputs));

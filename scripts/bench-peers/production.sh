@@ -127,8 +127,9 @@ search_rates() {
         previous=$verdict
     done
     [ "$highest" != 0 ] || return 0
-    # Keep the pending writes of the highest rate out of the next round.
+    # Keep the after-effects of the highest rate out of the next round.
     sync -f "$work"
+    offer "$1" recovery "$highest" "$production_round_ms"
     for percent in 140 120; do
         rate=$((highest * percent / 100))
         measure_rate "$1" "$rate"
