@@ -2,7 +2,7 @@
 #
 # 20 topics have 1,000 partitions in all, each with three replicas. 67 producers, each connected to every broker, send records
 # of 1 KiB over 201 connections. Two groups of three members each read everything. Thalweg syncs before it answers; Kafka keeps
-# its default, and does not.
+# its default, and does not. Each Kafka broker has a heap of 2 GB, and the default of one fetcher for each leader.
 #
 # Brokers with so many replicas are never quite idle, so only one side is up at a time. After the warm-up the rate doubles until
 # it is not sustained, or two rates in a row have a p99 of ten times the limit. Two more rounds then narrow down the highest
@@ -25,6 +25,8 @@ production_pid='' compilers=()
 # start_production kafka|thalweg: starts the brokers and the client.
 start_production() {
     local address pids flushes=no kafka_settings=("${kafka_settings[@]}" offsets.topic.replication.factor=3)
+    # The later options win. The compilers' threads have to stay the same, because their time is measured.
+    local kafka_options=("${kafka_options[@]}" -Xmx2G -Xms2G -XX:-UseDynamicNumberOfCompilerThreads)
     sync -f "$work"
     "start_$1" 3
     if [ "$1" = kafka ]; then
