@@ -1,6 +1,7 @@
 //! The signals that ask a command to end.
 
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
@@ -16,6 +17,8 @@ static ARE_WATCHED: AtomicBool = AtomicBool::new(false);
 #[derive(Debug)]
 pub(crate) struct EndSignals {
     signals: Vec<(&'static str, Signal)>,
+    /// Set by the signal handler itself. Tokio reports a signal only some time later.
+    has_arrived: Arc<AtomicBool>,
 }
 
 /// Makes signals end this process even if it is the first process of a container, where the kernel ignores signals without a
@@ -60,12 +63,22 @@ impl EndSignals {
         if !ignores_hangup() {
             kinds.push(("SIGHUP", SignalKind::hangup()));
         }
-        let watched = kinds.into_iter().map(|(name, kind)| Ok((name, signal(kind)?)));
+        let has_arrived = Arc::default();
+        let watched = kinds.into_iter().map(|(name, kind)| {
+            let stream = signal(kind)?;
+            signal_hook::flag::register(kind.as_raw_value(), Arc::clone(&has_arrived))?;
+            Ok((name, stream))
+        });
         let signals = watched.collect::<Result<_, std::io::Error>>();
         let signals = signals
             .map_err(|error| Failure::failed(format!("cannot watch for signals: {error}")))?;
         ARE_WATCHED.store(true, Ordering::Relaxed);
-        Ok(Self { signals })
+        Ok(Self { signals, has_arrived })
+    }
+
+    /// Whether any signal has arrived, even if [`next`](Self::next) has yet to report it.
+    pub(crate) fn has_arrived(&self) -> bool {
+        self.has_arrived.load(Ordering::SeqCst)
     }
 
     /// Waits for the next signal, and returns its name.

@@ -43,7 +43,13 @@ impl<'a, S: Sink> Run<'a, S> {
         let stopper = self.input.stopper();
         let mut publishing = pin!(self.publish());
         let signal = tokio::select! {
-            result = &mut publishing => return result,
+            result = &mut publishing => {
+                // Ctrl-C also ends the writer of a pipe. A transaction must not take that for the end of its input.
+                if S::KEEPS_DELIVERED || !signals.has_arrived() {
+                    return result;
+                }
+                signals.next().await
+            }
             signal = signals.next() => signal,
         };
         stopper.stop();

@@ -48,8 +48,10 @@ fn bad_line_aborts_the_whole_input() {
 #[test]
 fn signal_aborts_the_transaction() {
     let (_folder, broker) = started();
-    let open = OpenProduce::start(&broker, "import", "one");
+    let mut open = OpenProduce::start(&broker, "import", "one");
     kill_process(Pid::from_child(&open.0), Signal::TERM).unwrap();
+    // As in a pipeline, the input ends together with the signal.
+    drop(open.0.stdin.take());
     open.ended().failed(1, &["ended by", "nothing was committed to events"]);
     commit(&broker, "other", "two");
     assert_eq!(consumed(&broker), "two\n");
