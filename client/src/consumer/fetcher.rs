@@ -208,15 +208,17 @@ impl Fetcher {
     /// Applies new metadata: adds new partitions and stops those of deleted topics.
     fn compare(&mut self, image: &Image, now: Instant) {
         let mut buffer = self.shared.buffer();
-        for assigned in &self.options.assigned {
+        // Only a whole topic gains partitions. With `stop_at_end`, the partitions are those that
+        // existed at the start.
+        let assignments = self.options.assigned.iter();
+        for assigned in assignments.filter(|it| it.partition.is_none() && !self.options.stop_at_end)
+        {
             let Some(topic) = image.topics.get(&assigned.topic) else {
                 continue;
             };
             let count = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
             for partition in (0..count).map(PartitionIndex::new) {
-                let known = buffer.find(topic.name.as_str(), partition).is_some();
-                // With `stop_at_end`, the partitions are those that existed at the start.
-                if assigned.partition.is_none() && !known && !self.options.stop_at_end {
+                if buffer.find(topic.name.as_str(), partition).is_none() {
                     let origin = Some(StartAt::Earliest);
                     let state =
                         PartitionState::new(&topic.name, topic.id, partition, Offset::ZERO, origin);
