@@ -11,8 +11,9 @@ use thalweg_protocol::TimestampMs;
 struct Faults {
     /// Blocks calls for the monotonic time on control threads.
     holds_control: bool,
-    /// Blocks calls for the wall-clock time on data threads, which the writer makes before it appends.
-    holds_data: bool,
+    /// Blocks the next call for the wall-clock time on a data thread, which a writer makes before it appends. Other writers
+    /// continue.
+    holds_writer: bool,
     /// The number of calls for the wall-clock time on control threads that will panic.
     panics: usize,
     held: usize,
@@ -43,8 +44,8 @@ impl FaultyClock {
         self.faults.lock().unwrap().holds_control = true;
     }
 
-    pub fn hold_data(&self) {
-        self.faults.lock().unwrap().holds_data = true;
+    pub fn hold_next_writer(&self) {
+        self.faults.lock().unwrap().holds_writer = true;
     }
 
     pub fn panic_times(&self, times: usize) {
@@ -62,13 +63,14 @@ impl FaultyClock {
 
     pub fn release(&self) {
         let mut faults = self.faults.lock().unwrap();
-        (faults.holds_control, faults.holds_data) = (false, false);
+        (faults.holds_control, faults.holds_writer) = (false, false);
         self.changed.notify_all();
     }
 
+    /// Blocks the caller while `holds` is true, unless another thread is blocked already.
     fn pass(&self, holds: impl Fn(&Faults) -> bool) {
         let mut faults = self.faults.lock().unwrap();
-        if holds(&faults) {
+        if holds(&faults) && faults.held == 0 {
             faults.held += 1;
             let mut faults = self.changed.wait_while(faults, |faults| holds(faults)).unwrap();
             faults.held -= 1;
@@ -95,7 +97,8 @@ impl Clock for FaultyClock {
 
     fn wall(&self) -> TimestampMs {
         if is_on("data") {
-            self.pass(|faults| faults.holds_data);
+            // The tasks that the writer has just woken must not wait for its thread.
+            tokio::task::block_in_place(|| self.pass(|faults| faults.holds_writer));
         }
         if is_on("control") {
             self.maybe_panic();

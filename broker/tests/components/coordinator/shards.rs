@@ -64,11 +64,12 @@ fn reload_waits_for_the_previous_writer() {
     let first = shard.begin(shard.commit_of(2));
     until_blocking("the append", || shard.logged() == 2);
     // The writer has received this round, but has not started to append it.
-    shard.clock.hold_data();
+    shard.clock.hold_next_writer();
     let second = shard.begin(shard.commit_of(3));
     until_blocking("the writer is blocked", || shard.clock.held() == 1);
     shard.partition.waiters().fail();
     assert!(shard.end(first).is_err());
+    until_blocking("the reload begins", || shard.metric(RELOADS) >= 1.0);
     shard.let_sync();
     // With the planted defect, the shard is loaded now, without the records of the blocked writer. Without it, the
     // shard must not be loaded, so check that for a short time.
