@@ -1,7 +1,11 @@
 //! The calls and constants of this package that differ between Linux and macOS.
 
 use std::io;
+use std::os::fd::AsFd;
+use std::sync::LazyLock;
 
+use nix::sys::socket::setsockopt;
+use nix::{libc, setsockopt_impl, sockopt_impl};
 use rustix::time::ClockId;
 use socket2::SockRef;
 
@@ -22,6 +26,21 @@ pub(crate) fn limit_unsent(socket: &SockRef<'_>, bytes: usize) -> io::Result<()>
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn limit_unsent(socket: &SockRef<'_>, bytes: usize) -> io::Result<()> {
     socket.set_send_buffer_size(bytes)
+}
+
+/// Whether this is Linux 6 or later. Some earlier kernels never wake a reader whose buffer is full below its low watermark.
+pub(crate) fn has_receive_low_watermark() -> bool {
+    static LINUX_MAJOR: LazyLock<Option<u32>> = LazyLock::new(|| {
+        let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").ok()?;
+        release.split('.').next()?.parse().ok()
+    });
+    LINUX_MAJOR.is_some_and(|major| major >= 6)
+}
+
+/// Sets the number of received bytes from which a socket is readable.
+pub(crate) fn set_receive_low_watermark(socket: &impl AsFd, bytes: usize) -> io::Result<()> {
+    sockopt_impl!(ReceiveLowWatermark, SetOnly, libc::SOL_SOCKET, libc::SO_RCVLOWAT, usize);
+    Ok(setsockopt(socket, ReceiveLowWatermark, &bytes)?)
 }
 
 /// Sets the niceness of the calling thread.

@@ -41,9 +41,13 @@ use crate::base::{Clock, Monotonic};
 use crate::coordinator::{ClientInfo, ConnectionNumber};
 use crate::frontend::{ConnectionCodec, Progress};
 use crate::metrics::ConnectionMetrics;
+use crate::transport::LowWatermark;
 
 /// After requests of this many bytes in a row, other connections get their turn.
 const TURN_BYTES: usize = 256 * 1024;
+
+/// The most plaintext in one record of TLS.
+const TLS_RECORD_BYTES_MAX: usize = 16 * 1024;
 
 /// How soon to check again whether there is memory for another pending request. Other connections free it without notice.
 const MEMORY_CHECK_PERIOD: Duration = Duration::from_millis(100);
@@ -55,6 +59,7 @@ static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);
 pub(super) struct Connection {
     number: ConnectionNumber,
     stream: Stream,
+    low_watermark: LowWatermark,
     codec: ConnectionCodec,
     frames: FrameReader,
     /// Memory for the frame that is being received.
@@ -119,6 +124,7 @@ impl Connection {
         Self {
             number: ConnectionNumber(NEXT_NUMBER.fetch_add(1, Ordering::Relaxed)),
             stream,
+            low_watermark: LowWatermark::default(),
             frames,
             memory: limits.memory.frame(),
             arrived: listener.clock.now(),
@@ -192,6 +198,9 @@ impl Connection {
             let has_memory = self.memory.covers(self.frames.announced_bytes());
             let is_frame_awaited = reads && has_memory && self.frames.buffered_bytes() > 0;
             self.inactivity.watch_frame(is_frame_awaited);
+            if is_frame_awaited {
+                self.raise_low_watermark();
+            }
             let deadline = self.deadline();
             if alarm.is_elapsed() || deadline < alarm.deadline() {
                 alarm.as_mut().reset(deadline);
@@ -243,8 +252,20 @@ impl Connection {
         by_login.or_else(|| stop.is_cancelled().then_some(Closed::Stopping))
     }
 
+    /// Avoids a wake-up for each packet of an incomplete frame: with TLS, librdkafka sends each record by itself.
+    fn raise_low_watermark(&mut self) {
+        // Bytes below the watermark do not count as activity, so the frame's own deadline must come first.
+        if self.stream.is_encrypted() && self.limits.frame_max <= self.limits.idle_max {
+            // The stream may have taken most of a TLS record from the socket, and cannot decrypt it yet.
+            let taken_bytes = self.frames.buffered_bytes() + TLS_RECORD_BYTES_MAX;
+            let awaited_bytes = self.frames.announced_bytes().saturating_sub(taken_bytes);
+            self.low_watermark.raise(self.stream.socket(), awaited_bytes);
+        }
+    }
+
     /// Receives what the socket has. The buffer exists only while something is in it.
     fn receive(&mut self) -> Result<(), Closed> {
+        self.low_watermark.lower(self.stream.socket())?;
         // `try_read_buf` would ask the socket once more after a read that did not fill the buffer. This one knows that such a
         // read has emptied the socket.
         let Some(count) = self.stream.read_buf(self.frames.buffer()).now_or_never() else {

@@ -13,7 +13,8 @@ use thalweg_protocol::native::{MetadataRequest, Purpose};
 use thalweg_protocol::{ErrorCode, Offset, PartitionIndex};
 use thalweg_tls::Cause;
 use thalweg_tls::issuing::{Authority, Pem, always};
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::cluster::{Cluster, publish_value, start};
 use crate::sockets::{HOST, Keys, Raw};
@@ -132,6 +133,39 @@ async fn fetches_have_the_same_bytes_with_and_without_tls() {
     for _ in 0..FETCHES {
         let (plain, tls) = (plain.receive().await.unwrap(), tls.receive().await.unwrap());
         assert!(plain.len() > 200_000 && plain == tls, "{} and {} bytes", plain.len(), tls.len());
+    }
+}
+
+/// Relays one connection to `broker`, with the client's bytes in pieces that end within TLS records.
+async fn relay_in_pieces(broker: &Address) -> Address {
+    let listener = TcpListener::bind((HOST, 0)).await.unwrap();
+    let relay = Address { port: listener.local_addr().unwrap().port(), ..broker.clone() };
+    let broker = TcpStream::connect((HOST, broker.port)).await.unwrap();
+    broker.set_nodelay(true).unwrap();
+    tokio::spawn(async move {
+        let (mut from_broker, mut to_broker) = broker.into_split();
+        let (mut from_client, mut to_client) = listener.accept().await.unwrap().0.into_split();
+        tokio::spawn(async move { tokio::io::copy(&mut from_broker, &mut to_client).await });
+        let mut piece = vec![0; 15_000];
+        while let Ok(count @ 1..) = from_client.read(&mut piece).await {
+            to_broker.write_all(&piece[..count]).await.unwrap();
+            tokio::time::sleep(Duration::from_millis(2)).await;
+        }
+    });
+    relay
+}
+
+/// The broker sleeps while a large request arrives. It must never wait for more bytes than the client has yet to send.
+#[tokio::test]
+async fn requests_in_pieces_are_served_at_any_size() {
+    let keys = Keys::new();
+    let (_broker, at) = broker(|it| keys.secure(it, TlsMode::Required));
+    let mut raw = open(&relay_in_pieces(&at).await, &keys.ca, None).await.unwrap();
+    for count in (50..1_500).step_by(83) {
+        let names = Some((0..count).map(|number| format!("{number:0200}")).collect());
+        let response = raw.call(&MetadataRequest { names, ids: Vec::new() }).await;
+        assert_eq!(response.unwrap().unwrap().topics.len(), count);
+        assert!(is_served(&mut raw).await, "a small request after {count} names");
     }
 }
 

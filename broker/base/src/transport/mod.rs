@@ -3,9 +3,11 @@
 //! Knows only bytes and addresses, but no requests or partitions.
 
 mod host;
+mod low_watermark;
 mod peer_error;
 mod tcp;
 
 pub use host::host_of;
+pub use low_watermark::LowWatermark;
 pub use peer_error::PeerError;
 pub use tcp::{bind, prepare};
