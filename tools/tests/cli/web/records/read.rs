@@ -74,6 +74,24 @@ fn last_of_a_wide_transactional_topic_fits_its_memory() {
 }
 
 #[test]
+fn offset_requests_do_not_grow_with_partitions() {
+    let api = Api::start(32);
+    let lines: Vec<_> = (0..200).map(|key| format!("{key}:value")).collect();
+    let args = ["produce", "events", "--key-separator", ":"];
+    api.broker.run_with(&args, lines.join("\n").as_bytes()).good();
+    let requests =
+        || api.broker.metrics().sum("thalweg_requests_total", "request=\"list_offsets\"");
+    let before = requests();
+    assert_eq!(api.values("last=20").len(), 20);
+    assert_eq!(api.run("consume events --last 20").stdout.lines().count(), 20);
+    assert_eq!(api.values("from=beginning").len(), 200);
+    until_blocking("the requests are counted", || requests() > before);
+    // Ten requests, and one more if a `last` has to reach further back.
+    let sent = requests() - before;
+    assert!(sent <= 12.0, "{sent} requests");
+}
+
+#[test]
 fn a_group_gives_the_start_and_commits_nothing() {
     let api = Api::start(2);
     api.publish("partition=0", LINES, "1\n2\n3\n").good();
