@@ -262,12 +262,10 @@ impl Admin {
         topic: &str,
         query: OffsetQuery,
     ) -> Result<Vec<ListedOffset>, AdminError> {
-        let partitions = self.describe_topic(topic).await?.partitions;
+        let described = self.describe_topic_metadata(topic).await?.partitions;
+        let partitions: Vec<_> = described.into_iter().map(|it| it.partition).collect();
         let topic = name(topic)?;
-        let asked = partitions.into_iter().map(|partition| {
-            self.router.list_offset(&topic, partition.partition, query, Isolation::ReadUncommitted)
-        });
-        futures_util::future::try_join_all(asked).await
+        self.router.list_offsets(&topic, &partitions, query, Isolation::ReadUncommitted).await
     }
 
     /// Deletes all records below `before`; [`Offset::NONE`] stands for all committed records.

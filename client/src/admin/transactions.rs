@@ -4,7 +4,7 @@ use thalweg_protocol::native::{
     DescribeTransactionRequest, DescribedTransaction, InitProducerRequest, ListTransactionsRequest,
     ListTransactionsResponse, MissingShard, OffsetQuery, Request,
 };
-use thalweg_protocol::{Isolation, Offset, ProducerEpoch, ProducerId};
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, ProducerEpoch, ProducerId};
 
 use super::{Admin, name};
 use crate::error::AdminError;
@@ -78,6 +78,19 @@ impl Admin {
         let (topic, partition) = (name(topic)?, partition.into().0);
         let (query, isolation) = (OffsetQuery::Latest, Isolation::ReadCommitted);
         Ok(self.router.list_offset(&topic, partition, query, isolation).await?.offset)
+    }
+
+    /// The [last stable offsets](Self::last_stable_offset) of these partitions, in their order.
+    /// Partitions with the same leader share a request.
+    pub async fn last_stable_offsets(
+        &self,
+        topic: &str,
+        partitions: &[PartitionIndex],
+    ) -> Result<Vec<Offset>, AdminError> {
+        let topic = name(topic)?;
+        let (query, isolation) = (OffsetQuery::Latest, Isolation::ReadCommitted);
+        let listed = self.router.list_offsets(&topic, partitions, query, isolation).await?;
+        Ok(listed.into_iter().map(|it| it.offset).collect())
     }
 
     async fn ask_about_id<R: Request + Sync>(

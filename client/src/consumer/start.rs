@@ -1,6 +1,6 @@
 //! Finds the partitions to read and the start offset of each.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
@@ -29,36 +29,76 @@ pub(crate) async fn assigned_partitions(
         wanted.extend(partitions(router, assigned).await?);
     }
     let committed = committed(router, options.group.group.as_deref(), &wanted).await?;
-    let committed = &committed;
-    let looked_up = stream::iter(wanted)
-        .map(|mut state| async move {
-            let at = TopicPartition::new(state.id, state.partition);
-            let origin = state.origin.unwrap_or(StartAt::Earliest);
-            if let Some((offset, epoch)) = committed.get(&at) {
-                state.resume_from(*offset, *epoch);
-            } else if let (StartAt::Committed, Some(group)) = (origin, &options.group.group) {
-                let (group, topic) = (group.clone(), state.topic.to_string());
-                let partition = state.partition;
-                return Err(ConsumeError::NothingCommitted { group, topic, partition });
-            } else {
-                let begin =
-                    resolve(router, &state.topic, state.partition, origin, options.isolation)
-                        .await?;
-                state.begin_at(begin);
-            }
-            if options.stop_at_end {
-                let stop = options.stop_before;
-                let end =
-                    end(router, &state.topic, state.partition, stop, options.isolation).await?;
-                state.stop = Some(end);
-                if state.fetch_offset >= end {
-                    state.activity = Activity::Finished;
-                }
-            }
-            Ok::<_, ConsumeError>(state)
+    let mut starts = Vec::with_capacity(wanted.len());
+    for state in &wanted {
+        let origin = state.origin.unwrap_or(StartAt::Earliest);
+        if let Some((offset, _)) = committed.get(&TopicPartition::new(state.id, state.partition)) {
+            starts.push(StartAt::Offset(*offset));
+        } else if let (StartAt::Committed, Some(group)) = (origin, &options.group.group) {
+            let (group, topic) = (group.clone(), state.topic.to_string());
+            let partition = state.partition;
+            return Err(ConsumeError::NothingCommitted { group, topic, partition });
+        } else {
+            starts.push(origin);
+        }
+    }
+    let begins = resolve_all(router, &wanted, &starts, options.isolation).await?;
+    for (state, begin) in wanted.iter_mut().zip(begins) {
+        if let Some((_, epoch)) = committed.get(&TopicPartition::new(state.id, state.partition)) {
+            state.resume_from(begin, *epoch);
+        } else {
+            state.begin_at(begin);
+        }
+    }
+    if options.stop_at_end {
+        lower_stops(router, &mut wanted, StartAt::Latest, options.isolation).await?;
+        if options.stop_before != StartAt::Latest {
+            lower_stops(router, &mut wanted, options.stop_before, options.isolation).await?;
+        }
+    }
+    Ok(wanted)
+}
+
+/// Ends each partition before `stop`, unless it already ends earlier.
+async fn lower_stops(
+    router: &Router,
+    states: &mut [PartitionState],
+    stop: StartAt,
+    isolation: Isolation,
+) -> Result<(), ConsumeError> {
+    let positions = vec![stop; states.len()];
+    let ends = resolve_all(router, states, &positions, isolation).await?;
+    for (state, end) in states.iter_mut().zip(ends) {
+        state.stop = Some(state.stop.map_or(end, |earlier| earlier.min(end)));
+        if state.fetch_offset >= end {
+            state.activity = Activity::Finished;
+        }
+    }
+    Ok(())
+}
+
+/// Resolves one position for each partition. Equal positions in a topic share a lookup.
+async fn resolve_all(
+    router: &Router,
+    states: &[PartitionState],
+    positions: &[StartAt],
+    isolation: Isolation,
+) -> Result<Vec<Offset>, ConsumeError> {
+    let mut groups: HashMap<_, Vec<(usize, PartitionIndex)>> = HashMap::new();
+    for (slot, (state, position)) in states.iter().zip(positions).enumerate() {
+        groups.entry((state.topic.clone(), *position)).or_default().push((slot, state.partition));
+    }
+    let lookups = stream::iter(groups)
+        .map(|((topic, position), members)| async move {
+            let (slots, partitions): (Vec<usize>, Vec<PartitionIndex>) =
+                members.into_iter().unzip();
+            let offsets = look_up_all(router, &topic, &partitions, position, isolation).await?;
+            Ok::<_, AdminError>(slots.into_iter().zip(offsets).collect::<Vec<_>>())
         })
-        .buffered(LOOKUPS_MAX);
-    looked_up.try_collect().await
+        .buffer_unordered(LOOKUPS_MAX);
+    let mut found: Vec<(usize, Offset)> = lookups.try_concat().await.map_err(consume_error)?;
+    found.sort_unstable();
+    Ok(found.into_iter().map(|(_, offset)| offset).collect())
 }
 
 /// The group's committed offsets of these partitions.
@@ -166,22 +206,35 @@ pub(crate) async fn look_up(
     start: StartAt,
     isolation: Isolation,
 ) -> Result<Offset, AdminError> {
+    let offsets = look_up_all(router, topic, &[partition], start, isolation).await?;
+    Ok(offsets[0])
+}
+
+/// Returns one offset for each partition, in their order.
+async fn look_up_all(
+    router: &Router,
+    topic: &TopicName,
+    partitions: &[PartitionIndex],
+    start: StartAt,
+    isolation: Isolation,
+) -> Result<Vec<Offset>, AdminError> {
     let query = match start {
-        StartAt::Offset(offset) => return Ok(offset),
+        StartAt::Offset(offset) => return Ok(vec![offset; partitions.len()]),
         StartAt::Earliest => OffsetQuery::Earliest,
         StartAt::Latest => OffsetQuery::Latest,
         StartAt::Time(time) => OffsetQuery::AtOrAfter(time.max(EPOCH)),
         StartAt::Ago(age) => OffsetQuery::AtOrAfter(before(age)),
         StartAt::Committed => return Err(crate::ConfigError::NoGroup.into()),
     };
-    let listed = router.list_offset(topic, partition, query, isolation);
-    let offset = listed.await?.offset;
-    if offset != Offset::NONE {
-        return Ok(offset);
+    let mut listed = router.list_offsets(topic, partitions, query, isolation).await?;
+    // In these partitions, no record is that recent.
+    let older: Vec<_> =
+        listed.iter().filter(|it| it.offset == Offset::NONE).map(|it| it.partition).collect();
+    let ends = router.list_offsets(topic, &older, OffsetQuery::Latest, isolation).await?;
+    for (missing, end) in listed.iter_mut().filter(|it| it.offset == Offset::NONE).zip(ends) {
+        *missing = end;
     }
-    // No record is that recent.
-    let latest = router.list_offset(topic, partition, OffsetQuery::Latest, isolation);
-    Ok(latest.await?.offset)
+    Ok(listed.into_iter().map(|it| it.offset).collect())
 }
 
 /// The end for a consumer with `stop_at_end`: the log end, or an earlier position.

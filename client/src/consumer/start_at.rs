@@ -5,7 +5,7 @@ use std::time::Duration;
 use thalweg_protocol::{Offset, TimestampMs};
 
 /// Where to start reading a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StartAt {
     /// The first record that is still in the log.
     Earliest,

@@ -1,7 +1,11 @@
-//! Looks up offsets at a partition's leader.
+//! Looks up offsets at the leaders of partitions.
 
+use std::collections::BTreeMap;
+
+use futures_util::future::try_join_all;
 use thalweg_protocol::native::{
-    ApiError, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic, OffsetQuery,
+    ApiError, ListOffsetsPartition, ListOffsetsRequest, ListOffsetsResponse, ListOffsetsTopic,
+    ListedPartition, OffsetQuery,
 };
 use thalweg_protocol::{ErrorCode, Isolation, PartitionIndex, TopicName};
 
@@ -9,6 +13,9 @@ use super::Router;
 use crate::admin::ListedOffset;
 use crate::error::AdminError;
 use crate::metadata::Topic;
+
+/// The most partitions in one request. It is below the lowest `limits.request_elements_max`.
+const PARTITIONS_MAX: usize = 512;
 
 impl Router {
     /// Finds an offset in one partition.
@@ -19,29 +26,81 @@ impl Router {
         query: OffsetQuery,
         isolation: Isolation,
     ) -> Result<ListedOffset, AdminError> {
-        let operation = format!("find offset {query:?} in partition {partition} of topic {topic}");
-        let make = |topic: &Topic, leader_epoch| ListOffsetsRequest {
-            topics: vec![ListOffsetsTopic {
-                topic: topic.id,
-                partitions: vec![ListOffsetsPartition { partition, leader_epoch, query }],
-            }],
-            isolation,
-            for_lag: false,
-        };
-        self.ask_leader(&operation, topic, partition, make, |answer| {
-            let listed = only(only(answer.topics)?.partitions)?;
-            match listed.error {
-                Some(error) => Err(error),
-                None => Ok(ListedOffset {
-                    partition: listed.partition,
-                    offset: listed.offset,
-                    timestamp: listed.timestamp,
-                    leader_epoch: listed.leader_epoch,
-                }),
-            }
-        })
-        .await
+        Ok(self.ask_for_offsets(topic, partition, &[], query, isolation).await?.0)
     }
+
+    /// Finds an offset in each partition, with one request to each leader. The results are in the
+    /// order of `partitions`.
+    pub(crate) async fn list_offsets(
+        &self,
+        topic: &TopicName,
+        partitions: &[PartitionIndex],
+        query: OffsetQuery,
+        isolation: Isolation,
+    ) -> Result<Vec<ListedOffset>, AdminError> {
+        let mut found: BTreeMap<PartitionIndex, ListedOffset> = BTreeMap::new();
+        let mut pending = partitions.to_vec();
+        pending.sort_unstable();
+        pending.dedup();
+        // Each round fails, or settles at least the first partition of each request.
+        while !pending.is_empty() {
+            let mut by_leader: BTreeMap<_, Vec<PartitionIndex>> = BTreeMap::new();
+            for partition in &pending {
+                let address = self.leader(topic, *partition).map(|it| it.address);
+                by_leader.entry(address).or_default().push(*partition);
+            }
+            let asked: Vec<_> = by_leader
+                .values()
+                .flat_map(|led| led.chunks(PARTITIONS_MAX))
+                .filter_map(<[PartitionIndex]>::split_first)
+                .map(|(first, others)| {
+                    self.ask_for_offsets(topic, *first, others, query, isolation)
+                })
+                .collect();
+            for (first, others) in try_join_all(asked).await? {
+                found.insert(first.partition, first);
+                found.extend(others.into_iter().map(|it| (it.partition, it)));
+            }
+            pending.retain(|partition| !found.contains_key(partition));
+        }
+        Ok(partitions.iter().filter_map(|partition| found.get(partition).copied()).collect())
+    }
+
+    /// Retries until `first` has a result. Also returns the results of those `others` that have the
+    /// same leader and no error.
+    async fn ask_for_offsets(
+        &self,
+        topic: &TopicName,
+        first: PartitionIndex,
+        others: &[PartitionIndex],
+        query: OffsetQuery,
+        isolation: Isolation,
+    ) -> Result<(ListedOffset, Vec<ListedOffset>), AdminError> {
+        let operation = format!("find offset {query:?} in partition {first} of topic {topic}");
+        let make = |topic: &Topic, leader_epoch| {
+            let leader = topic.leadership(first).map(|it| it.leader);
+            let mut partitions =
+                vec![ListOffsetsPartition { partition: first, leader_epoch, query }];
+            partitions.extend(others.iter().filter_map(|&partition| {
+                let led = topic.leadership(partition).filter(|it| Some(it.leader) == leader)?;
+                Some(ListOffsetsPartition { partition, leader_epoch: led.epoch, query })
+            }));
+            let topics = vec![ListOffsetsTopic { topic: topic.id, partitions }];
+            ListOffsetsRequest { topics, isolation, for_lag: false }
+        };
+        let judge = |answer: ListOffsetsResponse| -> Result<_, ApiError> {
+            let results = answer.topics.into_iter().flat_map(|it| it.partitions);
+            let (required, rest): (Vec<_>, Vec<_>) = results.partition(|it| it.partition == first);
+            let rest: Vec<_> = rest.into_iter().filter_map(|it| listed_offset(it).ok()).collect();
+            Ok((listed_offset(only(required)?)?, rest))
+        };
+        self.ask_leader(&operation, topic, first, make, judge).await
+    }
+}
+
+fn listed_offset(listed: ListedPartition) -> Result<ListedOffset, ApiError> {
+    let ListedPartition { partition, error, offset, timestamp, leader_epoch } = listed;
+    error.map_or(Ok(ListedOffset { partition, offset, timestamp, leader_epoch }), Err)
 }
 
 /// Unwraps the result of a request about a single item.

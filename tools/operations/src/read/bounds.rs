@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::try_join;
 use thalweg_client::{Client, Offset, OffsetQuery, PartitionIndex};
 
 use super::positions::Positions;
@@ -44,9 +44,8 @@ impl<'a> Bounds<'a> {
     /// Lowers the ends to the last stable offsets. Returns whether an open transaction has lowered any.
     pub async fn end_at_stable(&mut self, client: &Client) -> Result<bool, Failure> {
         let admin = client.admin();
-        let asked: Vec<_> =
-            self.ranges.keys().map(|at| admin.last_stable_offset(self.topic, *at)).collect();
-        let stable = try_join_all(asked).await?;
+        let partitions: Vec<_> = self.ranges.keys().copied().collect();
+        let stable = admin.last_stable_offsets(self.topic, &partitions).await?;
         let mut is_held_back = false;
         for (range, stable) in self.ranges.values_mut().zip(stable) {
             is_held_back |= stable < range.end;
