@@ -242,9 +242,12 @@ impl FetchBuffer {
     }
 
     pub(crate) fn find(&self, topic: &str, partition: PartitionIndex) -> Option<usize> {
-        self.partitions
-            .iter()
-            .position(|state| state.topic.as_str() == topic && state.partition == partition)
+        let compare = |state: &PartitionState| {
+            (state.topic.as_str(), state.partition).cmp(&(topic, partition))
+        };
+        // The slots are usually in order. If they are not, the binary search may miss.
+        let slot = self.partitions.binary_search_by(compare).ok();
+        slot.or_else(|| self.partitions.iter().position(|state| compare(state).is_eq()))
     }
 
     /// Like [`Self::find`], without revoked partitions.

@@ -1,5 +1,6 @@
 //! The options of a consumer.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use thalweg_protocol::{Isolation, PartitionIndex, TopicName};
@@ -107,15 +108,11 @@ impl ConsumerOptions {
         if self.assigned.is_empty() && self.group.subscription.is_none() {
             return Err(ConfigError::NothingAssigned);
         }
-        for (index, one) in self.assigned.iter().enumerate() {
-            let earlier = self.assigned.iter().take(index);
-            let twice = |other: &Assigned| {
-                other.topic == one.topic
-                    && (other.partition == one.partition
-                        || other.partition.is_none()
-                        || one.partition.is_none())
-            };
-            if earlier.filter(|other| twice(other)).count() > 0 {
+        let mut topics: BTreeMap<&TopicName, BTreeSet<Option<PartitionIndex>>> = BTreeMap::new();
+        for one in &self.assigned {
+            let seen = topics.entry(&one.topic).or_default();
+            // `None` stands for the whole topic, which overlaps every other assignment.
+            if !seen.insert(one.partition) || (seen.len() > 1 && seen.contains(&None)) {
                 return Err(ConfigError::AssignedTwice {
                     topic: one.topic.to_string(),
                     partition: one.partition.unwrap_or(PartitionIndex::new(0)),
