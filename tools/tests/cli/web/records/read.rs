@@ -107,6 +107,27 @@ fn a_group_gives_the_start_and_commits_nothing() {
 }
 
 #[test]
+fn resume_beyond_the_end_is_refused() {
+    let api = Api::start(2);
+    api.publish("partition=0", LINES, "1\n2\n3\n").good();
+    let cause = ["offset_out_of_range", "events:1 at offset 2", "ends before offset 0"];
+    for query in ["resume=0:1,1:2", "resume=1:2&partition=1", "resume=1:2&follow=true"] {
+        api.read(query).failed(404, &cause);
+    }
+    api.http.header("Last-Event-ID", "1:2").get("/v1/topics/events/records").failed(404, &cause);
+    assert!(api.values("resume=0:3,1:0").is_empty());
+    assert_eq!(api.values("resume=0:2,1:2&partition=0"), ["3"]);
+}
+
+#[test]
+fn resume_inside_an_open_transaction_is_accepted() {
+    let api = Api::start(1);
+    let _open = OpenProduce::start(&api.broker, "import", "pending");
+    assert!(api.values("resume=0:1").is_empty());
+    api.read("resume=0:2").failed(404, &["ends before offset 1"]);
+}
+
+#[test]
 fn a_download_is_no_page_and_says_why_it_is_missing() {
     let api = Api::start(1);
     api.publish("lines=true", BYTES, "gone\n<script>alert(1)</script>\n").good();
