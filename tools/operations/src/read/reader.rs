@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use thalweg_client::{
-    Client, ConsumeError, ConsumedRecord, Consumer, Offset, PartitionIndex, StartAt,
+    Client, ConsumeError, ConsumedRecord, Consumer, ErrorCode, Offset, PartitionIndex, StartAt,
 };
 
 use super::bounds::Bounds;
@@ -127,7 +127,20 @@ async fn consumer(
     let mut starts = BTreeMap::new();
     for (partition, range) in Bounds::find(client, topic, request.partition).await?.ranges {
         let start = match (known.get(&partition), otherwise) {
-            // Retention may have deleted the next records. An offset beyond the end is the consumer's to report.
+            // The end is the high watermark: open transactions do not lower it, and a new leader reports it only once it is known.
+            (Some(offset), _)
+                if *offset > range.end && matches!(request.start, Start::Resume(_)) =>
+            {
+                return Err(Failure::new(
+                    FailureKind::Refused(ErrorCode::OffsetOutOfRange),
+                    format!(
+                        "cannot resume {topic}:{partition} at offset {offset}: its log ends before offset {}; the topic may have \
+                         been created again or truncated, so start again without this position",
+                        range.end
+                    ),
+                ));
+            }
+            // Retention may have deleted the next records.
             (Some(offset), _) => StartAt::Offset(range.start.max(*offset)),
             // One offset stands for all partitions, which may begin after it or end before it.
             (None, StartAt::Offset(offset)) => {

@@ -47,6 +47,7 @@ pub(super) struct ReadQuery {
     /// Start at the committed offsets of this group, and at `from` where it has none. Nothing is committed.
     group: Option<String>,
     /// Start at these positions, such as `0:12,1:40`. They replace `from`, `last` and `group`, as the header `Last-Event-ID` does.
+    /// A position beyond the end of its log gets the status 404 with `offset_out_of_range`.
     resume: Option<String>,
     /// Stop after this number of records.
     count: Option<u64>,
