@@ -1,6 +1,7 @@
 //! Damage in the journal is reported, and costs only the records of its own frame.
 
 use thalweg_protocol::{ErrorCode, Offset};
+use thalweg_storage::LastStop;
 use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 
@@ -96,6 +97,22 @@ fn lost_frame_is_remembered_across_restarts() {
     assert!(bench.dir.has_lost_frame() && bench.dir.journal_report().is_none());
     bench.dir.forget_lost_frame();
     assert!(!bench.cut_power().dir.has_lost_frame());
+}
+
+/// No intact frame names the first log, and the power fails before that log is opened.
+#[test]
+fn replay_after_a_kill_syncs_the_records_of_a_lost_frame() {
+    let mut bench = Bench::new(2);
+    bench.commit(0);
+    bench.commit(1);
+    bench.machine.disk.flip_bit(&path("journal/000.journal"), 100, 2).unwrap();
+    bench.machine.disk.kill();
+    bench.dir = bench.machine.open_dir(0, 0).unwrap();
+    assert_eq!(bench.dir.last_stop(), LastStop::Killed);
+    assert_eq!(bench.damage(), Some("frame 0 was synced, but is not intact"));
+    let bench = bench.cut_power();
+    assert_eq!((bench.readable(0), bench.readable(1)), (vec![0], vec![0]));
+    assert!(!bench.dir.has_lost_frame());
 }
 
 /// Records 0 and 1 are synced in place, and 2 and 3 are in the journal. Then the segment loses all but record 0.
