@@ -26,8 +26,8 @@ use crate::journal::{
     JournalReport, JournalUsage, JournalWork, RunJobs, WriteBack, replay, scan,
 };
 use crate::locks::MutexExt;
-use crate::state::EPOCH_FILE;
 use crate::state::checkpoint::CheckpointError;
+use crate::state::{EPOCH_FILE, FileKind, FileName};
 
 /// The journal grows only while this many times its size is free for records.
 const FREE_SPACE_FACTOR: u64 = 8;
@@ -181,6 +181,10 @@ impl LogDir {
         let report = scan.into_report();
         let is_damaged = report.damage.is_some();
         if is_damaged {
+            if self.last_stop() == LastStop::Killed {
+                // After a failure here, the next start counts as unclean and reports the frame as lost.
+                self.sync_all_tails(run_jobs).map_err(failed)?;
+            }
             self.keep_records_after_gaps(ends).map_err(failed)?;
         }
         let has_lost_frame =
@@ -201,6 +205,34 @@ impl LogDir {
         }
         files.remove();
         Ok(Some(report))
+    }
+
+    /// After a kill, only the page cache has the records of a damaged frame, and their logs are unknown. Recovery syncs the
+    /// records too late: once the journal is removed, a power failure would lose them without a trace.
+    fn sync_all_tails(&self, run_jobs: RunJobs<'_>) -> io::Result<()> {
+        let folders: Vec<_> = self.folders()?.partitions.into_iter().collect();
+        run_jobs(folders.len(), &|index| {
+            let (partition, folder) = &folders[index];
+            self.sync_tail(*partition, folder).map_err(|error| {
+                io::Error::new(error.kind(), format!("{}: {error}", folder.display()))
+            })
+        })
+    }
+
+    /// Syncs the segments that may have records at or above the recovery point.
+    fn sync_tail(&self, partition: TopicPartition, folder: &Path) -> io::Result<()> {
+        let paths = self.fs.list(folder)?;
+        let names = paths.iter().filter_map(|path| FileName::parse(path.file_name()?.to_str()?));
+        let mut segments: Vec<_> =
+            names.filter(|it| it.kind == FileKind::Log && !it.deleted).collect();
+        segments.sort_unstable();
+        for segment in segments.into_iter().rev() {
+            self.fs.open(&segment.path(folder))?.sync()?;
+            if Some(segment.offset) <= self.recovery_point(partition) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// A lost frame may leave a gap in a segment. Above the recovery point, recovery would take the gap for a torn tail and
