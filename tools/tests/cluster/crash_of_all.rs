@@ -19,7 +19,11 @@ const NO_CHECKPOINTS: &str = "storage.checkpoint_interval_ms=10m";
 
 async fn start(settings: &[&str]) -> (Cluster, Admin) {
     // A replay of the journal would undo the damage that these tests do to a segment.
-    let cluster = Cluster::start(&[settings, &["storage.journal_bytes_max=0"]].concat());
+    start_with(&[settings, &["storage.journal_bytes_max=0"]].concat()).await
+}
+
+async fn start_with(settings: &[&str]) -> (Cluster, Admin) {
+    let cluster = Cluster::start(settings);
     let admin = cluster.client().admin();
     voters(&admin).await;
     cluster.run(&["topic", "create", TOPIC, "-p", "1"]).good();
@@ -29,6 +33,21 @@ async fn start(settings: &[&str]) -> (Cluster, Admin) {
 
 fn produce(cluster: &mut Cluster, topic: &str, lines: &str) {
     cluster.broker(VICTIM).run_with(&["produce", topic], lines.as_bytes()).good();
+}
+
+/// Produces until each broker has written a frame to its journal, which is created in the background. Returns the lines.
+async fn produce_into_journals(cluster: &mut Cluster) -> String {
+    let mut lines = String::new();
+    until("each journal has a frame", || {
+        let line = format!("at byte {}\n", lines.len());
+        produce(cluster, TOPIC, &line);
+        lines += &line;
+        (0..BROKERS).all(|index| {
+            cluster.broker(index).metrics().sum("thalweg_journal_written_bytes_total", "") > 0.0
+        })
+    })
+    .await;
+    lines
 }
 
 fn consume(cluster: &Cluster, topic: &str) -> String {
@@ -107,6 +126,28 @@ async fn damaged_tail_is_restored_from_another_replica() {
     }
     lead(&admin, &[TOPIC], VICTIM).await;
     assert_eq!(consume(&cluster, TOPIC), expected);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: runs real processes"]
+async fn damaged_tail_is_restored_with_journals() {
+    for loses_journal in [false, true] {
+        let (mut cluster, admin) = start_with(&[NO_CHECKPOINTS]).await;
+        let expected = produce_into_journals(&mut cluster).await;
+        cluster.kill_all();
+        damage(&cluster, VICTIM, remove_last_batch);
+        if loses_journal {
+            fs::remove_file(cluster.data(VICTIM).join("journal.checkpoint")).unwrap();
+        }
+        cluster.start_together(&[VICTIM, 1]);
+        assert_eq!(consume(&cluster, TOPIC), expected, "loses journal: {loses_journal}");
+        let log = cluster.log(VICTIM);
+        assert!(log.contains("journal replayed"), "{log}");
+        assert_eq!(log.contains("the journal is damaged"), loses_journal, "{log}");
+        cluster.start_one(2);
+        lead(&admin, &[TOPIC], VICTIM).await;
+        assert_eq!(consume(&cluster, TOPIC), expected, "loses journal: {loses_journal}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
