@@ -107,8 +107,18 @@ fn header(api: u16, version: u16, correlation: u32) -> RequestHeader {
 
 /// A fetch that waits longer than any test.
 pub fn long_poll(correlation: u32, topic: TopicId) -> Chunks {
-    let partition = FetchPartition {
-        partition: PartitionIndex::new(0),
+    long_poll_of(correlation, topic, 1, 1)
+}
+
+/// A [`long_poll`] that waits for `bytes_min` from the topic's first partitions.
+pub fn long_poll_of(
+    correlation: u32,
+    topic: TopicId,
+    partition_count: i32,
+    bytes_min: u32,
+) -> Chunks {
+    let partition = |index| FetchPartition {
+        partition: PartitionIndex::new(index),
         leader_epoch: LeaderEpoch::UNCHECKED,
         last_epoch: LeaderEpoch::UNCHECKED,
         offset: Offset::ZERO,
@@ -117,9 +127,12 @@ pub fn long_poll(correlation: u32, topic: TopicId) -> Chunks {
     let fetch = FetchRequest {
         wait_ms_max: 100_000,
         rack: None,
-        bytes_min: 1,
+        bytes_min,
         bytes_max: 1 << 20,
-        topics: vec![FetchTopic { topic, partitions: vec![partition] }],
+        topics: vec![FetchTopic {
+            topic,
+            partitions: (0..partition_count).map(partition).collect(),
+        }],
         isolation: Isolation::ReadCommitted,
     };
     // Set no client deadline, because the broker's default exceeds the wait.

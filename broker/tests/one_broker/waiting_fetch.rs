@@ -2,12 +2,10 @@
 
 use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::native::{
-    DescribeClusterRequest, DescribeClusterResponse, FetchPartition, FetchRequest, FetchResponse,
-    FetchTopic, FetchedPartition,
+    DescribeClusterRequest, DescribeClusterResponse, FetchResponse, FetchedPartition,
 };
-use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex};
 
-use crate::bad_input::{Raw, request};
+use crate::bad_input::{Raw, long_poll_of, request};
 use crate::support::{Fixture, create, publish};
 
 #[tokio::test]
@@ -17,23 +15,8 @@ async fn records_of_several_wake_ups_add_up() {
     create(&client, "events", 4, &[]).await;
     let topic = client.admin().describe_topic("events").await.unwrap().id;
     let producer = client.producer().build().await.unwrap();
-    let partitions = (0..4).map(|index| FetchPartition {
-        partition: PartitionIndex::new(index),
-        leader_epoch: LeaderEpoch::UNCHECKED,
-        last_epoch: LeaderEpoch::UNCHECKED,
-        offset: Offset::ZERO,
-        bytes_max: 1 << 20,
-    });
-    let fetch = FetchRequest {
-        wait_ms_max: 100_000,
-        rack: None,
-        bytes_min: 4_000,
-        bytes_max: 1 << 20,
-        topics: vec![FetchTopic { topic, partitions: partitions.collect() }],
-        isolation: Isolation::ReadCommitted,
-    };
     let mut raw = Raw::open(&fixture).await;
-    raw.send(&request(1, &fetch)).await;
+    raw.send(&long_poll_of(1, topic, 4, 4_000)).await;
     // Requests start in order, so the fetch is waiting when this request is answered.
     raw.send(&request(2, &DescribeClusterRequest {})).await;
     raw.answer::<DescribeClusterResponse>().await.unwrap();
