@@ -72,6 +72,12 @@ impl Caller {
         self.stream.write_all(&frame.concat()).await.unwrap();
     }
 
+    /// Sends small frames with one write, so that the broker receives them together.
+    pub async fn send_together(&mut self, frames: &[&Chunks]) {
+        let bytes: Vec<u8> = frames.iter().flat_map(|frame| frame.concat()).collect();
+        self.stream.write_all(&bytes).await.unwrap();
+    }
+
     /// The next frame; `None` if the broker has closed the connection.
     pub async fn receive(&mut self) -> Option<Bytes> {
         loop {

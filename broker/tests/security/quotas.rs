@@ -3,10 +3,12 @@
 //! Most tests run up a debt of minutes, so that their results do not depend on the speed of the machine.
 
 use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_broker::base::Millis;
+use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::{AccessMode, TlsMode};
 use thalweg_client::{Client, NewTopic, Record, StartAt};
 use thalweg_harness::within;
@@ -25,6 +27,7 @@ use thalweg_protocol::{
     Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId, Sequence,
     TimestampMs, TopicId,
 };
+use thalweg_storage::fs::sim::SimDisk;
 use tokio::time::Instant;
 
 use crate::caller::{Caller, kafka_frame, native_frame};
@@ -114,9 +117,9 @@ impl Limited {
 }
 
 impl Connection {
-    fn produce_frame(&self) -> Chunks {
+    fn produce_frame(&self, value_bytes: usize) -> Chunks {
         let mut builder = BatchBuilder::new(Compression::None, 1 << 20);
-        let value = vec![7; VALUE_BYTES];
+        let value = vec![7; value_bytes];
         builder.try_append(TimestampMs::new(1), None, Some(&value[..]), NO_HEADERS).unwrap();
         let records = builder.build(ProducerId::NONE, ProducerEpoch::NONE, Sequence::NONE);
         match self.protocol {
@@ -170,7 +173,7 @@ impl Connection {
     }
 
     async fn produce(&mut self) -> (i64, bool) {
-        let frame = self.produce_frame();
+        let frame = self.produce_frame(VALUE_BYTES);
         self.caller.send(&frame).await;
         self.produced().await
     }
@@ -315,6 +318,41 @@ async fn handling_time_counts_except_for_heartbeats() {
     assert_eq!(limited.connect(Protocol::Native).await.produce().await, (0, true));
 }
 
+/// A queued batch is written after its request was handled. A write of one second uses up the quota of 100 seconds.
+#[tokio::test]
+async fn queued_appends_count_as_handling_time() {
+    let (disk, mut secured) = (SimDisk::new(1), Secured::new(TlsMode::Off, AccessMode::Enforce));
+    // The writes of a journal would only prolong the test.
+    secured.config.storage.journal_bytes_max = ByteSize::new(0);
+    secured.start_on(Arc::new(disk.clone())).unwrap();
+    let limited = Limited::on(secured).await;
+    let mut connection = limited.connect(Protocol::Native).await;
+    let mut observer = limited.connect(Protocol::Kafka).await.caller;
+    assert_eq!(connection.produce().await, (0, false));
+    limited.limit(QuotaKey::RequestPercentage, 1.0).await;
+    let was_delayed = delay_writes(&disk);
+    let frame = connection.produce_frame(10);
+    connection.caller.send_together(&[&frame, &frame]).await;
+    // On a slow machine the second request waits for the end of a pause.
+    assert_eq!(connection.produced().await.0, 1);
+    disk.clear_hook();
+    assert!(was_delayed.load(Ordering::Acquire));
+    let time_ms = observer.kafka(9, &MetadataRequest::default()).await.throttle_time_ms;
+    assert!(time_ms > 2_000, "{time_ms}");
+}
+
+/// Makes each write take one second. The first such write sets the returned flag.
+#[expect(clippy::disallowed_methods, reason = "the quota counts real time")]
+fn delay_writes(disk: &SimDisk) -> Arc<AtomicBool> {
+    let was_delayed = Arc::new(AtomicBool::new(false));
+    let flag = Arc::clone(&was_delayed);
+    disk.during_write(move || {
+        std::thread::sleep(Duration::from_secs(1));
+        flag.store(true, Ordering::Release);
+    });
+    was_delayed
+}
+
 #[tokio::test]
 async fn stored_quota_does_not_apply_in_open_mode() {
     let mut limited = Limited::start().await;
@@ -336,7 +374,7 @@ async fn broker_pauses_a_connection_without_closing_it() {
     let limited = Limited::on(secured).await;
     limited.limit(QuotaKey::ProducerByteRate, 4_000.0).await;
     let mut connection = limited.connect(Protocol::Kafka).await;
-    let (frame, began) = (connection.produce_frame(), Instant::now());
+    let (frame, began) = (connection.produce_frame(VALUE_BYTES), Instant::now());
     connection.caller.send(&frame).await;
     connection.caller.send(&frame).await;
     assert_eq!(connection.produced().await.0, 0);

@@ -4,6 +4,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::thread;
 
 use serde_json::Value;
@@ -12,6 +13,7 @@ use thalweg_broker::base::{ByteSize, Millis};
 use thalweg_broker::config::{AccessMode, Address, BrokerConfig, Listener, TlsMode};
 use thalweg_broker::{Broker, StartError};
 use thalweg_harness::until;
+use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use thalweg_tls::issuing::{Authority, always};
 
 pub const ADMIN_PASSWORD: &str = "the password of the admin";
@@ -64,10 +66,15 @@ impl Secured {
     }
 
     pub fn start(&mut self) -> Result<(), StartError> {
+        self.start_on(Arc::new(OsFileSystem))
+    }
+
+    /// Starts the broker with its data on `disk`.
+    pub fn start_on(&mut self, disk: Arc<dyn FileSystem>) -> Result<(), StartError> {
         assert!(self.broker.is_none(), "the broker is running");
         let config = self.config.clone();
         // Use a new thread, because starting blocks.
-        self.broker = Some(thread::spawn(|| Broker::start(config)).join().unwrap()?);
+        self.broker = Some(thread::spawn(move || Broker::start_on(&disk, config)).join().unwrap()?);
         Ok(())
     }
 
