@@ -80,6 +80,7 @@ fn acknowledged_commit_survives_a_power_cut() {
             })
         };
         demand(machine.run(commit(1)).unwrap(), "vacuous: nothing can be committed")?;
+        machine.wait_for_syncs();
         machine.disk.crash_at_sync(1);
         let mut committing = commit(2);
         until_blocking("a sync begins", || machine.disk.is_down());

@@ -86,6 +86,13 @@ impl Machine {
         assert!(self.broker.take().unwrap().stop(), "the stop was not clean");
     }
 
+    /// Waits until all logs are synced. With a planted defect, an acknowledgement may precede its sync, which would
+    /// then trigger the fault that is planned for the next record.
+    pub fn wait_for_syncs(&self) {
+        let queue = r#"thalweg_sync_queue_logs{directory="/data"}"#;
+        until_blocking("all logs are synced", || self.metric(queue) == Some(0.0));
+    }
+
     /// Cuts the power: the disk no longer responds, the broker ends, and `crash` determines the remaining data.
     pub fn lose_power(&mut self, crash: Crash) {
         self.disk.crash_at_sync(1);

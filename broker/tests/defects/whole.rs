@@ -13,6 +13,7 @@ fn acknowledged_records_survive_a_power_cut() {
         let mut machine = Machine::start();
         machine.create_topic(1, &[]);
         machine.publish(0, "before");
+        machine.wait_for_syncs();
         machine.disk.crash_at_sync(1);
         // The power fails during the sync of this record.
         machine.publish_into(0, "at the cut", SimDisk::is_down);
