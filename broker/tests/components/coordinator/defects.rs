@@ -12,7 +12,8 @@ fn expiry_before_queued_heartbeats_is_caught() {
 #[test]
 fn load_during_a_write_is_caught() {
     let test = "coordinator::shards::reload_waits_for_the_previous_writer";
-    assert_fails_with(Defect::ReadBesideWriter, test);
+    let reason = assert_fails_with(Defect::ReadBesideWriter, test);
+    assert!(reason.contains("the previous writer could still append"), "{reason}");
 }
 
 #[test]

@@ -25,10 +25,12 @@ pub fn assert_passes_with(defect: impl Display, test: &str) {
     assert!(printed.contains("1 passed; 0 failed"), "{test} fails with {defect}:\n{printed}");
 }
 
-/// Checks that the test of this program with this full name fails with the defect.
-pub fn assert_fails_with(defect: impl Display, test: &str) {
+/// Checks that the test of this program with this full name fails with the defect. Returns the first line of the failure.
+pub fn assert_fails_with(defect: impl Display, test: &str) -> String {
     let printed = run_with(&defect, test);
     assert!(printed.contains("0 passed; 1 failed"), "{test} does not catch {defect}:\n{printed}");
     let reason = printed.lines().skip_while(|line| !line.contains("panicked at")).nth(1);
-    eprintln!("{defect}: caught: {}", reason.unwrap_or_default());
+    let reason = reason.unwrap_or_default().to_owned();
+    eprintln!("{defect}: caught: {reason}");
+    reason
 }
