@@ -57,6 +57,8 @@ mod tests {
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (mut socket, _) = listener.accept().await.unwrap();
         let (mut watermark, mut buffer) = (LowWatermark::default(), vec![0; BYTES_MAX]);
+        // Tokio takes an accepted socket for readable until a read has failed.
+        socket.try_read(&mut buffer).unwrap_err();
         watermark.raise(&socket, BYTES_MIN);
         client.write_all(&buffer[1..BYTES_MIN]).await.unwrap();
         let sleeps = has_receive_low_watermark();
