@@ -238,15 +238,26 @@ impl Router {
     /// for `wait_max`.
     pub(crate) async fn ask_leader_over<R: Request, T>(
         &self,
-        (lane, wait_max): (Lane, Duration),
+        route: (Lane, Duration),
         operation: &str,
+        topic: &TopicName,
+        partition: PartitionIndex,
+        make: impl Fn(&Topic, LeaderEpoch) -> R,
+        judge: impl FnMut(R::Response) -> Result<T, ApiError>,
+    ) -> Result<T, AdminError> {
+        self.retry_at_leader(route, self.attempts(operation), topic, partition, make, judge).await
+    }
+
+    async fn retry_at_leader<R: Request, T>(
+        &self,
+        (lane, wait_max): (Lane, Duration),
+        mut attempts: Attempts<'_>,
         topic: &TopicName,
         partition: PartitionIndex,
         make: impl Fn(&Topic, LeaderEpoch) -> R,
         mut judge: impl FnMut(R::Response) -> Result<T, ApiError>,
     ) -> Result<T, AdminError> {
         self.metadata.want(topic);
-        let mut attempts = self.attempts(operation);
         loop {
             let image = self.image();
             let known = image.topics.get(topic);

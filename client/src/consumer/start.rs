@@ -226,15 +226,17 @@ async fn look_up_all(
         StartAt::Ago(age) => OffsetQuery::AtOrAfter(before(age)),
         StartAt::Committed => return Err(crate::ConfigError::NoGroup.into()),
     };
-    let mut listed = router.list_offsets(topic, partitions, query, isolation).await?;
-    // In these partitions, no record is that recent.
-    let older: Vec<_> =
-        listed.iter().filter(|it| it.offset == Offset::NONE).map(|it| it.partition).collect();
-    let ends = router.list_offsets(topic, &older, OffsetQuery::Latest, isolation).await?;
-    for (missing, end) in listed.iter_mut().filter(|it| it.offset == Offset::NONE).zip(ends) {
-        *missing = end;
+    let list = |query| router.list_offsets(topic, partitions, query, isolation);
+    if !matches!(query, OffsetQuery::AtOrAfter(_)) {
+        return Ok(list(query).await?.into_iter().map(|it| it.offset).collect());
     }
-    Ok(listed.into_iter().map(|it| it.offset).collect())
+    // A partition without so recent a record starts at its end. An end that is looked up after the
+    // search would skip the records that arrive in between.
+    let ends = list(OffsetQuery::Latest).await?;
+    let pairs = list(query).await?.into_iter().zip(ends);
+    Ok(pairs
+        .map(|(hit, end)| if hit.offset == Offset::NONE { end.offset } else { hit.offset })
+        .collect())
 }
 
 /// The end for a consumer with `stop_at_end`: the log end, or an earlier position.

@@ -57,6 +57,13 @@ impl<'a> Attempts<'a> {
         }
     }
 
+    /// Takes the deadline of a larger operation, which began at `started_at`.
+    pub(super) fn since(mut self, started_at: Instant) -> Self {
+        self.deadline = started_at + (self.deadline - self.started_at);
+        self.started_at = started_at;
+        self
+    }
+
     /// The timeout of the next attempt: the request timeout or most of the remaining time, whichever
     /// is shorter. The rest of the time is for the broker's response, which says why it timed out.
     pub(super) fn timeout(&self) -> Duration {

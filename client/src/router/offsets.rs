@@ -1,6 +1,7 @@
 //! Looks up offsets at the leaders of partitions.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use thalweg_protocol::native::{
@@ -11,11 +12,17 @@ use thalweg_protocol::{ErrorCode, Isolation, PartitionIndex, TopicName};
 
 use super::Router;
 use crate::admin::ListedOffset;
+use crate::clock::{Instant, now};
 use crate::error::AdminError;
 use crate::metadata::Topic;
+use crate::pool::Lane;
 
 /// The most partitions in one request. It is below the lowest `limits.request_elements_max`.
 const PARTITIONS_MAX: usize = 512;
+
+/// The most searches by time in one request. The broker runs them one after the other, and each
+/// search may wait for the disk.
+const SEARCHES_MAX: usize = 8;
 
 impl Router {
     /// Finds an offset in one partition.
@@ -26,11 +33,11 @@ impl Router {
         query: OffsetQuery,
         isolation: Isolation,
     ) -> Result<ListedOffset, AdminError> {
-        Ok(self.ask_for_offsets(topic, partition, &[], query, isolation).await?.0)
+        Ok(self.ask_for_offsets(topic, partition, &[], query, isolation, now()).await?.0)
     }
 
-    /// Finds an offset in each partition, with one request to each leader. The results are in the
-    /// order of `partitions`.
+    /// Finds an offset in each partition. Partitions with the same leader share requests. The
+    /// results are in the order of `partitions`.
     pub(crate) async fn list_offsets(
         &self,
         topic: &TopicName,
@@ -38,6 +45,11 @@ impl Router {
         query: OffsetQuery,
         isolation: Isolation,
     ) -> Result<Vec<ListedOffset>, AdminError> {
+        let started_at = now();
+        let partitions_max = match query {
+            OffsetQuery::Earliest | OffsetQuery::Latest => PARTITIONS_MAX,
+            OffsetQuery::MaxTimestamp | OffsetQuery::AtOrAfter(_) => SEARCHES_MAX,
+        };
         let mut found: BTreeMap<PartitionIndex, ListedOffset> = BTreeMap::new();
         let mut pending = partitions.to_vec();
         pending.sort_unstable();
@@ -51,10 +63,10 @@ impl Router {
             }
             let asked: Vec<_> = by_leader
                 .values()
-                .flat_map(|led| led.chunks(PARTITIONS_MAX))
+                .flat_map(|led| led.chunks(partitions_max))
                 .filter_map(<[PartitionIndex]>::split_first)
                 .map(|(first, others)| {
-                    self.ask_for_offsets(topic, *first, others, query, isolation)
+                    self.ask_for_offsets(topic, *first, others, query, isolation, started_at)
                 })
                 .collect();
             for (first, others) in try_join_all(asked).await? {
@@ -75,6 +87,7 @@ impl Router {
         others: &[PartitionIndex],
         query: OffsetQuery,
         isolation: Isolation,
+        started_at: Instant,
     ) -> Result<(ListedOffset, Vec<ListedOffset>), AdminError> {
         let operation = format!("find offset {query:?} in partition {first} of topic {topic}");
         let make = |topic: &Topic, leader_epoch| {
@@ -94,7 +107,9 @@ impl Router {
             let rest: Vec<_> = rest.into_iter().filter_map(|it| listed_offset(it).ok()).collect();
             Ok((listed_offset(only(required)?)?, rest))
         };
-        self.ask_leader(&operation, topic, first, make, judge).await
+        let route = (Lane::Produce, Duration::ZERO);
+        let attempts = self.attempts(&operation).since(started_at);
+        self.retry_at_leader(route, attempts, topic, first, make, judge).await
     }
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use thalweg_client::{
     Client, Compression, ConsumeError, Consumer, ErrorCode, Offset, OnCorrupt, OnOutOfRange,
-    Record, StartAt, TimestampMs,
+    PartitionIndex, Record, StartAt, TimestampMs,
 };
 use thalweg_harness::until;
 
@@ -109,6 +109,38 @@ async fn reading_starts_at_requested_position() {
     ] {
         let mut consumer = from(&client, start).await;
         assert_eq!(offsets(&mut consumer, 1).await, range(expected), "{start:?}");
+    }
+}
+
+#[tokio::test]
+async fn start_by_time_skips_no_arriving_record() {
+    let cluster = filled(2, 0).await;
+    fill(&cluster, 1, 1, Compression::None).await;
+    cluster.state().after_search = Some(|state| {
+        let logs = &mut state.topics.get_mut("events").unwrap().partitions;
+        let batch = logs[1].read(0, 1024);
+        logs[0].append(&batch).unwrap();
+    });
+    let mut consumer = from(&cluster.client(), StartAt::Time(TimestampMs::new(1000))).await;
+    assert_eq!(offsets(&mut consumer, 1).await, range(0..1));
+}
+
+#[tokio::test]
+async fn offsets_are_found_after_leaders_have_moved() {
+    let cluster = Cluster::start(2).await;
+    cluster.create("events", 6);
+    for partition in 0..6_u8 {
+        fill(&cluster, partition.into(), partition.into(), Compression::None).await;
+    }
+    let admin = cluster.client().admin();
+    let partitions = [5, 0, 3, 2, 4, 1].map(PartitionIndex::new);
+    for _ in 0..2 {
+        let ends = admin.last_stable_offsets("events", &partitions).await.unwrap();
+        assert_eq!(ends, [5, 0, 3, 2, 4, 1].map(Offset::new));
+        // Neither partition is the first of its request.
+        let mut state = cluster.state();
+        let logs = &mut state.topics.get_mut("events").unwrap().partitions;
+        (logs[2].leader, logs[5].leader) = (logs[5].leader, logs[2].leader);
     }
 }
 

@@ -55,6 +55,8 @@ pub struct State {
     pub access: access::Access,
     pub groups: groups::Groups,
     pub membership: leaders::Membership,
+    /// Runs once, between the next search by time and its response.
+    pub after_search: Option<fn(&mut Self)>,
     /// Delays responses to produce requests.
     pub produce_gate: Option<Arc<tokio::sync::Semaphore>>,
     /// Delays responses to fetches, after reading their records.
@@ -109,6 +111,7 @@ impl Cluster {
             access: access::Access::default(),
             groups: groups::Groups::default(),
             membership: leaders::Membership::default(),
+            after_search: None,
             produce_gate: None,
             fetch_gate: None,
             tail_gate: None,

@@ -479,7 +479,7 @@ impl Server {
 
     fn list_offsets(&self, body: Reader) -> ListOffsetsResponse {
         let request: ListOffsetsRequest = decode_body(body).unwrap();
-        let state = self.state.lock().unwrap();
+        let mut state = self.state.lock().unwrap();
         let topics = request.topics.iter().map(|topic| ListedTopic {
             topic: topic.topic,
             partitions: topic
@@ -507,7 +507,13 @@ impl Server {
                 })
                 .collect(),
         });
-        ListOffsetsResponse { topics: topics.collect() }
+        let response = ListOffsetsResponse { topics: topics.collect() };
+        if matches!(request.topics[0].partitions[0].query, OffsetQuery::AtOrAfter(_))
+            && let Some(change) = state.after_search.take()
+        {
+            change(&mut state);
+        }
+        response
     }
 
     fn create_topics(&self, body: Reader) -> CreateTopicsResponse {
