@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use thalweg_protocol::{Offset, TopicPartition};
 
@@ -180,15 +180,15 @@ impl LogDir {
         let ends = replayed.map_err(failed)?;
         let report = scan.into_report();
         let is_damaged = report.damage.is_some();
+        let mut has_lost_frame = self.has_lost_frame();
         if is_damaged {
+            has_lost_frame |= self.last_stop() == LastStop::Unclean;
             if self.last_stop() == LastStop::Killed {
                 // After a failure here, the next start counts as unclean and reports the frame as lost.
-                self.sync_all_tails(run_jobs).map_err(failed)?;
+                has_lost_frame |= !self.sync_all_tails(run_jobs).map_err(failed)?;
             }
             self.keep_records_after_gaps(ends).map_err(failed)?;
         }
-        let has_lost_frame =
-            self.has_lost_frame() || (is_damaged && self.last_stop() == LastStop::Unclean);
         // One write, so that the next start finds either the damage or its record.
         let replayed = |it| Properties { has_journal: false, has_lost_frame, ..it };
         self.change_properties(replayed).or_else(|error| {
@@ -209,30 +209,37 @@ impl LogDir {
 
     /// After a kill, only the page cache has the records of a damaged frame, and their logs are unknown. Recovery syncs the
     /// records too late: once the journal is removed, a power failure would lose them without a trace.
-    fn sync_all_tails(&self, run_jobs: RunJobs<'_>) -> io::Result<()> {
+    ///
+    /// Returns whether all logs could be opened. An unreadable log must not take its directory offline.
+    fn sync_all_tails(&self, run_jobs: RunJobs<'_>) -> io::Result<bool> {
         let folders: Vec<_> = self.folders()?.partitions.into_iter().collect();
+        let all_are_synced = AtomicBool::new(true);
         run_jobs(folders.len(), &|index| {
             let (partition, folder) = &folders[index];
-            self.sync_tail(*partition, folder).map_err(|error| {
+            let is_synced = self.sync_tail(*partition, folder).map_err(|error| {
                 io::Error::new(error.kind(), format!("{}: {error}", folder.display()))
-            })
-        })
+            })?;
+            all_are_synced.fetch_and(is_synced, Ordering::Relaxed);
+            Ok(())
+        })?;
+        Ok(all_are_synced.into_inner())
     }
 
-    /// Syncs the segments that may have records at or above the recovery point.
-    fn sync_tail(&self, partition: TopicPartition, folder: &Path) -> io::Result<()> {
-        let paths = self.fs.list(folder)?;
+    /// Syncs the segments that may have records at or above the recovery point. Returns whether they could be opened.
+    fn sync_tail(&self, partition: TopicPartition, folder: &Path) -> io::Result<bool> {
+        let Ok(paths) = self.fs.list(folder) else { return Ok(false) };
         let names = paths.iter().filter_map(|path| FileName::parse(path.file_name()?.to_str()?));
         let mut segments: Vec<_> =
             names.filter(|it| it.kind == FileKind::Log && !it.deleted).collect();
         segments.sort_unstable();
         for segment in segments.into_iter().rev() {
-            self.fs.open(&segment.path(folder))?.sync()?;
+            let Ok(file) = self.fs.open(&segment.path(folder)) else { return Ok(false) };
+            file.sync()?;
             if Some(segment.offset) <= self.recovery_point(partition) {
                 break;
             }
         }
-        Ok(())
+        Ok(true)
     }
 
     /// A lost frame may leave a gap in a segment. Above the recovery point, recovery would take the gap for a torn tail and

@@ -115,6 +115,18 @@ fn replay_after_a_kill_syncs_the_records_of_a_lost_frame() {
     assert!(!bench.dir.has_lost_frame());
 }
 
+#[test]
+fn unreadable_log_makes_a_damaged_frame_count_as_lost() {
+    let mut bench = Bench::new(2);
+    (0..2).for_each(|log| bench.commit(log));
+    let disk = &bench.machine.disk;
+    disk.flip_bit(&path("journal/000.journal"), 100, 2).unwrap();
+    // A folder stands in for a segment that cannot be opened.
+    disk.create_folder(&bench.dir.folder(partition(0)).join("00000000000000000001.log")).unwrap();
+    disk.kill();
+    assert!(bench.machine.open_dir(0, 0).unwrap().has_lost_frame());
+}
+
 /// Records 0 and 1 are synced in place, and 2 and 3 are in the journal. Then the segment loses all but record 0.
 fn restart_with_shortened_segment(stores_recovery_point: bool) -> Bench {
     let mut bench = Bench::new(1);
