@@ -200,6 +200,8 @@ impl Connection {
             self.inactivity.watch_frame(is_frame_awaited);
             if is_frame_awaited {
                 self.raise_low_watermark();
+            } else {
+                self.low_watermark.lower(self.stream.socket())?;
             }
             let deadline = self.deadline();
             if alarm.is_elapsed() || deadline < alarm.deadline() {

@@ -155,7 +155,7 @@ async fn relay_in_pieces(broker: &Address) -> Address {
     relay
 }
 
-/// The broker sleeps while a large request arrives. It must never wait for more bytes than the client has yet to send.
+/// The broker lets a large request gather in its socket. It must never wait for more bytes than the client has yet to send.
 #[tokio::test]
 async fn requests_in_pieces_are_served_at_any_size() {
     let keys = Keys::new();

@@ -1,4 +1,4 @@
-//! Lets the reader of a socket sleep while a large frame arrives in small packets.
+//! Lets the reader of a socket wait while a large frame arrives in small packets.
 
 use std::io;
 
@@ -29,8 +29,8 @@ impl LowWatermark {
         }
     }
 
-    /// Makes the socket readable from the first byte again. Must be called before each read, which leaves fewer bytes to wait
-    /// for.
+    /// Makes the socket readable from the first byte again. Call this before each read: afterwards, fewer bytes may remain
+    /// than the watermark requires.
     pub fn lower(&mut self, socket: &TcpStream) -> io::Result<()> {
         if std::mem::take(&mut self.is_raised) {
             set_receive_low_watermark(socket, 1)?;
@@ -52,7 +52,7 @@ mod tests {
     const PATIENCE: Duration = Duration::from_secs(20);
 
     #[tokio::test]
-    async fn reader_sleeps_until_the_awaited_bytes_arrive() {
+    async fn reader_waits_until_the_awaited_bytes_arrive() {
         let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (mut socket, _) = listener.accept().await.unwrap();
@@ -61,9 +61,9 @@ mod tests {
         socket.try_read(&mut buffer).unwrap_err();
         watermark.raise(&socket, BYTES_MIN);
         client.write_all(&buffer[1..BYTES_MIN]).await.unwrap();
-        let sleeps = has_receive_low_watermark();
-        let wait = if sleeps { Duration::from_millis(100) } else { PATIENCE };
-        assert_eq!(timeout(wait, socket.readable()).await.is_err(), sleeps);
+        let is_supported = has_receive_low_watermark();
+        let wait = if is_supported { Duration::from_millis(100) } else { PATIENCE };
+        assert_eq!(timeout(wait, socket.readable()).await.is_err(), is_supported);
 
         // The first byte reaches the watermark, and the second byte finds the watermark lowered.
         for _ in 0..2 {
