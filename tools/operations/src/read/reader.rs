@@ -134,7 +134,7 @@ async fn consumer(
                 return Err(Failure::new(
                     FailureKind::Refused(ErrorCode::OffsetOutOfRange),
                     format!(
-                        "cannot resume {topic}:{partition} at offset {offset}: its log ends before offset {}; the topic may have \
+                        "cannot resume {topic}:{partition} at offset {offset}: its high watermark is {}; the topic may have \
                          been created again or truncated, so start again without this position",
                         range.end
                     ),

@@ -110,7 +110,7 @@ fn a_group_gives_the_start_and_commits_nothing() {
 fn resume_beyond_the_end_is_refused() {
     let api = Api::start(2);
     api.publish("partition=0", LINES, "1\n2\n3\n").good();
-    let cause = ["offset_out_of_range", "events:1 at offset 2", "ends before offset 0"];
+    let cause = ["offset_out_of_range", "events:1 at offset 2", "high watermark is 0"];
     for query in ["resume=0:1,1:2", "resume=1:2&partition=1", "resume=1:2&follow=true"] {
         api.read(query).failed(404, &cause);
     }
@@ -124,7 +124,7 @@ fn resume_inside_an_open_transaction_is_accepted() {
     let api = Api::start(1);
     let _open = OpenProduce::start(&api.broker, "import", "pending");
     assert!(api.values("resume=0:1").is_empty());
-    api.read("resume=0:2").failed(404, &["ends before offset 1"]);
+    api.read("resume=0:2").failed(404, &["high watermark is 1"]);
 }
 
 #[test]
