@@ -16,8 +16,8 @@ if [ $# -gt 1 ] || [[ ! $triple =~ ^(x86_64|aarch64)-unknown-linux-musl$ ]]; the
     exit 2
 fi
 
-# With one unit for each package, inlined functions are kept once. That takes longer, and makes the binary smaller.
-export CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1
+# One unit for each package and link-time optimisation keep each function once, which makes the binary smaller.
+export CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 CARGO_PROFILE_RELEASE_LTO=fat
 # Zig supplies musl and its start-up code. A position-independent binary is loaded at a random address.
 scripts/cross/cargo.sh "$triple" rustc --profile "$profile" --package thalweg --bin thalweg -- \
     -C link-self-contained=no -C link-arg=-pie -C strip=symbols >&2
