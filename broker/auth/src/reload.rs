@@ -15,7 +15,7 @@ use std::time::Duration;
 use ring::digest::{SHA256, digest};
 use thalweg_base::metrics::{SecurityMetrics, amount};
 use thalweg_base::run_blocking;
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 use tokio::sync::watch;
 
 use crate::audit::{Audit, AuditEvent, AuditOutcome};

@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex};
 
 use thalweg_base::Clock;
 use thalweg_base::metrics::SecurityMetrics;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TimestampMs;
-use thalweg_storage::MutexExt;
 
 use crate::text::shortened;
 

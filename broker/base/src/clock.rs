@@ -8,8 +8,8 @@ use std::sync::Mutex;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustix::time::clock_gettime;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TimestampMs;
-use thalweg_storage::MutexExt;
 
 use crate::system::BOOT_CLOCK;
 

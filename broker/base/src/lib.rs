@@ -27,5 +27,5 @@ pub use process::{own_cpu, process_cpu};
 pub use readiness::Readiness;
 pub use system::set_thread_niceness;
 pub use tasks::{TaskFailure, Tasks};
-pub use thalweg_storage::readable_size;
+pub use thalweg_foundation::readable_size;
 pub use units::{ByteSize, Millis, UnitError};

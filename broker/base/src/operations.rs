@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 use crate::clock::Monotonic;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 /// The state behind `/readyz`. Each part sets and removes its own reason. Cheap to clone; clones share their state.
 #[derive(Clone, Debug, Default)]

@@ -3,8 +3,8 @@
 
 use std::path::{Path, PathBuf};
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, ClusterId};
-use thalweg_storage::defects::{Defect, planted};
 
 use crate::metadata::image::{Broker, Image};
 

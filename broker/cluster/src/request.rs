@@ -5,10 +5,10 @@
 
 use bytes::Bytes;
 use thalweg_base::config::Defaults;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::access::Acl;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
 
 use crate::controller::{
     self, AccessEdit, BrokerRemoval, CreatedReplica, CreatedTopic, Each, FactorChange, IsrChange,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::MemberEpoch;
-use thalweg_storage::defects::{Defect, planted};
 
 use crate::assignor::assignor;
 use crate::error::GroupError;

@@ -10,8 +10,8 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{GroupEpoch, MemberEpoch, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
 
 use crate::assignor::{Assignor, Candidate, assignor, default_assignor};
 use crate::error::GroupError;

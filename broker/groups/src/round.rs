@@ -2,7 +2,7 @@
 //! the responses may be sent.
 
 use thalweg_base::Monotonic;
-use thalweg_storage::defects::{Defect, planted};
+use thalweg_foundation::defects::{Defect, planted};
 
 use crate::error::GroupError;
 use crate::membership::EpochClaim;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
-use thalweg_storage::invariants::Violation;
+use thalweg_foundation::invariants::Violation;
 
 use crate::describe::GroupFigures;
 use crate::error::GroupError;

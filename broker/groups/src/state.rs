@@ -15,9 +15,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{GroupEpoch, MemberEpoch, TimestampMs, TopicId, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariants::Violation;
 
 use crate::classic::{Classic, ClassicMember, ReservedIds};
 use crate::ended::EndedGroups;

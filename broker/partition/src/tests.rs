@@ -12,12 +12,12 @@ mod transactions;
 use std::sync::Arc;
 
 use futures_util::FutureExt;
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{
     BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId,
     TopicPartition,
 };
 use thalweg_storage::EpochEnd;
-use thalweg_storage::defects::{Defect, plant};
 
 use self::caught::assert_caught;
 use self::node::{NOW, Node, leadership};

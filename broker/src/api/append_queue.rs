@@ -5,8 +5,9 @@
 
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, TimestampMs};
-use thalweg_storage::{CheckedBatch, MutexExt};
+use thalweg_storage::CheckedBatch;
 use tokio::sync::oneshot;
 
 use crate::partition::{AppendAttempt, Partition, PartitionError, append_together};

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::ErrorCode;
-use thalweg_storage::MutexExt;
 
 use super::Failure;
 use super::read_pool::ReadPool;

@@ -14,8 +14,8 @@ use super::queued::Queued;
 use super::shard::Shard;
 use super::shard_options::ShardOptions;
 use crate::cluster::{Image, OFFSETS_TOPIC};
+use thalweg_foundation::RwLockExt;
 use thalweg_groups::Request;
-use thalweg_storage::RwLockExt;
 
 /// The shards that are led here, and what their workers need.
 #[derive(Debug)]

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use thalweg_storage::defects::{Defect, planted};
+use thalweg_foundation::defects::{Defect, planted};
 
 use crate::base::Monotonic;
 use thalweg_groups::SESSION_CHECK;

@@ -19,8 +19,8 @@ use crate::base::Clock;
 use crate::cluster::MetadataHandle;
 use crate::metrics::{GroupSeries, GroupShown, LagShown};
 use crate::partition::{Partition, Table};
+use thalweg_foundation::MutexExt;
 use thalweg_groups::{DescribedGroup, GroupFigures, GroupState};
-use thalweg_storage::MutexExt;
 
 /// The number of bytes read from a partition at a time.
 const READ_BYTES: usize = 64 * 1024;

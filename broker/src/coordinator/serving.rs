@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, MemberEpoch, Offset};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariants::Violation;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

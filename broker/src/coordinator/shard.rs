@@ -14,9 +14,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, PartitionIndex, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariants::Violation;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 

@@ -5,10 +5,10 @@
 
 use std::sync::{Arc, OnceLock};
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, PartitionIndex};
 use thalweg_storage::CheckedBatch;
-use thalweg_storage::defects::{Defect, planted};
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::frame::decode_request_header;
 use thalweg_protocol::native::Api;
-use thalweg_storage::defects::{Defect, planted};
 
 use super::incoming::{Frontend, IncomingRequest, RequestKind, Work};
 use super::{kafka, native};

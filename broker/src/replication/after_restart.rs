@@ -11,8 +11,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
 
 use super::lost_replicas::lost_replicas;
 use crate::base::{Clock, Monotonic};

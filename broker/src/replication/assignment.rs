@@ -427,7 +427,8 @@ impl Assignment {
 
     fn recovered(&self, wanted: &Wanted, directory: &Directory, report: &RecoveryReport) {
         let was_clean = directory.dir().was_clean();
-        directory.metrics().recovery.opened(report, was_clean);
+        let recovery = &directory.metrics().recovery;
+        recovery.opened(was_clean, report.truncated_bytes, report.bad_ranges.len());
         let is_sole = wanted.entry.is_only_copy(self.options.broker);
         if !was_clean && is_sole && wanted.entry.leader == self.options.broker {
             self.options.metrics.broker.unclean_starts.increment(1);

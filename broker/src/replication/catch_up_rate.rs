@@ -9,8 +9,8 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::BrokerId;
-use thalweg_storage::MutexExt;
 
 use crate::base::Monotonic;
 use crate::cluster::Image;

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::fmt;
 use std::sync::{Arc, RwLock};
 
+use thalweg_foundation::RwLockExt;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
-use thalweg_storage::RwLockExt;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 

@@ -3,8 +3,8 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
-use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
 use super::isr_reporter::{IsrBatch, IsrReporter, isr_changes};

@@ -22,8 +22,8 @@ mod superseded;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerEpoch, BrokerId, ErrorCode};
-use thalweg_storage::MutexExt;
 
 pub use self::open_fetch::{OpenFetch, Reads};
 use self::session::Session;

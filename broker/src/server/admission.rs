@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 /// Counts open connections and refuses those beyond the limits.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 use tokio::sync::Notify;
 
 use crate::transport::host_of;

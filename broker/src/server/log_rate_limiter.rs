@@ -4,7 +4,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 use crate::base::Monotonic;
 

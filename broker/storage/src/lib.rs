@@ -26,13 +26,10 @@
 //! key, `search/` finds records by their content, `journal/` syncs many logs at once.
 
 mod compaction;
-pub mod defects;
 mod error;
 pub mod fs;
 mod index;
-pub mod invariants;
 mod journal;
-mod locks;
 mod log;
 mod log_dir;
 mod open_files;
@@ -55,7 +52,6 @@ pub use journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FOLDER, JournalLimits, JournalReport, JournalUsage,
     JournalWork, RunJobs, WriteBack, inspect_journal,
 };
-pub use locks::{MutexExt, RwLockExt};
 pub use log::{
     ActivePolicy, AppendError, AppendOutcome, Appended, AppendedMarker, CheckedBatch,
     CompactionOptions, DeletedSegments, ExpiryReason, Log, LogOptions, Reclaiming, Repetition,
@@ -63,13 +59,13 @@ pub use log::{
 };
 pub use log_dir::{
     DirRefusal, DirState, FolderError, FoundFolders, Identity, LastStop, LogDir, LogDirOptions,
-    LoweredPoints, OpenDirError, Owner, RecoveryMark, SegmentAppend, SpaceShortage, readable_size,
+    LoweredPoints, OpenDirError, Owner, RecoveryMark, SegmentAppend, SpaceShortage,
 };
 pub use open_files::{OpenFileCounts, OpenFiles, Slot};
 pub use producer::{
     Abort, AfterTruncation, Continuation, Duplicate, LastMarker, Membership, OpenTransaction,
-    PRODUCER_KEPT_MS, ProducerBatch, ProducerLimits, ProducerTable, RememberedBatch,
-    ResumedSequences, SequenceCheck, SequenceError, SnapshotError, TransactionChange,
+    ProducerBatch, ProducerLimits, ProducerTable, RememberedBatch, ResumedSequences, SequenceCheck,
+    SequenceError, SnapshotError, TransactionChange,
 };
 pub use read::{
     LogReader, LogSlice, Read, ScrubPosition, ScrubResult, SegmentPin, TimedOffset, sync_by_journal,

@@ -16,10 +16,11 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
+use thalweg_foundation::MutexExt;
+
 use self::slot::Eviction;
 pub use self::slot::Slot;
 use crate::fs::FileSystem;
-use crate::locks::MutexExt;
 
 /// Descriptors reserved for sockets, indexes, checkpoints and the process itself.
 const OTHERS_MIN: u64 = 512;

@@ -2,8 +2,8 @@
 
 use thalweg_broker::config::{Address, BrokerConfig};
 use thalweg_client::{Acks, Client, NewTopic, OffsetQuery, Producer, Record};
+use thalweg_foundation::defects::Defect;
 use thalweg_harness::{assert_passes_with, has_defect, until, until_async};
-use thalweg_storage::defects::Defect;
 
 use crate::support::{Cluster, number, partition_until, read_values, topic_on, within};
 

@@ -9,9 +9,9 @@ use std::thread::current;
 
 use bytes::Bytes;
 use thalweg_broker::partition::{Commit, Outcome, Partition};
+use thalweg_foundation::defects::Defect;
 use thalweg_harness::until_blocking;
 use thalweg_protocol::batch::{Batch, BatchReader};
-use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 

@@ -9,9 +9,9 @@ use thalweg_broker::coordinator::{Coordinator, CoordinatorOptions, FetchOffsets,
 use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{NoPeers, Table};
 use thalweg_client::CommitOffset;
+use thalweg_foundation::defects::Defect;
 use thalweg_harness::until_blocking;
 use thalweg_protocol::{ErrorCode, MemberEpoch, Offset};
-use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::sim::{Crash, Survivors};
 use tokio::time::timeout;
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use thalweg_broker::partition::{Outcome, PartitionError, Table};
+use thalweg_foundation::defects::Defect;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
-use thalweg_storage::defects::Defect;
 
 use crate::one_partition::{EPOCH, OnePartition};
 use crate::verdict::{Verdict, assert_caught, demand};

@@ -2,8 +2,8 @@
 
 use std::panic::{self, AssertUnwindSafe};
 
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_harness::{assert_fails_with, has_defect};
-use thalweg_storage::defects::{Defect, plant};
 
 /// The error describes the problem.
 pub type Verdict = Result<(), String>;

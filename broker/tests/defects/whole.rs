@@ -1,6 +1,6 @@
 //! Power failures and restarts of a whole broker, compared with its acknowledgements.
 
-use thalweg_storage::defects::Defect;
+use thalweg_foundation::defects::Defect;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, SimDisk, Survivors};
 

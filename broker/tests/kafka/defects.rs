@@ -1,7 +1,7 @@
 //! Planted defects in Kafka's protocol. The test beside each one fails with it.
 
+use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_fails_with;
-use thalweg_storage::defects::Defect;
 
 const CAUGHT_BY: [(Defect, &str); 13] = [
     // Codecs.

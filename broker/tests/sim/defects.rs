@@ -2,7 +2,7 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use thalweg_storage::defects::{Defect, plant};
+use thalweg_foundation::defects::{Defect, plant};
 
 use crate::history::History;
 use crate::scenario;

@@ -29,7 +29,7 @@ const FAULTS_MAX: Duration = Duration::from_mins(10);
 
 /// Runs the history of a seed, and returns the first violated invariant.
 pub fn run(seed: u64, history: History, setup: Setup) -> (CheckResult, World) {
-    thalweg_storage::invariants::panic_on_this_thread();
+    thalweg_foundation::invariants::panic_on_this_thread();
     let mut world = World::new(seed, history, setup);
     let result = world.run(setup.has_transactions);
     world.count_transactions();

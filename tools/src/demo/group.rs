@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use serde::Serialize;
 use thalweg_client::{AdminError, Client, DescribedGroup, DescribedOffset, GroupState};
+use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
 use thalweg_operations::values::{self, grouped};
-use thalweg_storage::MutexExt;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStderr, Command};
 use tokio::time::{interval, timeout};

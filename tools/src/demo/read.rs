@@ -7,9 +7,9 @@ use std::time::Duration;
 use thalweg_client::{
     Client, ConsumeError, ConsumedRecord, Consumer, Delivered, Offset, PartitionIndex, StartAt,
 };
+use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
-use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use thalweg_base::config::BrokerConfig;
 use thalweg_base::metrics::{Metrics, SecurityMetrics};
 use thalweg_base::{Clock, SystemClock, run_blocking};
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 use tokio::sync::Notify;
 use tokio::time::{Instant, interval_at};
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use thalweg_base::metrics::SecurityMetrics;
 use thalweg_base::transport::host_of;
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 

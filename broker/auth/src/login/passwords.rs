@@ -10,9 +10,9 @@ use std::time::Duration;
 use ring::hmac;
 use thalweg_base::metrics::{SecurityMetrics, UnderWay};
 use thalweg_base::{Clock, Monotonic, run_blocking};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::access::ScramCredential;
 use thalweg_sasl::{random_bytes, verify_password};
-use thalweg_storage::MutexExt;
 use tokio::sync::Semaphore;
 
 /// The threads that a flood of logins can keep busy.

@@ -7,8 +7,8 @@ use std::time::Duration;
 use thalweg_base::metrics::SecurityMetrics;
 use thalweg_base::{Clock, Monotonic};
 use thalweg_cluster::QuotaInForce;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::access::{NAME_BYTES_MAX, QuotaKey};
-use thalweg_storage::MutexExt;
 
 use super::bucket::Bucket;
 use crate::identity::Identity;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use thalweg_base::metrics::QuotaKind;
 use thalweg_cluster::{Image, Quotas};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::access::{QuotaKey, QuotaValue};
-use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 
 use super::bucket::Bucket;

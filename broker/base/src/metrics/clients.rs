@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 use super::names;
 use super::registry::Registry;

@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{PartitionIndex, TopicName};
-use thalweg_storage::{CompactionStats, MutexExt};
 
 use super::histogram::Histogram;
 use super::names;
@@ -21,10 +21,10 @@ pub struct CompactionMetrics {
     runs: Counter,
     failures: Counter,
     seconds: Histogram,
-    read_bytes: Counter,
-    before_bytes: Counter,
-    after_bytes: Counter,
-    removed_records: Counter,
+    pub read_bytes: Counter,
+    pub before_bytes: Counter,
+    pub after_bytes: Counter,
+    pub removed_records: Counter,
     /// At most `series_max`.
     logs: Mutex<HashMap<Key, LogGauges>>,
 }
@@ -53,13 +53,9 @@ impl CompactionMetrics {
     }
 
     /// A run has succeeded.
-    pub fn ran(&self, sum: &CompactionStats, took: Duration) {
+    pub fn ran(&self, took: Duration) {
         self.runs.increment(1);
         self.seconds.record_time(took);
-        self.read_bytes.increment(sum.read_bytes);
-        self.before_bytes.increment(sum.before_bytes);
-        self.after_bytes.increment(sum.after_bytes);
-        self.removed_records.increment(sum.removed_records);
     }
 
     pub fn failed(&self) {

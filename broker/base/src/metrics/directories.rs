@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
-use thalweg_storage::{DirState, RecoveryReport};
 
 use super::histogram::Histogram;
 use super::journal::JournalMetrics;
@@ -52,16 +51,6 @@ impl DirectoryState {
             Self::Online => "online",
             Self::ReadOnly => "read_only",
             Self::Offline => "offline",
-        }
-    }
-}
-
-impl From<&DirState> for DirectoryState {
-    fn from(state: &DirState) -> Self {
-        match state {
-            DirState::Online => Self::Online,
-            DirState::ReadOnly { .. } => Self::ReadOnly,
-            DirState::Offline { .. } => Self::Offline,
         }
     }
 }
@@ -139,10 +128,10 @@ impl DirectoryMetrics {
 
 impl RecoveryMetrics {
     /// A log was opened; `was_clean` is whether the last stop was clean.
-    pub fn opened(&self, report: &RecoveryReport, was_clean: bool) {
+    pub fn opened(&self, was_clean: bool, truncated_bytes: u64, bad_ranges: usize) {
         self.logs.increment(u64::from(!was_clean));
-        self.cut_bytes.increment(report.truncated_bytes);
-        self.corrupt_ranges.increment(u64::try_from(report.bad_ranges.len()).unwrap_or(u64::MAX));
+        self.cut_bytes.increment(truncated_bytes);
+        self.corrupt_ranges.increment(u64::try_from(bad_ranges).unwrap_or(u64::MAX));
     }
 }
 

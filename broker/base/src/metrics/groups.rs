@@ -8,8 +8,8 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{PartitionIndex, TopicName};
-use thalweg_storage::MutexExt;
 
 use super::names::{self, Metric};
 use super::registry::{Registry, amount};

@@ -1,18 +1,17 @@
 //! Metrics of a log directory's journal.
 
 use metrics::{Counter, Gauge};
-use thalweg_storage::JournalUsage;
 
 use super::names;
-use super::registry::{Registry, amount};
+use super::registry::Registry;
 
 #[derive(Debug)]
 pub struct JournalMetrics {
-    size_bytes: Gauge,
-    used_bytes: Gauge,
-    waiting_logs: Gauge,
-    written_bytes: Counter,
-    overflows: Counter,
+    pub size_bytes: Gauge,
+    pub used_bytes: Gauge,
+    pub waiting_logs: Gauge,
+    pub written_bytes: Counter,
+    pub overflows: Counter,
     pub replayed_bytes: Gauge,
 }
 
@@ -26,13 +25,5 @@ impl JournalMetrics {
             overflows: registry.counter(names::JOURNAL_OVERFLOWS, labels),
             replayed_bytes: registry.gauge(names::JOURNAL_REPLAYED, labels),
         }
-    }
-
-    pub fn show(&self, usage: &JournalUsage) {
-        self.size_bytes.set(amount(usage.size_bytes));
-        self.used_bytes.set(amount(usage.used_bytes));
-        self.waiting_logs.set(amount(usage.waiting_logs));
-        self.written_bytes.absolute(usage.written_bytes);
-        self.overflows.absolute(usage.overflows);
     }
 }

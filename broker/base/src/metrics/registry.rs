@@ -8,7 +8,7 @@ use std::fmt::{self, Debug};
 use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 use super::histogram::Histogram;
 use super::names::{self, Kind, Metric};

@@ -6,8 +6,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use metrics::{Counter, Gauge};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TimestampMs;
-use thalweg_storage::MutexExt;
 
 use super::names;
 use super::registry::Registry;

@@ -7,8 +7,8 @@ use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 
 use metrics::{Counter, Gauge};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, PartitionIndex, TopicName};
-use thalweg_storage::MutexExt;
 
 use super::names::{self, Metric};
 use super::registry::{Registry, amount};

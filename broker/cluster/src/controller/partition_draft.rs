@@ -13,8 +13,8 @@
 //!
 //! An electable replica is also *recovering* from the start of its broker until it leads or joins the ISR.
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, planted};
 
 use crate::metadata::image::{Partition, Replica, ReplicaEnd, Topic};
 use crate::metadata::moves::Move;

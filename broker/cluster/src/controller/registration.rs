@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId};
-use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{LastStop, LogDir};
 
 use super::partition_draft::PartitionDraft;

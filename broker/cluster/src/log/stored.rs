@@ -3,9 +3,9 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
-use thalweg_storage::defects::{Defect, planted};
 
 use super::frames::{
     FRAME_HEAD_BYTES, checked, checksum, damaged, frame, read_frame, refuse_damage, with_checksum,

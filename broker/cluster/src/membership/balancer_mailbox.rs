@@ -5,8 +5,8 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::BrokerId;
-use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 
 use crate::balancer::BalanceReport;

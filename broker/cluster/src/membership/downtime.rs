@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use thalweg_base::{Clock, Monotonic};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::BrokerId;
-use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 
 use crate::metadata::image::Image;

@@ -10,8 +10,8 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, OptionFuture, join_all};
 use thalweg_base::transport::PeerError;
 use thalweg_base::{Clock, Monotonic};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, ErrorCode};
-use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -3,9 +3,9 @@
 //! Every broker checks the form of each record in `replay.rs`, where a stricter rule could keep stored metadata from opening.
 //! The rules here concern only the planned change, so a state that an earlier release has left blocks no request.
 
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{BrokerId, TopicPartition};
-use thalweg_storage::invariant;
-use thalweg_storage::invariants::Violation;
 
 use super::image::{Image, Partition, Topic};
 use super::record::{Record, SEVERAL_BROKERS_SINCE};

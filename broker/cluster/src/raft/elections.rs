@@ -20,7 +20,7 @@
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
-use thalweg_storage::defects::{Defect, planted};
+use thalweg_foundation::defects::{Defect, planted};
 
 use crate::metadata::entry_id::LastEntry;
 

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use openraft::storage::LogFlushed;
 use thalweg_base::{Monotonic, Operations};
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 use tokio::sync::oneshot;
 
 use super::log_content::{Item, LogContent};

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use thalweg_base::{Clock, Monotonic};
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 use tokio::sync::Notify;
 
 use super::elections::Elections;

@@ -9,9 +9,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use openraft::{EmptyNode, RaftMetrics};
 use thalweg_base::{Clock, run_blocking};
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, TimestampMs};
-use thalweg_storage::MutexExt;
-use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::fs::FileSystem;
 use tokio::sync::watch;
 

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use openraft::storage::{RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{AnyError, EmptyNode, OptionalSend, RaftSnapshotBuilder, StorageIOError};
 use thalweg_base::{Monotonic, Operations, run_blocking};
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 use super::entries::metadata_entry;
 use super::types::{

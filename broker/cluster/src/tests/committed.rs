@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metrics::Counter;
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{BrokerId, ClusterId, TimestampMs, TopicId, TopicName};
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 

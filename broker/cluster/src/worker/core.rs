@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::sync::Arc;
 
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::TimestampMs;
-use thalweg_storage::invariants::Violation;
 
 use crate::controller::{Plan, Refusal, Rules};
 use crate::log::metadata_log::{

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
-use thalweg_storage::defects::{Defect, planted};
+use thalweg_foundation::defects::{Defect, planted};
 
 use super::state::{Classic, ClassicMember, Rebalance};
 use super::stored::StoredGeneration;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::Marker;
-use thalweg_storage::defects::{Defect, planted};
 
 use super::error::TransactionError;
 use super::request::Cause;

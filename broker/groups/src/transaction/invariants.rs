@@ -1,7 +1,7 @@
 //! Checks each new record of a transactional id against the state before it.
 
-use thalweg_storage::invariant;
-use thalweg_storage::invariants::Violation;
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 
 use super::entry::Entry;
 use super::stored::{LAST_EPOCH, StoredTransaction};

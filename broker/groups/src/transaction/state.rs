@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::TopicId;
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariants::Violation;
 
 use super::entry::Entry;
 use super::idle::IdleIds;

@@ -15,10 +15,11 @@ use std::time::Duration;
 
 use thalweg_base::metrics::CompactionMetrics;
 use thalweg_base::{Clock, Tasks};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{TimestampMs, TopicPartition};
 use thalweg_storage::{
     CompactionError, CompactionOptions, CompactionPlan, CompactionRequest, CompactionStats,
-    LogError, MutexExt, compact,
+    LogError, compact,
 };
 
 use self::asked::Shared;
@@ -185,7 +186,11 @@ impl Worker {
         let took = self.clock.now().since(begun);
         match outcome {
             Ok(sum) => {
-                self.metrics.ran(&sum, took);
+                self.metrics.ran(took);
+                self.metrics.read_bytes.increment(sum.read_bytes);
+                self.metrics.before_bytes.increment(sum.before_bytes);
+                self.metrics.after_bytes.increment(sum.after_bytes);
+                self.metrics.removed_records.increment(sum.removed_records);
                 tell(partition, &sum, took);
                 self.note(at, |log| {
                     *log = Standing {

@@ -98,8 +98,17 @@ impl Directory {
     pub fn show(&self, log_bytes: u64) {
         self.metrics.log_bytes.set(amount(log_bytes));
         self.metrics.pinned_bytes.set(amount(self.dir.pinned_bytes()));
-        self.metrics.journal.show(&self.dir.journal_usage());
-        self.metrics.set_state(DirectoryState::from(&self.dir.state()));
+        let (journal, usage) = (&self.metrics.journal, self.dir.journal_usage());
+        journal.size_bytes.set(amount(usage.size_bytes));
+        journal.used_bytes.set(amount(usage.used_bytes));
+        journal.waiting_logs.set(amount(usage.waiting_logs));
+        journal.written_bytes.absolute(usage.written_bytes);
+        journal.overflows.absolute(usage.overflows);
+        self.metrics.set_state(match self.dir.state() {
+            DirState::Online => DirectoryState::Online,
+            DirState::ReadOnly { .. } => DirectoryState::ReadOnly,
+            DirState::Offline { .. } => DirectoryState::Offline,
+        });
         if let Some(space) = self.dir.last_space() {
             self.metrics.free_bytes.set(amount(space.free));
             self.metrics.size_bytes.set(amount(space.total));

@@ -27,11 +27,10 @@ use std::time::Duration;
 
 use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{
-    FlushLimits, JournalLimits, LogDir, MutexExt, SyncResult, Urgency, sync_by_journal,
-};
+use thalweg_storage::{FlushLimits, JournalLimits, LogDir, SyncResult, Urgency, sync_by_journal};
 
 pub use self::burst::append_together;
 use self::lane::{FIRST_SLEEP_MAX, Lane};

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::{BatchError, BatchHeader, BatchLimits, Scratch, check_transactional};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::{AppendOutcome, Appended, CheckedBatch, Continuation, MutexExt, Repetition};
+use thalweg_storage::{AppendOutcome, Appended, CheckedBatch, Continuation, Repetition};
 
 use super::decompressor::SMALL_BYTES_MAX;
 use super::partition::Partition;

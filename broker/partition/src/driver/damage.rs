@@ -5,8 +5,9 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{BadRange, FindRecords, Log, MutexExt, Read, ReadError, RepairError, repair};
+use thalweg_storage::{BadRange, FindRecords, Log, Read, ReadError, RepairError, repair};
 
 use super::partition::Partition;
 use crate::error::PartitionError;

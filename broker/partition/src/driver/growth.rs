@@ -11,8 +11,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
-use thalweg_storage::MutexExt;
 use tokio::sync::Notify;
 
 /// The partitions of one session that have changed.

@@ -8,11 +8,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use arc_swap::ArcSwap;
 use thalweg_base::metrics::{PartitionFigures, PartitionMetrics, TopicSeries};
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{
     LeaderEpoch, Offset, ProducerId, Sequence, TimestampMs, TopicName, TopicPartition,
 };
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariants::Violation;
 use thalweg_storage::{
     DeletedSegments, Log, LogDir, LogError, LogReader, ResumedSequences, SegmentAppend, Urgency,
 };

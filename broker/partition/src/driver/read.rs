@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use thalweg_base::metrics::TopicMetrics;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{AbortedTransaction, BrokerId, Isolation, LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{DirState, LogReader, LogSlice, Read, ReadError};
 
 use super::partition::Partition;

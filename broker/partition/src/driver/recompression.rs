@@ -8,9 +8,10 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use thalweg_base::run_blocking;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TimestampMs;
 use thalweg_protocol::batch::{BatchHeader, Recompressor};
-use thalweg_storage::{CheckedBatch, MutexExt};
+use thalweg_storage::CheckedBatch;
 use tokio::sync::Semaphore;
 
 use super::partition::Partition;

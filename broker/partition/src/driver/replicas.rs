@@ -7,8 +7,8 @@ use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{LogSlice, Read, ReadError};
 
 use super::partition::Partition;

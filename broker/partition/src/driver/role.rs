@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, MutexGuard, PoisonError};
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, planted};
 
 use super::partition::Partition;
 use crate::error::PartitionError;

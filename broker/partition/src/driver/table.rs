@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, RwLock};
 
+use thalweg_foundation::RwLockExt;
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicId, TopicPartition};
-use thalweg_storage::RwLockExt;
 use tokio::sync::watch;
 
 use super::doubts::Doubts;

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{
     AbortedTransaction, LeaderEpoch, Offset, ProducerEpoch, ProducerPair, TimestampMs,
     TransactionNumber,
 };
-use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{AppendedMarker, OpenTransaction};
 
 use super::log_lock::LockedLog;

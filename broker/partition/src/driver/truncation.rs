@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use thalweg_base::parallel_for_each;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{EpochEnd, Log, MutexExt, RunJobs, Truncation, truncate_logs};
+use thalweg_storage::{EpochEnd, Log, RunJobs, Truncation, truncate_logs};
 
 use super::log_lock::LockedLog;
 use super::partition::Partition;

@@ -7,8 +7,8 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{ErrorCode, Offset};
-use thalweg_storage::MutexExt;
 use tokio::sync::{Notify, oneshot};
 
 use super::growth::GrowthListener;

@@ -1,10 +1,10 @@
 //! The state machine of a follower: the progress of its log, its high watermark, and the rules for truncation.
 
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
 use thalweg_storage::EpochEnd;
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariant;
-use thalweg_storage::invariants::Violation;
 
 use super::high_watermark::{Durability, Ends};
 

@@ -6,10 +6,10 @@ mod progress;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariant;
-use thalweg_storage::invariants::Violation;
 
 use self::progress::FollowerProgress;
 pub use self::progress::{FollowerStatus, Progress};

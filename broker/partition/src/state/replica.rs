@@ -13,10 +13,10 @@
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariant;
-use thalweg_storage::invariants::Violation;
 
 use super::effect::Effect;
 use super::following::{FollowerState, Following, LeaderOffsets, LogState};

@@ -2,7 +2,7 @@
 
 use std::panic::catch_unwind;
 
-use thalweg_storage::defects::{Defect, plant};
+use thalweg_foundation::defects::{Defect, plant};
 
 /// Runs each test with its defect planted, and checks that it fails.
 pub(crate) fn assert_caught(tests: &[(Defect, fn())]) {

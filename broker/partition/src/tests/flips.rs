@@ -17,9 +17,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use fastrand::Rng;
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{BrokerId, LeaderEpoch};
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::{BadRange, METADATA_FILE, Read, RepairError};
 
 use self::answers::{Answer, answers, read_answers};

@@ -1,6 +1,7 @@
 //! Transactions in one partition: permits, markers, the last stable offset and aborted records, on two replicas.
 
 use futures_util::FutureExt;
+use thalweg_foundation::defects::Defect;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{BatchBuilder, BatchReader, Compression, Scratch};
 use thalweg_protocol::{
@@ -8,7 +9,6 @@ use thalweg_protocol::{
     TransactionNumber,
 };
 use thalweg_storage::CheckedBatch;
-use thalweg_storage::defects::Defect;
 
 use super::caught::assert_caught;
 use super::node::{NOW, Node};

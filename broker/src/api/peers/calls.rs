@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::ErrorCode;
-use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, join_all, try_join_all};
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_groups::{Answer, Enlistment, Outcome, Request, TransactionRequest};
 use thalweg_protocol::{BrokerId, LeaderEpoch, PartitionIndex, ProducerId, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
 use tokio::time::timeout;
 
 use super::messages::{Marked, ShardCall, ShardReply};

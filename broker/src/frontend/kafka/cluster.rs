@@ -1,8 +1,8 @@
 //! Brokers and the cluster, as Kafka's clients see them.
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::kafka::{CurrentLeader, NodeEndpoint};
 use thalweg_protocol::{BrokerId, ClusterId, Isolation};
-use thalweg_storage::defects::{Defect, planted};
 
 use crate::api::{Hint, Operation, Resource, View};
 use crate::cluster::{Broker, Endpoint};

@@ -4,8 +4,8 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::kafka::{ApiKey, decode_request_header};
-use thalweg_storage::defects::{Defect, planted};
 
 use super::api_versions::{is_unknown_version, refuse_version};
 use super::damage_log::DamageLog;

@@ -4,10 +4,10 @@
 
 mod transactions;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::access::ResourceKind;
 use thalweg_protocol::kafka::{self, ApiKey};
-use thalweg_storage::defects::{Defect, planted};
 
 use self::transactions::in_transactions;
 use crate::api::{Failure, Hint};

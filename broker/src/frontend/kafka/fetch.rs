@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::kafka::fetch::{
     AbortedTransaction, DivergingEpoch, FetchRequest, FetchResponse, FetchedPartition, FetchedTopic,
 };
 use thalweg_protocol::{BrokerId, ErrorCode, Isolation, Offset};
-use thalweg_storage::MutexExt;
-use thalweg_storage::defects::{Defect, planted};
 
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::{Leaders, isolation, read_from};

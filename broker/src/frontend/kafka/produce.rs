@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::kafka::produce::{
     ProduceRequest, ProduceResponse, ProducedPartition, ProducedTopic, RecordError,
 };
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, planted};
 
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::Leaders;

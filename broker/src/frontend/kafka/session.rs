@@ -11,12 +11,12 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::kafka::ErrorCode;
 use thalweg_protocol::kafka::fetch::{
     DivergingEpoch, FetchPartition, FetchRequest, FetchTopic, FetchedPartition, FetchedTopic,
 };
 use thalweg_protocol::{BrokerId, Offset, TopicId, TopicName};
-use thalweg_storage::defects::{Defect, planted};
 
 /// Partitions in a session. It takes about 100 bytes for each. Clients that read more get no session.
 const PARTITIONS_MAX: usize = 1_000;

@@ -18,8 +18,8 @@ use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, DirectoryId, LeaderEpoch, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::{EPOCH_FILE, EpochTable, LogDir};
 
 use super::strays::{has_stray, remove_stray, set_aside, stray_folder};

@@ -7,8 +7,8 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
-use thalweg_storage::MutexExt;
 
 use super::follower_logs::{Candidate, refused};
 use super::session::Session;

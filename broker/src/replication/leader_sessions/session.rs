@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, TopicPartition};
-use thalweg_storage::MutexExt;
 
 use super::follower_logs::FollowerLogs;
 use crate::base::Monotonic;

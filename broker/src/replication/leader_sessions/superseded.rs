@@ -1,8 +1,8 @@
 //! Detects whether another broker may already lead a partition, from the fetches of the followers: a broker that
 //! fetches in this leader's epoch does not lead in a later one.
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
-use thalweg_storage::MutexExt;
 
 use super::LeaderSessions;
 use crate::base::Monotonic;

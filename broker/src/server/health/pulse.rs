@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerEpoch, BrokerId};
-use thalweg_storage::MutexExt;
 
 use crate::cluster::{Broker, Endpoint, Image};
 

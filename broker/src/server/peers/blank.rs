@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, join_all};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::Purpose;
 use thalweg_protocol::{BrokerId, ClusterId};
-use thalweg_storage::MutexExt;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

@@ -8,10 +8,10 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::codec::{Chunks, Reader};
 use thalweg_protocol::frame::{FrameReader, decode_body, decode_response_header, request_frame};
 use thalweg_protocol::native::{ClusterCallRequest, Request, RequestHeader, ResponseHeader, Tags};
-use thalweg_storage::MutexExt;
 use thalweg_tls::{ReadHalf, Stream, WriteHalf};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};

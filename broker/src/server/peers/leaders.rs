@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{Purpose, Request};
 use thalweg_protocol::{BrokerId, TopicPartition};
-use thalweg_storage::MutexExt;
 use tokio::time::Instant;
 
 use super::link::Link;

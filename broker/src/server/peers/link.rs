@@ -5,8 +5,8 @@ mod transfer;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::Purpose;
-use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio::sync::SetOnce;
 use tokio::time::{Instant, sleep_until, timeout_at};

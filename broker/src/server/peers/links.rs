@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::native::{Api, Purpose};
 use thalweg_protocol::{BrokerId, ClusterId};
-use thalweg_storage::MutexExt;
 use tokio::runtime::Handle;
 use tokio::sync::{SetOnce, watch};
 use tokio::time::{Instant, timeout_at};

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{Api, Purpose, ShardCallRequest};
-use thalweg_storage::MutexExt;
 use tokio::time::Instant;
 
 use super::link::Link;

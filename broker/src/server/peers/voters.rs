@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, join_all};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::BrokerId;
 use thalweg_protocol::native::{Api, Purpose};
-use thalweg_storage::MutexExt;
 use tokio::time::{Instant, MissedTickBehavior};
 
 use super::connection::PeerConnection;

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use thalweg_foundation::invariants::violations;
 use thalweg_protocol::LeaderEpoch;
-use thalweg_storage::invariants::violations;
+use thalweg_storage::DirState;
 
 use crate::cluster::{Heartbeats, Image, MetadataHandle};
-use crate::metrics::{DirectoryState, Metrics, amount};
+use crate::metrics::{Metrics, amount};
 use crate::partition::{Directory, Table};
 use crate::server::limits::Limits;
 
@@ -83,11 +84,11 @@ fn show_partitions(table: &Table, metrics: &Metrics) {
         if partition.offline_reason().is_some() {
             continue;
         }
-        let count = match DirectoryState::from(&partition.dir().state()) {
-            DirectoryState::Offline => &mut offline,
-            DirectoryState::ReadOnly => &mut read_only,
-            DirectoryState::Online if partition.leads_in(LeaderEpoch::FIRST) => &mut leading,
-            DirectoryState::Online => &mut following,
+        let count = match partition.dir().state() {
+            DirState::Offline { .. } => &mut offline,
+            DirState::ReadOnly { .. } => &mut read_only,
+            DirState::Online if partition.leads_in(LeaderEpoch::FIRST) => &mut leading,
+            DirState::Online => &mut following,
         };
         *count += 1;
     }

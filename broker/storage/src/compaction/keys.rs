@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::Offset;
 
 use super::error::CompactionError;
@@ -9,7 +10,6 @@ use super::key_map::KeyMap;
 use super::rewrite::Rewrite;
 use super::source::Source;
 use super::transactions::{Aborts, Content};
-use crate::defects::{Defect, planted};
 use crate::read::{LogReader, visit};
 use crate::segment::{Lookup, Segment, Segments};
 

@@ -4,10 +4,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::{Attributes, BatchHeader, offsets_only};
 use thalweg_protocol::{LeaderEpoch, Offset};
 
-use crate::defects::{Defect, planted};
 use crate::fs::{File, FileSystem};
 use crate::segment::{IndexBuilder, LocatedBatch, Segment};
 

@@ -3,9 +3,9 @@
 //! A pure function of the segments, the settings and the time. Selects closed segments below the last stable offset and
 //! the synced end. Segments that were not compacted yet must be older than the minimum lag.
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
 
-use crate::defects::{Defect, planted};
 use crate::log::CompactionOptions;
 
 /// Ratios are integers in parts per million, so that settings can be compared.

@@ -4,10 +4,10 @@ use std::collections::HashSet;
 use std::io;
 use std::ops::ControlFlow;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
-use crate::defects::{Defect, planted};
 use crate::producer::ProducerTable;
 use crate::read::visit;
 use crate::segment::Segments;

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{
     Batch, BatchHeader, BatchRewriter, RecordRef, Records, Scratch, UNCOMPRESSED_BYTES_MAX,
@@ -15,7 +16,6 @@ use super::output::Output;
 use super::request::CompactionStats;
 use super::source::Source;
 use super::transactions::{Aborts, Content, KeptTransactions};
-use crate::defects::{Defect, planted};
 use crate::segment::Segment;
 
 /// The inputs of a pass.

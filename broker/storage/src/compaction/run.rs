@@ -12,6 +12,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, ProducerId};
 
 use super::error::CompactionError;
@@ -24,7 +25,6 @@ use super::rewrite::{Rewrite, Rules};
 use super::source::Source;
 use super::swap::{FileChain, exchange};
 use super::transactions::{Aborts, KeptTransactions};
-use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::fs::is_full;
 use crate::log::{CompactionOptions, LogOptions};

@@ -14,12 +14,12 @@
 use std::path::PathBuf;
 use std::sync::{Arc, MutexGuard};
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::error::CompactionError;
 use super::output::Output;
 use super::request::WithLog;
-use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::log::Log;
 use crate::producer::Abort;

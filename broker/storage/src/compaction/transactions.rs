@@ -11,10 +11,10 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{Offset, ProducerId};
 
-use crate::defects::{Defect, planted};
 use crate::producer::Abort;
 
 /// The content of a batch below the last stable offset.

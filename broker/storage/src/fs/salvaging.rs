@@ -8,9 +8,9 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 use rustix::io::Errno;
+use thalweg_foundation::MutexExt;
 
 use super::file_system::{File, Map, forward_to_file};
-use crate::locks::MutexExt;
 
 /// The unit in which the page cache fails.
 const PAGE_BYTES: usize = 4096;

@@ -11,10 +11,10 @@
 use std::io::{self, Read};
 use std::ops::Range;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
-use crate::defects::{Defect, planted};
 use crate::state::checkpoint::{self, CheckpointFormat, Damage, HEAD_BYTES};
 
 /// The suffix after the segment's base offset. It is no `FileKind`, so that the file counts as a companion of its segment

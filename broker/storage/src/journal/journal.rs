@@ -6,6 +6,8 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::TopicPartition;
 use uuid::Uuid;
 
@@ -14,9 +16,7 @@ use super::frame::{ENTRY_HEADER_BYTES, Entry, FrameEncoder, FrameNumber, Journal
 use super::ledger::{FramePlace, JournalWork, Ledger};
 use super::limits::JournalLimits;
 use super::tail::{JournaledLog, Tail};
-use crate::defects::{Defect, planted};
 use crate::fs::File;
-use crate::locks::MutexExt;
 
 /// The figures of a journal, for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

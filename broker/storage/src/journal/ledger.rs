@@ -17,15 +17,15 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::TopicPartition;
 
 use super::checkpoint::JournalCheckpoint;
 use super::files::FileNumber;
 use super::frame::{FRAME_HEADER_BYTES, FrameNumber, JournalId, frame_bytes};
 use super::limits::JournalLimits;
-use crate::defects::{Defect, planted};
-use crate::invariant;
-use crate::invariants::Violation;
 
 /// The most free files that are kept ready.
 const SPARE_FILES_MAX: usize = 8;

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::files::JournalFiles;
 use super::scan::{Piece, Scan};
-use crate::defects::{Defect, planted};
 use crate::state::{FileKind, FileName, FolderName};
 
 /// The most entries that one write takes.

@@ -11,13 +11,13 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::checkpoint::{JOURNAL_CHECKPOINT_FILE, JournalCheckpoint};
 use super::files::JournalFiles;
 use super::frame::{FRAME_HEADER_BYTES, FrameHeader, FrameNumber};
 use super::limits::JournalLimits;
-use crate::defects::{Defect, planted};
 use crate::fs::{BLOCK_BYTES, File, FileSystem, Salvaging};
 
 /// The findings in the journal of a directory that was not stopped cleanly.

@@ -13,6 +13,7 @@ use std::borrow::Cow;
 use std::io;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES, TimestampType, stamped_head};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
@@ -23,7 +24,6 @@ use super::checked_batch::CheckedBatch;
 use super::log::Log;
 use super::options::LogOptions;
 use super::repetition::Repetition;
-use crate::defects::{Defect, planted};
 use crate::error::ReadError;
 use crate::producer::{Duplicate, SequenceCheck, producer_batch};
 use crate::read::is_as_written;

@@ -17,6 +17,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 
 use super::active_segment::ActiveSegment;
@@ -25,8 +27,6 @@ use super::append_times::AppendTimes;
 use super::options::LogOptions;
 use super::pending_split::PendingSplit;
 use crate::error::LogError;
-use crate::invariant;
-use crate::invariants::Violation;
 use crate::log_dir::SegmentAppend;
 use crate::producer::{ProducerLimits, ProducerTable};
 use crate::read::{LogReader, Shared};

@@ -6,10 +6,10 @@
 //! because another follower may have been away for longer.
 
 use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::log::Log;
-use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::producer::ProducerTable;
 use crate::state::CompactionProgress;

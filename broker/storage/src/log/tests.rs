@@ -2,6 +2,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use thalweg_foundation::PRODUCER_KEPT_MS;
 use thalweg_protocol::batch::{
     Batch, BatchBuilder, BatchHeader, BatchReader, Compression, NO_HEADERS, TimestampType,
 };

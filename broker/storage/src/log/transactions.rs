@@ -2,6 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerPair, TimestampMs, TransactionNumber};
@@ -10,7 +11,6 @@ use super::append_error::AppendError;
 use super::append_outcome::AppendedMarker;
 use super::checked_batch::CheckedBatch;
 use super::log::Log;
-use crate::defects::{Defect, planted};
 use crate::producer::{LastMarker, OpenTransaction, SequenceError, TransactionChange};
 use crate::segment::Segment;
 

@@ -16,16 +16,16 @@
 
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::log::Log;
 use super::ongoing_truncation::OngoingTruncation;
 use super::start_state::StartState;
 use super::truncation_plan::TruncationPlan;
-use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::journal::{RunJobs, one_by_one};
-use crate::locks::MutexExt;
 use crate::log_dir::{LogDir, LoweredPoints};
 
 #[derive(Debug)]

@@ -3,14 +3,15 @@
 use std::io;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{self, Defect};
+
 use super::error::DirRefusal;
 use super::last_stop::distrust_page_cache;
 use super::open::LogDir;
 use super::shortage::SpaceShortage;
 use super::state::{DirState, FULL, MARKED, OFFLINE};
-use crate::defects::{self, Defect};
 use crate::fs::{Space, is_full};
-use crate::locks::MutexExt;
 
 impl LogDir {
     pub fn state(&self) -> DirState {

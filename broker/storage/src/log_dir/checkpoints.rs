@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
 
 use super::clean_mark::{CLEAN_FILE, CLEAN_FORMAT};
@@ -10,7 +11,6 @@ use super::error::DirRefusal;
 use super::open::LogDir;
 use super::points::{LoweredPoints, RecoveryMark, SegmentAppend};
 use super::state::{MARKED, OFFLINE};
-use crate::locks::MutexExt;
 use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat};
 
 impl LogDir {

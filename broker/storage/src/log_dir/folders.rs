@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::TopicPartition;
 
 use super::error::{DirRefusal, FolderError};
 use super::open::{LogDir, is_known};
-use crate::defects::{self, Defect};
-use crate::locks::MutexExt;
 use crate::state::{FolderName, FolderState, METADATA_FILE, PartitionMetadata, checkpoint};
 
 /// The content of a log directory.

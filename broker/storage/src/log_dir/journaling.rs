@@ -12,6 +12,8 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::error::OpenDirError;
@@ -19,13 +21,11 @@ use super::identity::Properties;
 use super::last_stop::LastStop;
 use super::open::LogDir;
 use super::points::RecoveryMark;
-use crate::defects::{Defect, planted};
 use crate::fs::{FileSystem, is_full};
 use crate::journal::{
     JOURNAL_CHECKPOINT_FILE, JOURNAL_FORMAT, Journal, JournalCheckpoint, JournalLimits,
     JournalReport, JournalUsage, JournalWork, RunJobs, WriteBack, replay, scan,
 };
-use crate::locks::MutexExt;
 use crate::state::checkpoint::CheckpointError;
 use crate::state::{EPOCH_FILE, FileKind, FileName};
 

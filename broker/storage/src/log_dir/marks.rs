@@ -7,13 +7,13 @@
 //! Invariant: even if a start is interrupted, the directory has the mark that is in the metadata. A restored snapshot
 //! or a cloned machine does not have it, once another start has registered.
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::ClusterId;
 
 use super::error::OpenDirError;
 use super::identity::Properties;
 use super::last_stop::trust_page_cache;
 use super::open::LogDir;
-use crate::locks::MutexExt;
 
 /// The maximum number of marks, left by starts that got no response to their registration.
 const MARKS_MAX: usize = 64;

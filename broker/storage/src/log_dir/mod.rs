@@ -38,7 +38,7 @@ pub use identity::{Identity, Owner};
 pub use last_stop::LastStop;
 pub use open::{LogDir, LogDirOptions};
 pub use points::{LoweredPoints, RecoveryMark, SegmentAppend};
-pub use shortage::{SpaceShortage, readable_size};
+pub use shortage::SpaceShortage;
 pub use state::DirState;
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{BrokerId, ClusterId, DirectoryId, ProducerId, TopicPartition};
 
 use super::clean_mark::{CLEAN_FILE, read_clean_mark};
@@ -21,7 +22,6 @@ use crate::journal::{
     DAMAGED_JOURNAL_FOLDER, JOURNAL_FOLDER, Journal, JournalFiles, JournalReport, RunJobs,
     one_by_one,
 };
-use crate::locks::MutexExt;
 use crate::open_files::OpenFiles;
 use crate::segment::DeletedFiles;
 use crate::state::FolderName;

@@ -14,11 +14,11 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::{Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition};
 
-use crate::defects::{self, Defect};
 use crate::fs::FileSystem;
-use crate::locks::MutexExt;
 use crate::state::checkpoint::{self, CheckpointError, CheckpointFormat, Damage};
 
 /// How far a log is on stable storage.

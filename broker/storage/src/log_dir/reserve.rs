@@ -8,8 +8,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use thalweg_foundation::MutexExt;
+
 use crate::fs::{BLOCK_BYTES, FileSystem};
-use crate::locks::MutexExt;
 
 pub(super) const FILE: &str = ".reserve";
 

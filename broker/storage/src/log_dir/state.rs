@@ -10,8 +10,9 @@ use std::fmt;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::MutexExt;
+
 use super::shortage::SpaceShortage;
-use crate::locks::MutexExt;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirState {

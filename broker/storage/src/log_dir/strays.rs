@@ -5,11 +5,11 @@
 
 use std::path::PathBuf;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
 
 use super::error::FolderError;
 use super::open::LogDir;
-use crate::locks::MutexExt;
 use crate::state::FolderName;
 
 impl LogDir {

@@ -1,12 +1,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{
     BrokerId, ClusterId, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
 };
 
 use super::*;
-use crate::defects::{Defect, plant};
 use crate::fs::sim::{Crash, SimDisk, Survivors};
 use crate::fs::{FileSystem, OsFileSystem};
 use crate::open_files::OpenFiles;

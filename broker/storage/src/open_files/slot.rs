@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
+use thalweg_foundation::MutexExt;
+
 use super::OpenFiles;
 use crate::fs::{File, FileSystem, Map};
-use crate::locks::MutexExt;
 
 /// The result of an attempt to close a slot.
 pub(super) enum Eviction {

@@ -1,15 +1,11 @@
 //! The results of comparing a batch with the state of its producer.
 
+use thalweg_foundation::PRODUCER_KEPT_MS;
 use thalweg_protocol::{
     ErrorCode, Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
 };
 
 use super::transaction::OpenTransaction;
-
-/// A producer that appended within this time is never removed to make space for another. Its last batch may still be in
-/// flight or may be retried because the response was lost, and would then not be recognized. No request waits for more
-/// than 2 minutes, and by default clients do not retry for longer than that.
-pub const PRODUCER_KEPT_MS: i64 = 5 * 60 * 1000;
 
 /// The result of checking a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,11 +1,12 @@
 //! The state of one producer, and the decisions that need no other state.
 
+use thalweg_foundation::PRODUCER_KEPT_MS;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, ProducerPair, Sequence, TimestampMs};
 
 use super::batch::{Membership, ProducerBatch, REMEMBERED_MAX, RememberedBatch, is_before};
-use super::check::{Duplicate, PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
+use super::check::{Duplicate, SequenceCheck, SequenceError};
 use super::transaction::{LastMarker, OpenTransaction};
-use crate::defects::{Defect, planted};
 
 /// The state of one producer. A producer in the table has a batch, an open transaction or a marker.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -22,7 +22,7 @@ mod transaction;
 
 pub(crate) use batch::producer_batch;
 pub use batch::{Continuation, Membership, ProducerBatch, RememberedBatch};
-pub use check::{Duplicate, PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
+pub use check::{Duplicate, SequenceCheck, SequenceError};
 pub use resumed::ResumedSequences;
 pub use snapshot::SnapshotError;
 pub use table::{AfterTruncation, ProducerLimits, ProducerTable};

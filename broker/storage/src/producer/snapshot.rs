@@ -16,6 +16,7 @@
 //! timestamp are -1, its last offset is that of the newest marker, and its last field is the lowest offset that was ever
 //! aborted. Kafka also writes rows without a batch, but with a timestamp.
 
+use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::{
     Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs, TransactionNumber,
 };
@@ -24,7 +25,6 @@ use super::batch::{RememberedBatch, before};
 use super::entry::Producer;
 use super::table::ProducerTable;
 use super::transaction::LastMarker;
-use crate::defects::{self, Defect};
 
 const VERSION: i16 = 1;
 /// Version and checksum.

@@ -2,6 +2,8 @@
 
 use std::collections::HashMap;
 
+use thalweg_foundation::PRODUCER_KEPT_MS;
+use thalweg_foundation::defects::{self, Defect};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::batch::control::{ControlRecord, Marker};
 use thalweg_protocol::{
@@ -11,11 +13,10 @@ use thalweg_protocol::{
 use super::batch::{
     Continuation, Membership, ProducerBatch, RememberedBatch, distance, producer_batch,
 };
-use super::check::{PRODUCER_KEPT_MS, SequenceCheck, SequenceError};
+use super::check::{SequenceCheck, SequenceError};
 use super::entry::Producer;
 use super::finished::Finished;
 use super::transaction::{Doubt, LastMarker, OpenTransaction, TransactionChange};
-use crate::defects::{self, Defect};
 
 /// The most finished producers without a recent marker, whatever the limit. This also bounds the
 /// replays that have no limit, which may pass millions of transactions in one segment.

@@ -1,10 +1,10 @@
 use std::collections::HashMap;
 
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
 use super::batch::{before, distance};
 use super::*;
-use crate::defects::{Defect, plant};
 
 mod limits;
 mod short_lived;

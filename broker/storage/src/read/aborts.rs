@@ -14,12 +14,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::{BatchHeader, BatchReader};
 
 use super::log_slice::LogSlice;
 use super::reader::{LogReader, Shared};
-use crate::defects::{Defect, planted};
 use crate::error::ReadError;
 use crate::fs::would_block;
 use crate::producer::{Abort, Doubt};

@@ -3,10 +3,10 @@
 use std::io;
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TopicPartition};
 
 use super::reader::{LogReader, Shared};
-use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::journal::{JournaledLog, Tail, Withdrawal};
 use crate::log_dir::LogDir;

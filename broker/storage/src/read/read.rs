@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::{BatchHeader, without_records};
 use thalweg_protocol::{AbortedTransaction, Offset};
 
@@ -20,7 +21,6 @@ use super::pieces::first_damage_in_pieces;
 use super::reader::LogReader;
 use super::segment_pin::SegmentPin;
 use super::verify::{first_damage, first_damage_in_file, has_right_epoch, is_good};
-use crate::defects::{Defect, planted};
 use crate::error::ReadError;
 use crate::fs::{self, File, Resident, Salvaging, would_block};
 use crate::log_dir::LogDir;

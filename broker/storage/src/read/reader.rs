@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::{ArcSwap, Guard};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 
 use super::unstable::Unstable;
-use crate::locks::MutexExt;
 use crate::log_dir::{LogDir, RecoveryMark};
 use crate::producer::OpenTransaction;
 use crate::segment::{BadRange, PartitionDir, Preallocation, Segment, Segments};

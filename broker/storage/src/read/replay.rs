@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::control::ControlRecord;
 use thalweg_protocol::batch::{Batch, BatchHeader};
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
@@ -30,7 +31,6 @@ use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 use super::reader::Shared;
 use super::verifier::Verifier;
 use super::visit::visit;
-use crate::defects::{Defect, planted};
 use crate::producer::{Abort, Doubt, OpenTransaction, ProducerTable};
 use crate::segment::{LocatedBatch, Segment, Segments};
 use crate::state::{FileKind, FileName};

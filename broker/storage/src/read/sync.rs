@@ -9,12 +9,12 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::Offset;
 
 use super::reader::LogReader;
-use crate::defects::{Defect, planted};
 use crate::fs::is_full;
-use crate::locks::MutexExt;
 use crate::segment::Segment;
 use crate::state::{EPOCH_FILE, checkpoint};
 

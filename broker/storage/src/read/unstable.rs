@@ -14,10 +14,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::Offset;
 
-use crate::defects::{Defect, planted};
-use crate::locks::MutexExt;
 use crate::producer::OpenTransaction;
 
 /// The most uncommitted markers that are kept apart. Further ones extend the last entry, which then holds for longer.

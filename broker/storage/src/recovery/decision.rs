@@ -10,7 +10,7 @@
 //! writes. Synced data is never truncated: below the recovery point, and everywhere after a clean stop, damage is
 //! corruption and becomes a bad range. Above it, damage is the torn tail of a crash.
 
-use crate::defects::{Defect, planted};
+use thalweg_foundation::defects::{Defect, planted};
 
 /// How the log was closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

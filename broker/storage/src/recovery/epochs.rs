@@ -19,11 +19,11 @@ use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::batch::BatchHeader;
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use super::checkpointed_state::CheckpointedState;
-use crate::defects::{Defect, planted};
 use crate::error::{LogError, ReadError};
 use crate::log::Log;
 use crate::read::{LogReader, visit};

@@ -4,12 +4,12 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::decision::{Decision, Stop};
 use super::recover::{Progress, Recovery, SegmentOutcome, Stopped};
 use super::tail::{copy_aside, remove_old_tails, rewrite, set_aside};
-use crate::defects::{Defect, planted};
 use crate::fs::File;
 
 impl Recovery<'_> {

@@ -5,9 +5,9 @@
 
 use std::io;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, ProducerId, TimestampMs};
 
-use crate::defects::{Defect, planted};
 use crate::log::Log;
 use crate::producer::ProducerTable;
 use crate::read::Replay;

@@ -8,12 +8,12 @@
 use std::io;
 use std::sync::Arc;
 
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{LeaderEpoch, Offset};
 
 use super::checkpointed_state::CheckpointedState;
 use super::decision::{After, Case, Decision, Next, Region, Seen, Stop, decide};
 use super::entry_point::start_walk;
-use crate::defects::{Defect, planted};
 use crate::fs::File;
 use crate::segment::{
     BadRange, Damage, IndexBuilder, LocatedBatch, PartitionDir, Segment, Walk, WalkStep, damage_at,

@@ -18,12 +18,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs};
 
-use crate::defects::{Defect, planted};
 use crate::error::LogError;
 use crate::fs::is_full;
-use crate::locks::MutexExt;
 use crate::log::Log;
 use crate::producer::Doubt;
 use crate::read::LogReader;

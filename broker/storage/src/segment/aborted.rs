@@ -7,11 +7,11 @@ use std::io;
 use std::path::Path;
 use std::sync::RwLock;
 
+use thalweg_foundation::RwLockExt;
 use thalweg_protocol::Offset;
 
 use crate::fs::FileSystem;
 use crate::index::AbortedFile;
-use crate::locks::RwLockExt;
 use crate::producer::{Abort, Doubt};
 
 /// An index with up to this many entries stays in memory.

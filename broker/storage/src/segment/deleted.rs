@@ -6,8 +6,9 @@
 
 use std::sync::{Mutex, Weak};
 
+use thalweg_foundation::MutexExt;
+
 use crate::fs::Map;
-use crate::locks::MutexExt;
 
 /// The deleted files of one log directory that readers may still hold.
 #[derive(Debug, Default)]

@@ -2,9 +2,8 @@
 
 use std::sync::Mutex;
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::Offset;
-
-use crate::locks::MutexExt;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeyProgress {

@@ -16,9 +16,10 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, TryLockError};
 
+use thalweg_foundation::MutexExt;
+
 use super::reserved::PreparedFile;
 use super::segment::Segment;
-use crate::locks::MutexExt;
 
 /// The next segment's file until its base offset is known. A restart removes every `.tmp` file.
 pub(crate) const NEXT_SEGMENT_FILE: &str = "next-segment.tmp";

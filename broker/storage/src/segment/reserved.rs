@@ -4,7 +4,8 @@ use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use crate::locks::MutexExt;
+use thalweg_foundation::MutexExt;
+
 use crate::open_files::Slot;
 
 /// Blocks reserved with the first write to a segment. Small, so that thousands of quiet partitions use almost no disk

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
+use thalweg_foundation::RwLockExt;
 use thalweg_protocol::{Offset, TimestampMs};
 
 use super::aborted::AbortedSlot;
@@ -28,7 +29,6 @@ use super::quarantine::{BadRange, Quarantine};
 use super::reserved::{PreparedFile, ReservedBlocks};
 use crate::fs::{File, FileSystem, Map};
 use crate::index::{OffsetEntry, Sparse, TimeEntry};
-use crate::locks::RwLockExt;
 use crate::open_files::{OpenFiles, Slot};
 use crate::state::{FileKind, FileName};
 

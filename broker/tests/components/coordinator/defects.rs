@@ -1,7 +1,7 @@
 //! Planted defects outside the pure core. Each must make a test of `shards` or `transactions` fail, in its own process.
 
+use thalweg_foundation::defects::Defect;
 use thalweg_harness::assert_fails_with;
-use thalweg_storage::defects::Defect;
 
 #[test]
 fn expiry_before_queued_heartbeats_is_caught() {

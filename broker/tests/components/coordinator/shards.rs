@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use thalweg_broker::base::{Clock, SystemClock};
 use thalweg_broker::coordinator::{Heartbeat, Request};
+use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariants::violations;
 use thalweg_harness::{assert_passes_with, has_defect, until_blocking};
 use thalweg_protocol::{ErrorCode, MemberEpoch};
-use thalweg_storage::defects::{Defect, planted};
-use thalweg_storage::invariants::violations;
 
 use super::one_shard::{OneShard, PATIENCE};
 

@@ -48,7 +48,7 @@ pub struct Script {
 impl Script {
     /// Three brokers, each with a replica of everything, and a transactional id that has its pair.
     pub fn start(protocol: Protocol, driver_defect: Option<DriverDefect>) -> Self {
-        thalweg_storage::invariants::panic_on_this_thread();
+        thalweg_foundation::invariants::panic_on_this_thread();
         let (theme, has_quorum) = (Some(Theme::Absence), Some(false));
         let setup = Setup { theme, has_quorum, driver_defect, ..Setup::with_transactions() };
         let mut worlds = (0..).map(|seed| World::new(seed, History::default(), setup));

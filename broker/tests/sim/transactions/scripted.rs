@@ -3,9 +3,9 @@
 use std::panic::catch_unwind;
 
 use thalweg_broker::coordinator::{Answer, Request};
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::Offset;
 use thalweg_protocol::batch::control::Marker;
-use thalweg_storage::defects::{Defect, plant};
 
 use super::calls::{Body, Reply};
 use super::holds::Envelope;

@@ -4,8 +4,8 @@ use std::fmt::Debug;
 use std::ops::Range;
 use std::panic::{self, AssertUnwindSafe};
 
-use thalweg_storage::defects::{Defect, plant};
-use thalweg_storage::invariants::panic_on_this_thread;
+use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::invariants::panic_on_this_thread;
 
 use super::environment::number;
 

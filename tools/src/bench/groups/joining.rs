@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex};
 
 use futures_util::future::try_join_all;
 use thalweg_client::{GroupEvent, GroupState};
+use thalweg_foundation::MutexExt;
 use thalweg_operations::clock::Started;
 use thalweg_operations::failure::Failure;
-use thalweg_storage::MutexExt;
 use tokio::task::JoinHandle;
 
 use super::super::figure::Figure;

@@ -10,8 +10,7 @@ const LAYERS: &[(&str, Layers)] = &[
     (
         "broker/storage/src/",
         &[
-            "defects fs primitives",
-            "invariant invariants",
+            "fs primitives",
             "open_files producer state sync",
             "index",
             "segment",

@@ -1,6 +1,6 @@
 //! Changes of the ISR: valid proposals, and the result of each.
 
-use thalweg_storage::defects::{Defect, plant};
+use thalweg_foundation::defects::{Defect, plant};
 
 use super::*;
 

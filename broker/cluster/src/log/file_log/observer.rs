@@ -1,7 +1,7 @@
 //! The log as a copy of the controller's: it receives committed entries and snapshots, and stores the same bytes.
 
 use bytes::Bytes;
-use thalweg_storage::defects::{Defect, planted};
+use thalweg_foundation::defects::{Defect, planted};
 
 use super::opening::refuse;
 use super::recent::RecentEntries;

@@ -16,10 +16,10 @@ use thalweg_cluster::{
     Proposal, Publisher, Refusal, RegisteredDirectory, Registration, RequestId, Rules, Subscriber,
     TopicChange, TopicSelector,
 };
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{
     ClusterId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, TimestampMs, TopicId,
 };
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::sim::Crash;
 
 use super::sample::{BROKER, directory, disk, every_kind, open, propose};

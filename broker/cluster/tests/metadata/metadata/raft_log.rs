@@ -14,8 +14,8 @@ use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, Membership, RaftLo
 use thalweg_cluster::{
     Change, EntryId, MetadataIndex, MetadataLogError, RaftLog, Term, Types, VoterId,
 };
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::BrokerId;
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::sim::{Crash, SimDisk, SimStats};
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 

@@ -17,8 +17,8 @@ use thalweg_cluster::{
     RegisteredDirectory, Registration, Rules, StartRole, choose_voters, copy_metadata, has_vote,
     join_cluster, register_voter, start_role, take_part_in_elections, watch_brokers,
 };
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, DirectoryId, TimestampMs};
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use tokio::runtime::Handle;

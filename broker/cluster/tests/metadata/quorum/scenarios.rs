@@ -6,8 +6,8 @@ use thalweg_cluster::{
     ClusterCall, ClusterReply, ControllerRequest, Heartbeat, METADATA_VERSION, MetadataLog,
     MetadataLogError, Quorum, RequestId,
 };
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{BrokerEpoch, BrokerId, Retry};
-use thalweg_storage::defects::{Defect, plant};
 
 use super::process::{blank_disk, open_copy, registration};
 use super::world::{World, others};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use thalweg_cluster::{BrokerLink, ClusterCall, ClusterReply, Image, Quorum};
+use thalweg_foundation::defects::Defect;
 use thalweg_protocol::BrokerId;
-use thalweg_storage::defects::Defect;
 use thalweg_storage::fs::sim::{Crash, SimDisk};
 use tokio::sync::{Notify, oneshot};
 use turmoil::{Builder, Sim};

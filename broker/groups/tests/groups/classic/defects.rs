@@ -1,6 +1,6 @@
 //! Planted defects in classic groups. Each must be detected by a rule or the simulation, which pass without it.
 
-use thalweg_storage::defects::Defect;
+use thalweg_foundation::defects::Defect;
 
 use super::{rules, sim};
 use crate::histories::{assert_caught, assert_caught_by_rule};

@@ -2,7 +2,7 @@
 //!
 //! The rules of the state machines are left out by planted defects, and those of the drivers by the model's omissions.
 
-use thalweg_storage::defects::{Defect, plant};
+use thalweg_foundation::defects::{Defect, plant};
 
 use super::model::{Omission, run_without};
 use super::{offsets, rules, schedules};

@@ -9,7 +9,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use thalweg_storage::MutexExt;
+use thalweg_foundation::MutexExt;
 
 use super::Shared;
 

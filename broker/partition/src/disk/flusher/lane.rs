@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::TopicPartition;
-use thalweg_storage::{Flush, FlushLimits, GroupCommit, MutexExt};
+use thalweg_storage::{Flush, FlushLimits, GroupCommit};
 
 use crate::disk::sync_target::SyncTarget;
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Monotonic};
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::Offset;
-use thalweg_storage::{LogDir, MutexExt};
+use thalweg_storage::LogDir;
 
 use super::lane::Lane;
 use super::write_back::WriteBackSchedule;

@@ -7,7 +7,8 @@ use std::thread::JoinHandle;
 
 use thalweg_base::metrics::SyncMetrics;
 use thalweg_base::{Clock, Tasks, parallel_for_each};
-use thalweg_storage::{LogDir, MutexExt};
+use thalweg_foundation::MutexExt;
+use thalweg_storage::LogDir;
 
 use super::lane::Lane;
 use super::write_back::WriteBackSchedule;

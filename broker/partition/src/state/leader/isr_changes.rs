@@ -26,8 +26,8 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{BrokerId, Offset};
-use thalweg_storage::defects::{Defect, planted};
 
 use super::progress::FollowerProgress;
 use super::{Leader, WatermarkHold};

@@ -6,8 +6,8 @@ mod elections;
 use std::time::Duration;
 
 use thalweg_base::Monotonic;
+use thalweg_foundation::defects::Defect;
 use thalweg_protocol::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
-use thalweg_storage::defects::Defect;
 
 use super::super::following::LogState;
 use super::super::high_watermark::{Durability, Ends};

@@ -5,10 +5,11 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use thalweg_foundation::MutexExt;
+
 use super::crash::Crash;
 use super::state::{Node, State, down, error};
 use super::stats::SimStats;
-use crate::locks::MutexExt;
 
 /// A disk in memory. Clones refer to the same disk. Paths start at its root.
 #[derive(Clone, Debug)]

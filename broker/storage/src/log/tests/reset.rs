@@ -2,8 +2,9 @@
 
 use std::panic::catch_unwind;
 
+use thalweg_foundation::defects::{Defect, plant};
+
 use super::*;
-use crate::defects::{Defect, plant};
 
 impl Fixture {
     /// Writes the recovery point, as a broker does every second.

@@ -1,5 +1,7 @@
 //! The limit on the number of producers.
 
+use thalweg_foundation::PRODUCER_KEPT_MS;
+
 use super::*;
 
 /// The time of all appends in these tests.

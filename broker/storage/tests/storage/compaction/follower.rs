@@ -11,9 +11,9 @@ use std::path::Path;
 use std::sync::Arc;
 
 use fastrand::Rng;
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression, NO_HEADERS};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{
     CheckedBatch, CompactionOptions, CompactionRequest, Log, LogDir, LogDirOptions, LogOptions,

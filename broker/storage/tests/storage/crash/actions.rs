@@ -4,10 +4,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use fastrand::Rng;
+use thalweg_foundation::MutexExt;
+use thalweg_foundation::defects::{Defect, planted};
 use thalweg_protocol::{Offset, TimestampMs, TopicPartition};
-use thalweg_storage::defects::{Defect, planted};
 use thalweg_storage::fs::FileSystem;
-use thalweg_storage::{DirState, MutexExt, SyncResult, Urgency};
+use thalweg_storage::{DirState, SyncResult, Urgency};
 
 use super::part::{Attempt, Part};
 use super::world::World;

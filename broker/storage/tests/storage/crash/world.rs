@@ -6,12 +6,11 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use thalweg_foundation::MutexExt;
 use thalweg_protocol::{Offset, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, Survivors};
-use thalweg_storage::{
-    DirState, FlushLimits, GroupCommit, LastStop, Log, LogDir, LogOptions, MutexExt,
-};
+use thalweg_storage::{DirState, FlushLimits, GroupCommit, LastStop, Log, LogDir, LogOptions};
 
 use super::part::Part;
 use super::seen::Seen;

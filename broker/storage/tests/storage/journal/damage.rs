@@ -1,8 +1,8 @@
 //! Damage in the journal is reported, and costs only the records of its own frame.
 
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::{ErrorCode, Offset};
 use thalweg_storage::LastStop;
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 
 use super::bench::{BLOCK_BYTES, Bench, partition, path};

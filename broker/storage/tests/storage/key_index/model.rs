@@ -11,11 +11,11 @@ use std::panic::catch_unwind;
 use std::path::PathBuf;
 
 use fastrand::Rng;
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression, NO_HEADERS};
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::{LeaderEpoch, Offset, Sequence, TransactionNumber};
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, SimDisk};
 use thalweg_storage::{

@@ -3,7 +3,7 @@
 use std::env;
 use std::panic::{self, AssertUnwindSafe};
 
-use thalweg_storage::defects::{Defect, plant};
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_storage::fs::sim::SimStats;
 
 use super::life::Life;

@@ -2,13 +2,14 @@
 
 use std::panic::catch_unwind;
 
+use thalweg_foundation::PRODUCER_KEPT_MS;
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TransactionNumber};
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{
-    AppendError, AppendOutcome, CheckedBatch, FileKind, LogOptions, PRODUCER_KEPT_MS, SequenceError,
+    AppendError, AppendOutcome, CheckedBatch, FileKind, LogOptions, SequenceError,
 };
 
 use super::bench::{Bench, NOW, pair, partition, permitted, plain, transactional};

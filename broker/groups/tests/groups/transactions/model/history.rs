@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use fastrand::Rng;
+use thalweg_foundation::invariants::panic_on_this_thread;
 use thalweg_groups::{Record, StoredTransaction};
 use thalweg_harness::number;
 use thalweg_protocol::{ProducerEpoch, ProducerId};
-use thalweg_storage::invariants::panic_on_this_thread;
 
 use super::Totals;
 use super::checker::{Checker, Status};

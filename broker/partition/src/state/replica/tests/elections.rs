@@ -2,7 +2,7 @@
 //! rule on purpose and checks that a schedule fails.
 
 use fastrand::Rng;
-use thalweg_storage::defects::{Defect, plant};
+use thalweg_foundation::defects::{Defect, plant};
 
 use super::cluster::{Cluster, Fate, Step};
 use crate::state::high_watermark::Durability;

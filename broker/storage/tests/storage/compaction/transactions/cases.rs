@@ -2,10 +2,10 @@
 
 use std::sync::Mutex;
 
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::batch::Batch;
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
 use thalweg_protocol::{LeaderEpoch, Offset};
-use thalweg_storage::defects::{Defect, plant};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::{AbortedFile, FileKind, ReadError, RepairError};
 

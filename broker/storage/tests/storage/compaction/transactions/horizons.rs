@@ -1,8 +1,8 @@
 //! A follower that was away copies delete horizons that have passed, but has not removed the older
 //! records yet.
 
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::batch::control::Marker::Abort;
-use thalweg_storage::defects::{Defect, plant};
 
 use super::pair::{NOT_KEPT, Pair};
 use super::replica::DELETE_RETENTION_MS;

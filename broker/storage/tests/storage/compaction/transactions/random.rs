@@ -2,9 +2,9 @@
 //! away at times. `SEED` runs a single seed.
 
 use fastrand::Rng;
+use thalweg_foundation::defects::{Defect, plant};
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{Offset, TimestampMs};
-use thalweg_storage::defects::{Defect, plant};
 
 use super::pair::{NOT_KEPT, Pair};
 use super::replica::Replica;

@@ -1,0 +1,15 @@
+//! The few items that every package of the broker needs: invariants, planted defects, and locks
+//! without poisoning.
+//!
+//! Depends on no other package of ours, and does no I/O. A change here compiles the whole broker
+//! again, so an item belongs here only if `thalweg-storage` and a package beside it both use it.
+
+pub mod defects;
+pub mod invariants;
+mod locks;
+mod retries;
+mod size;
+
+pub use locks::{MutexExt, RwLockExt};
+pub use retries::PRODUCER_KEPT_MS;
+pub use size::readable_size;
