@@ -4,8 +4,17 @@
 //! One task does all of it, and reads nothing while too many requests or bytes are in flight. When the connection ends,
 //! requests that have begun are still carried out, but get no response.
 
+mod future_set;
+mod inactivity;
+mod login;
 mod login_path;
+mod pending;
+mod refusals;
 mod request_path;
+mod request_timer;
+mod response_memory;
+mod response_order;
+mod send_queue;
 mod throttling;
 
 use std::convert::Infallible;
@@ -21,21 +30,21 @@ use tokio::net::tcp::OwnedWriteHalf;
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+use self::inactivity::{Awaited, Inactivity};
+use self::login::Login;
 use self::login_path::watch_login;
+use self::pending::{OpenRequest, PendingRequests, unblocked};
+use self::response_order::ResponseOrder;
+use self::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
 use self::throttling::Throttling;
-use super::admission::Admitted;
+use super::capacity::admission::Admitted;
+use super::capacity::limits::{COPIED_BYTES_MAX, Limits};
+use super::capacity::log_rate_limiter::LogRateLimiter;
+use super::capacity::memory::FrameMemory;
 use super::closed::Closed;
 use super::handshake::{ClientUsage, Opened, Peer};
-use super::inactivity::{Awaited, Inactivity};
-use super::limits::{COPIED_BYTES_MAX, Limits};
 use super::listener_context::ListenerContext;
-use super::log_rate_limiter::LogRateLimiter;
-use super::login::Login;
-use super::memory::FrameMemory;
-use super::pending::{OpenRequest, PendingRequests, unblocked};
 use super::requests::RequestCounts;
-use super::response_order::ResponseOrder;
-use super::send_queue::{PINNED_MAX, SendQueue, UnsentResponse};
 use crate::api::{AppendQueue, Service};
 use crate::auth::{Identity, Principal, Rights};
 use crate::base::{Clock, Monotonic};

@@ -12,12 +12,12 @@ use thalweg_protocol::native::Purpose;
 use thalweg_tls::Stream;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::admission::{Admitted, Refused};
+use super::capacity::admission::{Admitted, Refused};
+use super::capacity::connection_slots::Slot;
+use super::capacity::limits::Limits;
 use super::closed::Closed;
 use super::connection::Connection;
-use super::connection_slots::Slot;
 use super::handshake::{Greeting, Opened, greet};
-use super::limits::Limits;
 use super::listener_context::ListenerContext;
 use super::peers::accept_broker;
 use crate::api::Service;

@@ -7,10 +7,10 @@ use tokio::sync::SetOnce;
 use tokio_util::sync::CancellationToken;
 
 use super::broker_identity::BrokerIdentity;
+use super::capacity::connection_slots::ConnectionSlots;
+use super::capacity::limits::Limits;
+use super::capacity::log_rate_limiter::LogRateLimiter;
 use super::client_gate::ClientGate;
-use super::connection_slots::ConnectionSlots;
-use super::limits::Limits;
-use super::log_rate_limiter::LogRateLimiter;
 use super::login_policy::LoginPolicy;
 use super::peers::BrokerAccess;
 use super::requests::RequestCounts;

@@ -13,7 +13,7 @@ pub(super) struct LoginPolicy {
     allows_cleartext: bool,
     /// The connections never leave this process, so they count as encrypted.
     is_within_process: bool,
-    /// Whether connections need a [`Login`](super::login::Login). A broker without security spends nothing on them.
+    /// Whether connections need a `Login`. A broker without security spends nothing on them.
     pub(super) is_active: bool,
 }
 

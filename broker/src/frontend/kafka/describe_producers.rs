@@ -10,7 +10,7 @@ use thalweg_protocol::{Offset, TopicId, TransactionNumber};
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::request::{RequestContext, Translate};
 use crate::api::Operation;
-use crate::api::describe_producers::Request;
+use crate::api::logs::describe_producers::Request;
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::ActiveProducer;
 

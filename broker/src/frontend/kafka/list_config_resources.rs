@@ -11,7 +11,7 @@ use thalweg_protocol::kafka::{ApiKey, ErrorCode};
 use super::cluster::brokers;
 use super::error::kafka_error;
 use super::request::{RequestContext, Translate};
-use crate::api::list_config_resources::Request;
+use crate::api::configs::list_config_resources::Request;
 use crate::frontend::{IncomingRequest, Reply};
 
 const TOPIC: i8 = 2;

@@ -8,7 +8,7 @@ use thalweg_protocol::{TimestampMs, TopicId};
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::cluster::{isolation, read_from};
 use super::request::{RequestContext, Translate};
-use crate::api::list_offsets::{Item, Request, Response};
+use crate::api::logs::list_offsets::{Item, Request, Response};
 use crate::api::{Failure, Operation};
 use crate::frontend::{IncomingRequest, Reply};
 use crate::partition::OffsetQuery;

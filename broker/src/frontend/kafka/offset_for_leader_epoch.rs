@@ -8,7 +8,7 @@ use thalweg_protocol::kafka::offset_for_leader_epoch::{
 use super::asked::{AskedTopic, Refused, RequestedPartitions};
 use super::request::{RequestContext, Translate};
 use crate::api::Operation;
-use crate::api::leader_epoch::{Item, Request};
+use crate::api::logs::leader_epoch::{Item, Request};
 use crate::frontend::{IncomingRequest, Reply};
 
 impl Translate for OffsetForLeaderEpochRequest {

@@ -5,11 +5,11 @@ use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
 use super::fields::{count, endpoint, millis, split};
 use super::request::{Decoded, RequestContext, Translate};
-use crate::api::describe_replicas::{self, LedPartition};
-use crate::api::{
-    check_cluster, describe_cluster, elect_leaders, rebuild_replicas, remove_broker,
-    stray_replicas, upgrade_cluster, voters,
+use crate::api::cluster::{
+    check_cluster, describe_cluster, remove_broker, upgrade_cluster, voters,
 };
+use crate::api::replicas::describe_replicas::{self, LedPartition};
+use crate::api::replicas::{elect_leaders, rebuild_replicas, stray_replicas};
 use crate::cluster::{CheckResult, Finding, METADATA_VERSION};
 use crate::frontend::{Reply, error_codes};
 use crate::partition::FollowerStatus;

@@ -5,7 +5,7 @@ use thalweg_protocol::native::{FindRecordsRequest, FindRecordsResponse, OffsetRa
 use thalweg_storage::{BadRange, SearchResult};
 
 use super::request::{Decoded, RequestContext, Translate};
-use crate::api::find_records;
+use crate::api::logs::find_records;
 use crate::frontend::Reply;
 use crate::partition::Search;
 

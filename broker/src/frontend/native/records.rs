@@ -11,9 +11,8 @@ use super::by_topic::by_topic;
 use super::fields::{error, split};
 use super::frames::Effect;
 use super::request::{Decoded, RequestContext, Translate};
-use crate::api::{
-    Failure, Hint, compact_topics, delete_records, fetch, leader_epoch, list_offsets, produce,
-};
+use crate::api::logs::{compact_topics, delete_records, leader_epoch, list_offsets};
+use crate::api::{Failure, Hint, fetch, produce};
 use crate::frontend::{Exchange, LogSlices, Reply, Typed, error_codes};
 use crate::partition::{Fetched, OffsetQuery, ReadFrom};
 

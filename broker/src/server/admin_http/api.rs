@@ -18,7 +18,7 @@ use super::access::HttpAccess;
 use super::caller::HttpCaller;
 use super::guarded::HttpPeer;
 use crate::metrics::{HttpMetrics, UnderWay};
-use crate::server::admission::{Admission, Refused};
+use crate::server::capacity::admission::{Admission, Refused};
 
 /// Requests at a time, with those whose responses are still streamed. Further requests get the status 503.
 const REQUESTS_MAX: usize = 256;

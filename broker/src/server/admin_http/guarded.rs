@@ -23,9 +23,9 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, Sleep};
 
 use crate::base::{Clock, SystemClock};
+use crate::server::capacity::connection_slots::{ConnectionSlots, Slot, Vacated};
+use crate::server::capacity::log_rate_limiter::LogRateLimiter;
 use crate::server::closed::Closed;
-use crate::server::connection_slots::{ConnectionSlots, Slot, Vacated};
-use crate::server::log_rate_limiter::LogRateLimiter;
 use crate::server::tls::{Channel, TlsAcceptor};
 
 /// Connections at once. One more evicts another.

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::Connection;
+use super::login::{Login, Screened};
 use super::throttling::Throttling;
 use crate::server::closed::Closed;
-use crate::server::login::{Login, Screened};
 
 impl Connection {
     /// Waits while a password or token is checked. The connection does nothing else meanwhile, so no later request can begin

@@ -9,18 +9,18 @@ use bytes::Bytes;
 use thalweg_protocol::ErrorCode;
 
 use super::Connection;
+use super::pending::OpenRequest;
+use super::refusals::log_limits;
+use super::request_timer::RequestTimer;
+use super::response_memory::fit_within;
+use super::response_order::RequestSequence;
+use super::send_queue::UnsentResponse;
 use crate::api::{AppendQueue, Context};
 use crate::base::Monotonic;
 use crate::frontend::native::ErrorEncoder;
 use crate::frontend::{EncodedResponse, IncomingRequest, Progress, RequestKind, Work};
 use crate::metrics::Phase;
 use crate::server::closed::Closed;
-use crate::server::pending::OpenRequest;
-use crate::server::refusals::log_limits;
-use crate::server::request_timer::RequestTimer;
-use crate::server::response_memory::fit_within;
-use crate::server::response_order::RequestSequence;
-use crate::server::send_queue::UnsentResponse;
 
 impl Connection {
     pub(super) fn begin(&mut self, frame: Bytes) -> Result<(), Closed> {

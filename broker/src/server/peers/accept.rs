@@ -18,8 +18,8 @@ use super::socket::FrameSocket;
 use crate::api::{Failure, Service};
 use crate::frontend::native::{Decoded, decode, encode_failure};
 use crate::frontend::{ConnectionCodec, Frontend};
-use crate::server::admission::Admitted;
 use crate::server::broker_identity::BrokerIdentity;
+use crate::server::capacity::admission::Admitted;
 use crate::server::closed::Closed;
 use crate::server::handshake::{Greeting, Opened};
 

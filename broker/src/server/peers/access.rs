@@ -12,7 +12,7 @@ use crate::api::Service;
 use crate::api::peers::{CallServer, ReplicaServer, Session};
 use crate::cluster::Image;
 use crate::metrics::ConnectionMetrics;
-use crate::server::limits::Limits;
+use crate::server::capacity::limits::Limits;
 
 pub(in crate::server) struct BrokerAccess {
     security: PeerSecurity,

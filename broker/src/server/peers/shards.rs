@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::link::Link;
 use super::links::PeerLinks;
 use crate::coordinator::{CallShards, ShardCall, ShardReply};
-use crate::server::limits::BROKER_REQUESTS_MAX;
+use crate::server::capacity::limits::BROKER_REQUESTS_MAX;
 use crate::transport::PeerError;
 
 impl PeerLinks {

@@ -30,11 +30,11 @@ use crate::cluster::{
 };
 use crate::config::{Address, BrokerConfig, Protocol};
 use crate::metrics::Metrics;
-use crate::server::connection_slots::ConnectionSlots;
-use crate::server::limits::Limits;
+use crate::server::capacity::connection_slots::ConnectionSlots;
+use crate::server::capacity::limits::Limits;
+use crate::server::capacity::log_rate_limiter::LogRateLimiter;
 use crate::server::listener::accept;
 use crate::server::listener_context::ListenerContext;
-use crate::server::log_rate_limiter::LogRateLimiter;
 use crate::server::login_policy::LoginPolicy;
 use crate::server::requests::RequestCounts;
 use crate::server::tls::TlsAcceptor;

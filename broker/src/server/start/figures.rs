@@ -9,7 +9,7 @@ use thalweg_storage::DirState;
 use crate::cluster::{Heartbeats, Image, MetadataHandle};
 use crate::metrics::{Metrics, amount};
 use crate::partition::{Directory, Table};
-use crate::server::limits::Limits;
+use crate::server::capacity::limits::Limits;
 
 /// Computes the metrics of directories, partitions and topics for each rendering.
 pub(super) fn show_figures(table: &Arc<Table>, metadata: &MetadataHandle, metrics: &Arc<Metrics>) {

@@ -5,7 +5,7 @@ use thalweg_protocol::kafka::delete_records::{
 };
 use thalweg_protocol::{Offset, TopicId};
 
-use crate::api::delete_records::{Item, Request, Response};
+use crate::api::logs::delete_records::{Item, Request, Response};
 use crate::api::{Failure, Operation};
 use crate::frontend::kafka::asked::{AskedTopic, Refused, RequestedPartitions};
 use crate::frontend::kafka::request::{RequestContext, Translate};

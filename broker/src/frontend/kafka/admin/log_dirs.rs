@@ -5,7 +5,7 @@ use thalweg_protocol::kafka::describe_log_dirs::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, DescribedLogDir, LogDirPartition, LogDirTopic,
 };
 
-use crate::api::log_dirs::{LogDir, Replica, Request, Response};
+use crate::api::cluster::log_dirs::{LogDir, Replica, Request, Response};
 use crate::frontend::kafka::error::{error_code, kafka_error};
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};

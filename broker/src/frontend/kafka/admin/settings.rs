@@ -2,7 +2,7 @@
 
 use thalweg_protocol::kafka::describe_configs::{ConfigSynonym, DescribedConfig};
 
-use crate::api::describe_configs::BrokerSettings;
+use crate::api::configs::describe_configs::BrokerSettings;
 use crate::base::Millis;
 use crate::cluster::{ClusterSettings, Configs, TopicSettings};
 use crate::config::{

@@ -7,7 +7,7 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{ErrorCode, PartitionIndex};
 
 use crate::api::Failure;
-use crate::api::elect_where_needed::{Election, Elections, Kind, Request};
+use crate::api::replicas::elect_where_needed::{Election, Elections, Kind, Request};
 use crate::frontend::kafka::error::kafka_error;
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply, error_codes};

@@ -9,7 +9,7 @@ use thalweg_protocol::kafka::update_features::{
     FeatureUpdate, UpdateFeaturesRequest, UpdateFeaturesResponse, UpdatedFeature,
 };
 
-use crate::api::upgrade_cluster::{Request, Upgrade};
+use crate::api::cluster::upgrade_cluster::{Request, Upgrade};
 use crate::api::{Failure, View};
 use crate::cluster::{METADATA_VERSION, OPERATIONS_SINCE};
 use crate::frontend::kafka::error::error_code;

@@ -8,7 +8,7 @@ use thalweg_protocol::kafka::describe_quorum::{
 use thalweg_protocol::{ErrorCode, TimestampMs};
 
 use crate::api::Failure;
-use crate::api::describe_quorum::{Member, Quorum, Request};
+use crate::api::cluster::describe_quorum::{Member, Quorum, Request};
 use crate::cluster::{Endpoint, MetadataIndex};
 use crate::frontend::kafka::error::kafka_error;
 use crate::frontend::kafka::request::{RequestContext, Translate};

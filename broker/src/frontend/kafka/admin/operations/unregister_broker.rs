@@ -7,7 +7,7 @@ use thalweg_protocol::kafka::{self, ApiKey};
 use thalweg_protocol::{BrokerId, ErrorCode};
 
 use crate::api::Failure;
-use crate::api::remove_broker::{Removal, Request};
+use crate::api::cluster::remove_broker::{Removal, Request};
 use crate::frontend::kafka::error::kafka_error;
 use crate::frontend::kafka::request::{RequestContext, Translate};
 use crate::frontend::{IncomingRequest, Reply};

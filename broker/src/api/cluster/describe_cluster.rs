@@ -1,0 +1,172 @@
+//! Describes brokers, their log directories, and problems with them. Never touches a disk: the description matters most when one hangs.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs};
+
+use crate::api::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
+use crate::cluster::{Broker, Finding, Image, Topic, cause_of_sickness};
+use crate::metrics::OpenConnections;
+use crate::partition::Directory;
+
+#[derive(Debug)]
+pub(crate) struct Request;
+
+/// The cluster as this broker sees it.
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) image: Arc<Image>,
+    pub(crate) listener: Arc<str>,
+    pub(crate) brokers: Vec<DescribedBroker>,
+    pub(crate) leaderless: usize,
+    pub(crate) under_replicated: usize,
+    /// Partitions that refuse writes with `acks=all`.
+    pub(crate) below_min_isr: usize,
+    pub(crate) topics_with_one_replica: usize,
+    /// Whether the controller has just confirmed that the image is current.
+    pub(crate) is_current: bool,
+    /// This broker's wall clock.
+    pub(crate) time: TimestampMs,
+}
+
+#[derive(Debug)]
+pub(crate) struct DescribedBroker {
+    pub(crate) broker: Arc<Broker>,
+    pub(crate) leaders: usize,
+    pub(crate) replicas: usize,
+    pub(crate) state: &'static str,
+    /// The time since it was fenced, if that is known.
+    pub(crate) fenced_for: Option<Duration>,
+    pub(crate) sickness: Option<Finding>,
+    /// Open connections of clients; 0 for other brokers.
+    pub(crate) native_connections: u32,
+    pub(crate) kafka_connections: u32,
+    /// Empty for other brokers.
+    pub(crate) directories: Vec<DescribedDirectory>,
+}
+
+#[derive(Debug)]
+pub(crate) struct DescribedDirectory {
+    pub(crate) id: DirectoryId,
+    pub(crate) path: String,
+    pub(crate) state: String,
+    pub(crate) reason: String,
+    pub(crate) total_bytes: u64,
+    pub(crate) free_bytes: u64,
+    pub(crate) replicas: usize,
+    pub(crate) hangs: bool,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        guard.require(Operation::Describe, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
+        Started::Ready(Ok(answer(&services, &context)))
+    }
+}
+
+fn answer(services: &Services, context: &Context) -> Response {
+    let is_current = services.lease.is_current();
+    let image = services.metadata.image();
+    let (me, now) = (services.table.me(), services.clock.now());
+    let connections =
+        |broker: &Broker, open: &OpenConnections| if broker.id == me { open.count() } else { 0 };
+    let brokers = image
+        .brokers()
+        .map(|broker| DescribedBroker {
+            leaders: count(&image, |partition| partition.leader == broker.id),
+            replicas: count(&image, |partition| partition.replica(broker.id).is_some()),
+            directories: if broker.id == me {
+                directories(services, &image, me)
+            } else {
+                Vec::new()
+            },
+            state: state(&image, broker),
+            fenced_for: services.downtimes.of(broker.id, now).filter(|_| broker.fenced),
+            sickness: cause_of_sickness(&image, broker),
+            native_connections: connections(broker, &services.clients.native),
+            kafka_connections: connections(broker, &services.clients.kafka),
+            broker: Arc::clone(broker),
+        })
+        .collect();
+    Response {
+        leaderless: count(&image, |partition| partition.leader == BrokerId::NONE),
+        under_replicated: count(&image, crate::cluster::Partition::is_under_replicated),
+        below_min_isr: below_min_isr(&image),
+        topics_with_one_replica: image.topics().filter(|topic| has_one_replica(topic)).count(),
+        is_current,
+        time: services.clock.wall(),
+        brokers,
+        listener: Arc::clone(&context.listener),
+        image,
+    }
+}
+
+pub(super) fn state(image: &Image, broker: &Broker) -> &'static str {
+    match (broker.stopping, broker.fenced) {
+        (true, _) => "stopping",
+        (false, true) => "fenced",
+        (false, false) if is_restoring(image, broker) => "restoring",
+        (false, false) => "online",
+    }
+}
+
+/// Whether the broker has returned with an older copy of a disk, and a replica on it has not caught up yet.
+fn is_restoring(image: &Image, broker: &Broker) -> bool {
+    let is_behind = |partition: &crate::cluster::Partition| {
+        let replica = partition.replica(broker.id);
+        replica.is_some_and(|replica| broker.older_copies.contains(&replica.directory))
+            && !partition.isr.contains(&broker.id)
+    };
+    !broker.older_copies.is_empty() && count(image, is_behind) > 0
+}
+
+fn below_min_isr(image: &Image) -> usize {
+    let is_below = |(topic, partition): &(&Arc<Topic>, &Arc<crate::cluster::Partition>)| {
+        partition.isr.len() < topic.insync_replicas_min()
+    };
+    image.partitions().filter(is_below).count()
+}
+
+fn has_one_replica(topic: &Topic) -> bool {
+    topic.partitions.iter().any(|partition| partition.settled_count() == 1)
+}
+
+fn count(image: &Image, wanted: impl Fn(&crate::cluster::Partition) -> bool) -> usize {
+    image.partitions().filter(|(_, partition)| wanted(partition)).count()
+}
+
+fn directories(services: &Services, image: &Image, me: BrokerId) -> Vec<DescribedDirectory> {
+    let describe = |directory: &Arc<Directory>| {
+        let (state, reason) = directory.state_in_words();
+        let dir = directory.dir();
+        let space = dir.last_space();
+        DescribedDirectory {
+            id: dir.directory_id(),
+            path: dir.path().display().to_string(),
+            state: state.to_owned(),
+            reason,
+            total_bytes: space.map_or(0, |space| space.total),
+            free_bytes: space.map_or(0, |space| space.free),
+            hangs: directory.hangs(),
+            replicas: count(image, |partition| {
+                partition.replica(me).is_some_and(|replica| replica.directory == dir.directory_id())
+            }),
+        }
+    };
+    services.table.directories().iter().map(describe).collect()
+}

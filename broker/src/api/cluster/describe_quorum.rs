@@ -1,0 +1,83 @@
+//! Describes the voters, and how much of the metadata log each broker has applied.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerId, ErrorCode, TimestampMs};
+
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
+use crate::cluster::{Broker, Endpoint, MetadataIndex, Term};
+
+#[derive(Debug)]
+pub(crate) struct Request;
+
+#[derive(Debug)]
+pub(crate) struct Quorum {
+    pub(crate) controller: BrokerId,
+    pub(crate) term: Term,
+    /// The last entry that any broker has applied.
+    pub(crate) committed: MetadataIndex,
+    /// All brokers and voters, in ascending order.
+    pub(crate) members: Vec<Member>,
+    /// This broker's wall clock when it asked the others.
+    pub(crate) time: TimestampMs,
+}
+
+#[derive(Debug)]
+pub(crate) struct Member {
+    pub(crate) broker: BrokerId,
+    pub(crate) is_voter: bool,
+    /// Its address for the caller.
+    pub(crate) endpoint: Option<Endpoint>,
+    /// `None` if it is fenced, or does not answer.
+    pub(crate) applied: Option<MetadataIndex>,
+    /// Whether it has all entries that this broker had when the request arrived.
+    pub(crate) is_caught_up: bool,
+}
+
+impl Call for Request {
+    type Response = Quorum;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Quorum> {
+        guard.require(Operation::Describe, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Quorum> {
+        Started::pending(async move { describe(&services, &context).await })
+    }
+}
+
+async fn describe(services: &Services, context: &Context) -> Result<Quorum, Failure> {
+    let time = services.clock.wall();
+    // Programs restart voters by this response, so it must not show a quorum that has ended.
+    let Some((image, applied)) = services.checker.applied_entries().await else {
+        let me = services.table.me();
+        let message =
+            format!("broker {me} reaches no controller; try again, or ask another broker");
+        return Err(Failure::new(ErrorCode::TimedOut, message));
+    };
+    let mut voters = image.voting_brokers();
+    voters.push(image.controller());
+    let mut brokers: Vec<_> = image.brokers().map(|it| it.id).chain(voters.clone()).collect();
+    brokers.sort_unstable();
+    brokers.dedup();
+    let endpoint = |broker: &Arc<Broker>| broker.endpoint(&context.listener).cloned();
+    let member = |broker: BrokerId| Member {
+        broker,
+        is_voter: voters.contains(&broker),
+        endpoint: image.broker(broker).and_then(endpoint),
+        applied: applied.get(&broker).copied(),
+        is_caught_up: applied.get(&broker).is_some_and(|index| *index >= image.index()),
+    };
+    Ok(Quorum {
+        controller: image.controller(),
+        term: image.term(),
+        committed: applied.values().copied().fold(image.index(), Ord::max),
+        members: brokers.into_iter().map(member).collect(),
+        time,
+    })
+}

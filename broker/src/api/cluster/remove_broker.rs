@@ -1,0 +1,76 @@
+//! Removes a broker that never comes back.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
+
+use crate::api::topics::warn_of_minimum;
+use crate::api::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
+use crate::cluster::request::RemoveBroker;
+use crate::cluster::{BrokerRemoval, Image};
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) broker: BrokerId,
+    /// Whether to remove it although records are lost of which no other broker has a complete copy.
+    pub(crate) accept_loss: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Removal {
+    pub(crate) removal: BrokerRemoval,
+    /// Describes the partitions that `removal` lists.
+    pub(crate) last_copies: Vec<LastCopy>,
+}
+
+/// A partition that loses records with the broker.
+#[derive(Debug)]
+pub(crate) struct LastCopy {
+    pub(crate) topic: String,
+    pub(crate) partition: PartitionIndex,
+    /// Other brokers with a replica, which may have some of the records.
+    pub(crate) others: Vec<BrokerId>,
+}
+
+impl Call for Request {
+    type Response = Removal;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Removal> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Removal> {
+        Started::pending(async move {
+            let Self { broker, accept_loss } = self;
+            let before = services.metadata.image();
+            let remove = RemoveBroker { broker, accept_loss };
+            let removal = services.metadata.execute(remove, context.timeout).await?;
+            if removal.not_replaced > 0 {
+                for topic in before.topics() {
+                    warn_of_minimum(&services, topic.name.as_str());
+                }
+            }
+            // A removal has changed the replicas.
+            let image = if removal.is_done { before } else { services.metadata.image() };
+            let last_copies = removal.last_copies.iter();
+            let last_copies = last_copies.filter_map(|at| last_copy(&image, *at, broker)).collect();
+            Ok(Removal { removal, last_copies })
+        })
+    }
+}
+
+/// Describes a partition; `None` if it was deleted meanwhile.
+fn last_copy(image: &Image, at: TopicPartition, removed: BrokerId) -> Option<LastCopy> {
+    let (topic, partition) = image.topic(at.topic).zip(image.partition(at))?;
+    let others = partition.brokers().filter(|one| *one != removed).collect();
+    Some(LastCopy { topic: topic.name.to_string(), partition: at.partition, others })
+}

@@ -1,0 +1,58 @@
+//! Raises the metadata version at an operator's request.
+
+use std::sync::Arc;
+
+use crate::api::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
+use crate::cluster::{MetadataError, check_upgrade, request};
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    /// The wanted version, at most the highest of this release.
+    pub(crate) version: u16,
+    pub(crate) validate_only: bool,
+}
+
+/// The metadata versions before and after the request.
+#[derive(Debug)]
+pub(crate) struct Upgrade {
+    pub(crate) former_version: u16,
+    pub(crate) version: u16,
+}
+
+impl Call for Request {
+    type Response = Upgrade;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Upgrade> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Upgrade> {
+        Started::pending(async move {
+            let image = services.metadata.image();
+            let (former_version, version) = (image.metadata_version(), self.version);
+            if former_version < version {
+                check_upgrade(&image, version).map_err(MetadataError::from)?;
+                if !self.validate_only {
+                    services
+                        .metadata
+                        .execute(request::Upgrade { version }, context.timeout)
+                        .await?;
+                    tracing::info!(
+                        version,
+                        "raised the metadata version on request: brokers cannot be downgraded any more"
+                    );
+                }
+            }
+            Ok(Upgrade { former_version, version })
+        })
+    }
+}

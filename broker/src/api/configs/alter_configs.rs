@@ -1,0 +1,125 @@
+//! Changes settings of topics and of brokers, which Kafka's tools can name in one request.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerId, ErrorCode};
+use tokio::time::Instant;
+
+use crate::api::topics::Alter;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait, begin_checked,
+};
+use crate::cluster::request::ChangeSettings;
+use crate::cluster::{DEFAULTS_SINCE, OPERATIONS_SINCE, SettingChange, SettingEdit, TopicChange};
+use crate::config::{Defaults, ListEdit};
+
+/// Changes; each succeeds or fails on its own.
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) changes: Vec<Change>,
+    pub(crate) validate_only: bool,
+}
+
+#[derive(Debug)]
+pub(crate) enum Change {
+    Topic(TopicChange),
+    Broker(BrokerChange),
+}
+
+/// Changes the throttles of one broker, or the throttles and defaults of all brokers.
+#[derive(Debug)]
+pub(crate) struct BrokerChange {
+    /// [`BrokerId::NONE`] for all brokers.
+    pub(crate) broker: BrokerId,
+    /// By their names in the metadata.
+    pub(crate) settings: Vec<(String, SettingChange)>,
+}
+
+/// The result of each change, in the order of the request.
+pub(crate) type Results = Vec<Result<(), Failure>>;
+
+impl Call for Request {
+    type Response = Results;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    /// The changes of topics become a request of their own, which has its rule.
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Results> {
+        let check = |change: &Change| match change {
+            Change::Topic(_) => Ok(()),
+            Change::Broker(_) => guard.require(Operation::AlterConfigs, Resource::Cluster),
+        };
+        Ok(Permit::each(&mut self.changes, check, |_, failure| Err(failure), |results| results))
+    }
+
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Results> {
+        let deadline = Instant::now() + context.timeout;
+        let Self { changes, validate_only } = self;
+        let (mut topics, mut brokers) = (Vec::new(), Vec::new());
+        for (place, change) in changes.into_iter().enumerate() {
+            match change {
+                Change::Topic(change) => topics.push(change),
+                Change::Broker(change) => brokers.push((place, change)),
+            }
+        }
+        let topics = begin_checked(Alter { topics, validate_only }, Arc::clone(&services), context);
+        Started::pending(async move {
+            let topics = topics.response().await?.topics;
+            let mut results: Results = topics.into_iter().map(|(_, result)| result).collect();
+            for (place, change) in brokers {
+                let result = alter_broker(&services, change, validate_only, deadline).await;
+                results.insert(place.min(results.len()), result);
+            }
+            Ok(results)
+        })
+    }
+}
+
+async fn alter_broker(
+    services: &Services,
+    BrokerChange { broker, settings }: BrokerChange,
+    validate_only: bool,
+    deadline: Instant,
+) -> Result<(), Failure> {
+    let version = services.metadata.image().metadata_version();
+    let mut edits = Vec::with_capacity(settings.len());
+    for (name, change) in settings {
+        let since = if Defaults::is_name(&name) { DEFAULTS_SINCE } else { OPERATIONS_SINCE };
+        let value = new_value(services, &name, change)?;
+        // Kafka's tools also delete settings that the cluster's metadata version cannot have.
+        if value.is_some() || version >= since {
+            edits.push(SettingEdit { broker, name, value });
+        }
+    }
+    if edits.is_empty() {
+        return Ok(());
+    }
+    let left = deadline.saturating_duration_since(Instant::now());
+    Ok(services.metadata.execute(ChangeSettings { edits, validate_only }, left).await?)
+}
+
+/// The value of a setting after the change; `None` if the change deletes the value.
+fn new_value(
+    services: &Services,
+    name: &str,
+    change: SettingChange,
+) -> Result<Option<String>, Failure> {
+    let edited = |edit: ListEdit<'_>| {
+        let invalid = |message| Failure::new(ErrorCode::InvalidConfig, message);
+        let no_list = || invalid(format!("{name} is no list; set it"));
+        let (key, defaults) = (Defaults::topic_key(name).ok_or_else(no_list)?, services.defaults());
+        let list = defaults.cluster.topics.edited_list(key, &defaults.broker.topics, &edit);
+        list.map(Some).map_err(|error| invalid(error.to_string()))
+    };
+    match change {
+        SettingChange::Set { value } => Ok(Some(value)),
+        SettingChange::Reset => Ok(None),
+        SettingChange::Append { values } => edited(ListEdit::Append(&values)),
+        SettingChange::Subtract { values } => edited(ListEdit::Subtract(&values)),
+    }
+}

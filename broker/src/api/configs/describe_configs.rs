@@ -1,0 +1,177 @@
+//! Describes the settings of topics and of this broker, with their sources.
+
+use std::iter::once;
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerId, ErrorCode};
+
+use crate::api::in_pool::answer_all;
+use crate::api::named_topics::check_size;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
+use crate::cluster::{Configs, Endpoint, Image, Rules, TopicSettings};
+use crate::config::{AppliedDefaults, BrokerConfig, DescribedSetting};
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) resources: Vec<SettingsOf>,
+    /// Whether the response will list, for each setting, the value of each source.
+    pub(crate) lists_sources: bool,
+}
+
+/// The owner of settings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum SettingsOf {
+    Topic {
+        name: String,
+        /// The names of the wanted settings; empty for all.
+        keys: Vec<String>,
+    },
+    /// This broker, or [`BrokerId::NONE`]. Others have to be asked themselves.
+    Broker(BrokerId),
+    /// Every group has the settings of the broker, even before it exists.
+    Group(String),
+}
+
+#[derive(Debug)]
+pub(crate) struct Response {
+    /// The settings of each resource, in the order of the request.
+    pub(crate) settings: Vec<Result<Settings, Failure>>,
+    /// The part of `limits.answer_bytes_max` that is left for the texts that explain the settings.
+    pub(crate) doc_bytes_max: usize,
+}
+
+#[derive(Debug)]
+pub(crate) enum Settings {
+    Topic(Vec<DescribedSetting>),
+    Broker(BrokerSettings),
+    Group(Arc<BrokerConfig>),
+}
+
+#[derive(Debug)]
+pub(crate) struct BrokerSettings {
+    pub(crate) config: Arc<BrokerConfig>,
+    pub(crate) defaults: AppliedDefaults,
+    /// The number of replicas that new topics get in this cluster.
+    pub(crate) replication_factor: usize,
+    /// The addresses that clients get for its listeners.
+    pub(crate) endpoints: Vec<Endpoint>,
+    /// The settings that the metadata has for this broker; empty if the request is for all brokers.
+    pub(crate) stored: Configs,
+    pub(crate) stored_for_all: Configs,
+}
+
+/// Upper estimates of sizes in a response: a resource without its name and settings, all settings of a broker, and a
+/// setting or one of its sources without name and value.
+const RESOURCE_BYTES: usize = 64;
+const BROKER_BYTES: usize = 8 * 1024;
+const SETTING_BYTES: usize = 12;
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        let check = |owner: &SettingsOf| {
+            let resource = match owner {
+                SettingsOf::Topic { name, .. } => Resource::Topic(name),
+                SettingsOf::Broker(_) => Resource::Cluster,
+                SettingsOf::Group(name) => Resource::Group(name),
+            };
+            guard.require(Operation::DescribeConfigs, resource)
+        };
+        Ok(Permit::each(
+            &mut self.resources,
+            check,
+            |_, failure| Err(failure),
+            |it| &mut it.settings,
+        ))
+    }
+
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+        answer_all(services, self.resources.len(), move |services| answer(services, &self))
+    }
+}
+
+fn answer(services: &Services, request: &Request) -> Result<Response, Failure> {
+    let (image, defaults) = (services.metadata.image(), services.defaults());
+    let (mut settings, mut bytes) = (Vec::new(), 0);
+    for resource in &request.resources {
+        let described = describe(services, &image, &defaults, resource);
+        bytes += size(resource, &described, request.lists_sources);
+        // Check after each resource: a short request can name one many times.
+        check_size(services, once(bytes))?;
+        settings.push(described);
+    }
+    let bytes_max = usize::try_from(services.config.limits.answer_bytes_max.bytes());
+    Ok(Response { settings, doc_bytes_max: bytes_max.unwrap_or(usize::MAX).saturating_sub(bytes) })
+}
+
+fn describe(
+    services: &Services,
+    image: &Image,
+    defaults: &AppliedDefaults,
+    resource: &SettingsOf,
+) -> Result<Settings, Failure> {
+    let me = services.table.me();
+    match resource {
+        SettingsOf::Topic { name, keys } => {
+            let topic = image.topic_named(name).ok_or_else(|| {
+                Failure::new(ErrorCode::UnknownTopic, format!("there is no topic {name:?}"))
+            })?;
+            let mut described = TopicSettings::sources(topic, defaults).describe_for_kafka();
+            described.retain(|it| keys.is_empty() || keys.iter().any(|key| key == it.key));
+            described.shrink_to_fit();
+            Ok(Settings::Topic(described))
+        }
+        SettingsOf::Broker(broker) if [me, BrokerId::NONE].contains(broker) => {
+            let config = Arc::clone(&services.config);
+            let replication_factor = Rules::of(&config).replication_factor(image.brokers().len());
+            let endpoints = image.broker(me).map(|it| it.endpoints.clone()).unwrap_or_default();
+            let stored_for = |owner| -> Configs {
+                let stored = image.settings().stored(owner);
+                stored.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+            };
+            let stored = if *broker == me { stored_for(me) } else { Configs::new() };
+            let stored_for_all = stored_for(BrokerId::NONE);
+            Ok(Settings::Broker(BrokerSettings {
+                config,
+                defaults: defaults.clone(),
+                replication_factor,
+                endpoints,
+                stored,
+                stored_for_all,
+            }))
+        }
+        SettingsOf::Group(_) => Ok(Settings::Group(Arc::clone(&services.config))),
+        SettingsOf::Broker(broker) => {
+            let message = format!("this is broker {me}; ask broker {broker} for its settings");
+            Err(Failure::new(ErrorCode::InvalidRequest, message))
+        }
+    }
+}
+
+/// The approximate size of a resource in a response, without the texts that explain its settings.
+fn size(
+    resource: &SettingsOf,
+    described: &Result<Settings, Failure>,
+    lists_sources: bool,
+) -> usize {
+    let of_setting = |setting: &DescribedSetting| {
+        let entry = |value: &String| SETTING_BYTES + setting.key.len() + value.len();
+        let sources = once(&setting.value).chain(setting.fallbacks.iter().map(|(_, value)| value));
+        entry(&setting.value) + if lists_sources { sources.map(entry).sum::<usize>() } else { 0 }
+    };
+    let name = match resource {
+        SettingsOf::Topic { name, .. } | SettingsOf::Group(name) => name.len(),
+        SettingsOf::Broker(_) => 0,
+    };
+    let content = match described {
+        Ok(Settings::Topic(settings)) => settings.iter().map(of_setting).sum(),
+        Ok(Settings::Broker(_) | Settings::Group(_)) => BROKER_BYTES,
+        Err(failure) => failure.message.len(),
+    };
+    RESOURCE_BYTES + name + content
+}

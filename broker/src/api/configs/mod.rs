@@ -1,0 +1,5 @@
+//! Requests that list and change the settings of topics and brokers.
+
+pub(crate) mod alter_configs;
+pub(crate) mod describe_configs;
+pub(crate) mod list_config_resources;

@@ -1,0 +1,69 @@
+//! Requests compaction runs and describes the state of compacted logs.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
+
+use crate::api::in_pool::answer_all;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
+};
+use crate::partition::Standing;
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) items: Vec<TopicPartition>,
+    /// Whether to request a run, or only to describe the logs.
+    pub(crate) run: bool,
+}
+
+/// The state of each log, in the order of the request.
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) items: Vec<(TopicPartition, Result<Log, Failure>)>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Log {
+    pub(crate) standing: Standing,
+    /// All records below it were compacted.
+    pub(crate) cleaned_end: Offset,
+    /// Bytes of closed segments that were compacted.
+    pub(crate) clean_bytes: u64,
+    /// Bytes of closed segments that were not compacted yet.
+    pub(crate) dirty_bytes: u64,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        let operation = if self.run { Operation::Alter } else { Operation::Describe };
+        Ok(guard.partitions(operation, &mut self.items, |at| *at, |it| &mut it.items))
+    }
+
+    /// Requests the runs and returns without waiting for them. Clients repeat the request to see the progress.
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+        answer_all(services, self.items.len(), move |services| {
+            let log = |at: TopicPartition| {
+                let partition = services.table.get(at)?;
+                let Some(plan) = partition.plan_compaction(services.clock.wall()) else {
+                    let message =
+                        format!("{partition} is not compacted: its cleanup.policy is delete");
+                    return Err(Failure::new(ErrorCode::InvalidConfig, message));
+                };
+                if self.run {
+                    services.compactor.ask(at);
+                }
+                Ok(Log {
+                    standing: services.compactor.standing(at),
+                    cleaned_end: partition.reader().cleaned_end(),
+                    clean_bytes: plan.clean_bytes,
+                    dirty_bytes: plan.dirty_bytes,
+                })
+            };
+            Ok(Response { items: self.items.iter().map(|at| (*at, log(*at))).collect() })
+        })
+    }
+}

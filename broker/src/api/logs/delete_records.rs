@@ -1,0 +1,116 @@
+//! Raises the log start. Readers lose access to the records below it at once; their disk space is freed soon after.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
+
+use crate::api::in_pool::answer_in_turns;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
+};
+use crate::partition::{Partition, delete_records};
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) items: Vec<Item>,
+}
+
+/// Deletes the records of one partition below `before`, or below the high watermark.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Item {
+    pub(crate) partition: TopicPartition,
+    pub(crate) before: Option<Offset>,
+}
+
+/// The new log starts, in the order of the request.
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) items: Vec<(TopicPartition, Result<Offset, Failure>)>,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(
+            Operation::Delete,
+            &mut self.items,
+            |item| item.partition,
+            |it| &mut it.items,
+        ))
+    }
+
+    /// Runs in the read pool, because the log start is synced before the response. By then every in-sync replica has it, too:
+    /// none may bring the records back when it is elected.
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
+        Started::pending(async move {
+            let mut items = answer_in_turns(Arc::clone(&services), self.items, delete).await;
+            let deadline = tokio::time::Instant::now() + context.timeout;
+            for (at, outcome) in &mut items {
+                if let Ok(log_start) = *outcome {
+                    let replicated = replicated(&services, *at, log_start);
+                    let replicated = tokio::time::timeout_at(deadline, replicated).await;
+                    *outcome = replicated
+                        .unwrap_or_else(|_elapsed| Err(not_replicated(*at, context.timeout)));
+                }
+            }
+            Ok(Response { items })
+        })
+    }
+}
+
+async fn replicated(
+    services: &Services,
+    at: TopicPartition,
+    log_start: Offset,
+) -> Result<Offset, Failure> {
+    services.table.get(at)?.deleted_in_sync(log_start).await?;
+    Ok(log_start)
+}
+
+fn not_replicated(at: TopicPartition, timeout: Duration) -> Failure {
+    let message = format!(
+        "{at}: deleted here, but not by all in-sync replicas within {} ms; send the request again",
+        timeout.as_millis()
+    );
+    Failure::new(ErrorCode::TimedOut, message)
+}
+
+fn delete(services: &Services, items: &[Item]) -> Vec<(TopicPartition, Result<Offset, Failure>)> {
+    let (mut results, mut indexes, mut wanted) = (Vec::new(), Vec::new(), Vec::new());
+    for (index, item) in items.iter().enumerate() {
+        let checked = check(services, item).map(|partition| {
+            indexes.push(index);
+            wanted.push((partition, item.before));
+            Offset::NONE
+        });
+        results.push((item.partition, checked));
+    }
+    for (index, deleted) in indexes.into_iter().zip(delete_records(&wanted)) {
+        if let Some((at, result)) = results.get_mut(index) {
+            // A partition that was removed meanwhile is missing, whatever happened to its files.
+            *result = services.table.ask(*at, |_| deleted).map_err(Failure::from);
+        }
+    }
+    results
+}
+
+/// The partition, if a client may delete these records of it.
+fn check(services: &Services, item: &Item) -> Result<Arc<Partition>, Failure> {
+    let partition = services.table.get(item.partition)?;
+    crate::api::refuse_internal(&partition, "deleted from")?;
+    if let Some(before) = item.before.filter(|before| *before < Offset::ZERO) {
+        let message = format!(
+            "{partition}: offset {before} is below 0; -1 deletes all below the high watermark"
+        );
+        return Err(Failure::new(ErrorCode::InvalidRequest, message));
+    }
+    Ok(partition)
+}

@@ -1,0 +1,54 @@
+//! Describes the idempotent and transactional producers of partitions that have a replica on this broker.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{ErrorCode, TopicPartition};
+
+use crate::api::in_pool::answer_all;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
+};
+use crate::partition::ActiveProducer;
+
+/// The size of a producer in a response. A partition may have thousands.
+const PRODUCER_BYTES: u64 = 40;
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) partitions: Vec<TopicPartition>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Response {
+    /// One result for each partition, in the order of the request.
+    pub(crate) items: Vec<(TopicPartition, Result<Vec<ActiveProducer>, Failure>)>,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(Operation::Read, &mut self.partitions, |at| *at, |it| &mut it.items))
+    }
+
+    /// Runs in the read pool, because it waits for appends.
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+        answer_all(services, usize::MAX, move |services| {
+            let bytes_max = services.config.limits.answer_bytes_max;
+            let mut bytes = 0;
+            let mut describe = |at: TopicPartition| {
+                if bytes > bytes_max.bytes() {
+                    let message = format!(
+                        "the producers of earlier partitions fill limits.answer_bytes_max, {bytes_max}; name fewer partitions at a time"
+                    );
+                    return Err(Failure::new(ErrorCode::InvalidRequest, message));
+                }
+                let producers = services.table.ask(at, |partition| partition.active_producers())?;
+                bytes += PRODUCER_BYTES * producers.len() as u64;
+                Ok(producers)
+            };
+            Ok(Response { items: self.partitions.iter().map(|at| (*at, describe(*at))).collect() })
+        })
+    }
+}

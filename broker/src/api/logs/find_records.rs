@@ -1,0 +1,95 @@
+//! Searches a range of one partition for records that match a filter.
+//!
+//! Keeps no state between requests. Each request does a bounded amount of work, and its response says which offsets remain.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
+use thalweg_storage::SearchResult;
+
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Services, Started, Verdict, Wait,
+};
+use crate::partition::Search;
+
+/// The bytes that one request may read, of the log and its indexes.
+const READ_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
+/// The time for which one request may keep a thread, before other searches get their turn.
+const TIME_MAX: Duration = Duration::from_millis(200);
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) partition: TopicPartition,
+    pub(crate) search: Search,
+}
+
+impl Call for Request {
+    type Response = SearchResult;
+    /// A replaced leader would call a result complete that lacks the newest records.
+    const WAIT: Wait<Self> = Wait::ForLeadership(|request, _| vec![request.partition]);
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<SearchResult> {
+        if let Some(view) = guard.view_to_check(Operation::Read) {
+            view.require_by_id(Operation::Read, self.partition.topic)?;
+        }
+        Ok(Permit::whole())
+    }
+
+    /// Runs in a pool of its own, so that searches delay no fetch.
+    fn begin(
+        mut self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<SearchResult> {
+        if let Err(message) = check(&self.search) {
+            return Started::Ready(Err(Failure::new(ErrorCode::InvalidRequest, message)));
+        }
+        let allowance = context.fetch_allowance.map_or(u64::MAX, |bytes| bytes as u64);
+        self.search.read_bytes_max = self.search.read_bytes_max.min(allowance).min(READ_BYTES_MAX);
+        let topic = self.partition.topic;
+        // A client with a short timeout must make progress, too.
+        let time_max = TIME_MAX.min(context.timeout / 2);
+        Started::pending(async move {
+            let shared = Arc::clone(&services);
+            let search = move || self.run(&shared, time_max);
+            let identity = context.rights.identity();
+            let result = services.searches.run(identity, context.timeout, search).await??;
+            // Check the right again, because records may have arrived after a revocation.
+            if context.rights.is_restricted() {
+                Guard::new(&services, &context).view().require_by_id(Operation::Read, topic)?;
+            }
+            Ok(result)
+        })
+    }
+}
+
+impl Request {
+    fn run(&self, services: &Services, time_max: Duration) -> Result<SearchResult, Failure> {
+        let deadline = services.clock.now().plus(time_max);
+        let goes_on = || services.clock.now() < deadline && !services.stop.is_cancelled();
+        let result = services
+            .table
+            .ask(self.partition, |partition| partition.search(&self.search, &goes_on))?;
+        let metrics = services.searches.metrics();
+        metrics.read_bytes.increment(result.bytes_read);
+        metrics.skipped_offsets.increment(result.skipped_offsets);
+        Ok(result)
+    }
+}
+
+fn check(search: &Search) -> Result<(), String> {
+    let (start, end) = (search.offsets.start, search.offsets.end);
+    if start.min(end) < Offset::ZERO {
+        return Err(format!(
+            "cannot search the offsets from {start} to {end}; use 0 for the log start, and {} for the end",
+            i64::MAX
+        ));
+    }
+    if search.hits_max == 0 {
+        return Err("cannot search with a hits_max of 0; ask for at least one hit".to_owned());
+    }
+    search.filter.check().map_err(|error| error.to_string())
+}

@@ -1,0 +1,64 @@
+//! Finds the end of a leader epoch.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
+
+use crate::api::in_pool::answer_all;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
+};
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) items: Vec<Item>,
+    /// Whether epochs without records have an end, too. Kafka's consumers take a missing end for a truncation.
+    pub(crate) counts_empty_epochs: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Item {
+    pub(crate) partition: TopicPartition,
+    pub(crate) leader_epoch: LeaderEpoch,
+    pub(crate) wanted: LeaderEpoch,
+}
+
+/// The largest epoch that is not above the wanted one, and its end. `None` if there is no such epoch.
+pub(crate) type Found = Option<(LeaderEpoch, Offset)>;
+
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) items: Vec<(TopicPartition, Result<Found, Failure>)>,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(
+            Operation::Describe,
+            &mut self.items,
+            |item| item.partition,
+            |it| &mut it.items,
+        ))
+    }
+
+    /// Reads only the epochs that each log keeps in memory.
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+        answer_all(services, self.items.len(), move |services| {
+            let find = |item: &Item| {
+                Ok(services.table.ask(item.partition, |partition| {
+                    if self.counts_empty_epochs {
+                        partition.leadership_end(item.wanted, item.leader_epoch)
+                    } else {
+                        partition.epoch_end(item.wanted, item.leader_epoch)
+                    }
+                })?)
+            };
+            Ok(Response {
+                items: self.items.iter().map(|item| (item.partition, find(item))).collect(),
+            })
+        })
+    }
+}

@@ -1,0 +1,112 @@
+//! Finds offsets by time, or the ends of the log.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{Isolation, LeaderEpoch, TopicPartition};
+
+use crate::api::call::NO_CLIENTS;
+use crate::api::in_pool::answer_in_turns;
+use crate::api::peers::Session;
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
+};
+use crate::base::run_blocking;
+use crate::partition::{Found, OffsetQuery, ReadFrom, Table};
+
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) items: Vec<Item>,
+    /// Whether the latest offset is the end of the records that a consumer can get.
+    pub(crate) for_lag: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Item {
+    pub(crate) partition: TopicPartition,
+    pub(crate) leader_epoch: LeaderEpoch,
+    pub(crate) query: OffsetQuery,
+    pub(crate) from: ReadFrom,
+    pub(crate) isolation: Isolation,
+}
+
+#[derive(Debug)]
+pub(crate) struct Response {
+    pub(crate) items: Vec<(TopicPartition, Result<Found, Failure>)>,
+}
+
+impl Call for Request {
+    type Response = Response;
+    const WAIT: Wait<Self> = Wait::ForLeadership(Self::latest);
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+        Ok(guard.partitions(
+            Operation::Describe,
+            &mut self.items,
+            |item| item.partition,
+            |it| &mut it.items,
+        ))
+    }
+
+    /// Runs in the read pool, because searches by time read the disk. A new leader first waits until it knows the high
+    /// watermark.
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Response> {
+        Started::pending(async move {
+            let known = async {
+                for item in self.items.iter().filter(|item| item.query != OffsetQuery::Earliest) {
+                    if let Ok(partition) = services.table.get(item.partition) {
+                        partition.high_watermark_known().await;
+                    }
+                }
+            };
+            // Partitions without a high watermark are refused below, one by one.
+            drop(tokio::time::timeout(context.timeout, known).await);
+            let find = if self.for_lag { find_for_lag } else { find };
+            let items = answer_in_turns(services, self.items, move |services, items: &[Item]| {
+                items.iter().map(|item| (item.partition, find(&services.table, item))).collect()
+            });
+            Ok(Response { items: items.await })
+        })
+    }
+
+    /// Finds offsets for the coordinator of a group that reads partitions led here. The coordinator computes the group's lag,
+    /// so the latest offset is the end of the records that a consumer can get.
+    fn begin_for_broker(self, session: &Session, _: &Context) -> Started<Response> {
+        let Session::Replicas(session) = session else {
+            return Started::not_authorized(NO_CLIENTS.to_owned());
+        };
+        let table = session.table();
+        let find_all = move || {
+            let found = |item: &Item| (item.partition, find_for_lag(&table, item));
+            Ok(Response { items: self.items.iter().map(found).collect() })
+        };
+        Started::pending(run_blocking(find_all))
+    }
+}
+
+impl Request {
+    /// The partitions whose latest offset is wanted.
+    fn latest(&self, _: &Services) -> Vec<TopicPartition> {
+        let latest = self.items.iter().filter(|item| item.query == OffsetQuery::Latest);
+        latest.map(|item| item.partition).collect()
+    }
+}
+
+fn find(table: &Table, item: &Item) -> Result<Found, Failure> {
+    let Item { query, from, isolation, leader_epoch, .. } = *item;
+    Ok(table.ask(item.partition, |partition| {
+        partition.find_offset(query, from, isolation, leader_epoch)
+    })?)
+}
+
+fn find_for_lag(table: &Table, item: &Item) -> Result<Found, Failure> {
+    let found = find(table, item)?;
+    if item.query != OffsetQuery::Latest {
+        return Ok(found);
+    }
+    Ok(Found { offset: table.get(item.partition)?.records_end(), ..found })
+}

@@ -1,0 +1,120 @@
+//! Holds elections that an operator requests.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
+use tokio::time::Instant;
+
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
+use crate::cluster::request::{Elect, ElectLeaders};
+use crate::cluster::{Each, Image, MetadataError, MetadataHandle, OPERATIONS_SINCE, Partition};
+
+/// Elections; each succeeds or fails on its own.
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) elections: Vec<Election>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Election {
+    pub(crate) partition: TopicPartition,
+    /// The broker to elect; [`BrokerId::NONE`] elects the best replica.
+    pub(crate) leader: BrokerId,
+    /// Accept a leader that may lack committed records.
+    pub(crate) unclean: bool,
+}
+
+/// The new leaders and their epochs, in the order of the request.
+#[derive(Debug)]
+pub(crate) struct Elected {
+    pub(crate) items: Vec<(TopicPartition, Result<Leadership, Failure>)>,
+}
+
+pub(crate) type Leadership = (BrokerId, LeaderEpoch);
+
+impl Call for Request {
+    type Response = Elected;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Elected> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    /// Has the controller hold the elections one after the other.
+    fn begin(
+        self,
+        services: Arc<Services>,
+        context: Context,
+        _: Checked<Self>,
+    ) -> Started<Elected> {
+        Started::pending(async move {
+            let deadline = Instant::now() + context.timeout;
+            let mut items = Vec::with_capacity(self.elections.len());
+            for election in self.elections {
+                let (at, image) = (election.partition, services.metadata.image());
+                if skips_comparison(&image, &election) {
+                    items.push((at, Err(no_leader(&image, at))));
+                    continue;
+                }
+                let left = deadline.saturating_duration_since(Instant::now());
+                let elected = elect(&services.metadata, &election, left).await?.pop();
+                let image = services.metadata.image();
+                let epoch =
+                    image.partition(at).map_or(LeaderEpoch::UNCHECKED, |it| it.leader_epoch);
+                let elected = match elected.unwrap_or(Ok(BrokerId::NONE)) {
+                    Ok(BrokerId::NONE) => Err(no_leader(&image, at)),
+                    Ok(leader) => Ok((leader, epoch)),
+                    Err(refusal) => Err(refusal.into()),
+                };
+                items.push((at, elected));
+            }
+            Ok(Elected { items })
+        })
+    }
+}
+
+/// Pins a partition whose leader the operator has chosen freely: otherwise the balancer would undo the election.
+async fn elect(
+    metadata: &MetadataHandle,
+    election: &Election,
+    timeout: Duration,
+) -> Result<Each<BrokerId>, MetadataError> {
+    let Election { partition, leader, unclean } = *election;
+    let has_pins = metadata.image().metadata_version() >= OPERATIONS_SINCE;
+    if has_pins && leader != BrokerId::NONE && !unclean {
+        let leaders = vec![(partition, leader)];
+        return metadata.execute(ElectLeaders { leaders, unclean, pin: true }, timeout).await;
+    }
+    metadata.execute(Elect { partitions: vec![partition], leader, unclean }, timeout).await
+}
+
+/// Whether a replica would lead whose disk may have lost records, without the operator's consent to a loss. The controller
+/// accepts that, because a broker sends the same request for a log that it knows to be intact.
+fn skips_comparison(image: &Image, election: &Election) -> bool {
+    let is_waiting = |entry: &Partition| {
+        entry.awaits_comparison() && entry.recovering.contains(&election.leader)
+    };
+    !election.unclean && image.partition(election.partition).is_some_and(|entry| is_waiting(entry))
+}
+
+/// The error if the partition still has no leader after its election.
+fn no_leader(image: &Image, at: TopicPartition) -> Failure {
+    let replicas = image.partition(at).map_or_else(String::new, |it| replicas(it));
+    let problem = if image.partition(at).is_some_and(|it| it.awaits_comparison()) {
+        "its replicas have restarted, and too few of them are back to compare their logs"
+    } else {
+        "no live replica has all committed records"
+    };
+    let message = format!("{problem}; replicas are on {replicas}");
+    Failure::new(ErrorCode::LeaderNotAvailable, message)
+}
+
+fn replicas(partition: &Partition) -> String {
+    let brokers = partition.replicas.iter().map(|replica| replica.broker.to_string());
+    brokers.collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,53 @@
+//! Lists the partitions that move to other brokers, from the local metadata image alone.
+
+use std::collections::HashSet;
+use std::sync::Arc;
+
+use thalweg_protocol::PartitionIndex;
+
+use crate::api::in_pool::answer_all;
+use crate::api::{
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+};
+use crate::cluster::{Image, Partition, Topic};
+
+/// Partitions by topic; `None` for all.
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) topics: Option<Vec<(String, Vec<PartitionIndex>)>>,
+}
+
+/// Those of the partitions that move, ordered by topic.
+pub(crate) type Moving = Vec<(Arc<Topic>, Arc<Partition>)>;
+
+impl Call for Request {
+    type Response = Moving;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Moving> {
+        guard.require(Operation::Describe, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Moving> {
+        let image = services.metadata.image();
+        let named = self.topics.iter().flatten().map(|(_, partitions)| partitions.len());
+        let count = image.partition_count() + named.sum::<usize>();
+        answer_all(services, count, move |_| Ok(self.moving(&image)))
+    }
+}
+
+impl Request {
+    fn moving(&self, image: &Image) -> Moving {
+        let named = self.topics.as_ref().map(|topics| {
+            let known = topics.iter().filter_map(|(name, it)| Some((image.topic_named(name)?, it)));
+            let partitions =
+                known.flat_map(|(topic, it)| it.iter().map(|index| (topic.id, *index)));
+            partitions.collect::<HashSet<_>>()
+        });
+        let moves = image.moves().filter(|(topic, partition, _)| {
+            named.as_ref().is_none_or(|named| named.contains(&(topic.id, partition.index)))
+        });
+        moves.map(|(topic, partition, _)| (Arc::clone(topic), Arc::clone(partition))).collect()
+    }
+}

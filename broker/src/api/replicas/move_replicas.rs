@@ -1,0 +1,109 @@
+//! Starts and cancels the moves of replicas that an operator requests, and unpins partitions.
+
+use std::sync::Arc;
+
+use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
+
+use crate::api::{
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict, Wait,
+};
+use crate::cluster::request::MoveReplicas;
+use crate::cluster::{Image, MoveAction, MoveOrder, MoveReason, Refusal};
+
+/// The most brokers and partitions that a request may name in all. More would exceed the size of a call between brokers.
+const NAMED_MAX: usize = 400_000;
+
+/// Changes of placements; each succeeds or fails on its own.
+#[derive(Debug)]
+pub(crate) struct Request {
+    pub(crate) moves: Vec<Move>,
+    /// Refuse a move that changes the number of replicas.
+    pub(crate) keeps_factor: bool,
+    pub(crate) validate_only: bool,
+}
+
+#[derive(Debug)]
+pub(crate) struct Move {
+    pub(crate) topic: String,
+    pub(crate) partition: PartitionIndex,
+    pub(crate) action: Action,
+}
+
+#[derive(Debug)]
+pub(crate) enum Action {
+    /// Moves the replicas to these brokers, the preferred leader first.
+    To(Vec<BrokerId>),
+    Cancel,
+    Unpin,
+}
+
+/// For each move, in the order of the request, whether it has changed anything.
+#[derive(Debug)]
+pub(crate) struct Moved {
+    pub(crate) items: Vec<(Move, Result<bool, Failure>)>,
+}
+
+impl Call for Request {
+    type Response = Moved;
+    const WAIT: Wait<Self> = Wait::Ordinary;
+
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Moved> {
+        guard.require(Operation::Alter, Resource::Cluster)?;
+        Ok(Permit::whole())
+    }
+
+    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Moved> {
+        Started::pending(async move {
+            let Self { moves, keeps_factor, validate_only } = self;
+            check_size(&moves)?;
+            let image = services.metadata.image();
+            let found: Vec<_> = moves.iter().map(|asked| find(&image, asked)).collect();
+            let orders = moves.iter().zip(&found).filter_map(|(asked, found)| {
+                Some(order(*found.as_ref().ok()?, &asked.action, keeps_factor))
+            });
+            let request = MoveReplicas { orders: orders.collect(), validate_only };
+            let mut results =
+                services.metadata.execute(request, context.timeout).await?.into_iter();
+            let results = found.into_iter().map(|found| {
+                found.and_then(|_| results.next().unwrap_or(Ok(false)).map_err(Failure::from))
+            });
+            Ok(Moved { items: moves.into_iter().zip(results).collect() })
+        })
+    }
+}
+
+fn check_size(moves: &[Move]) -> Result<(), Failure> {
+    let brokers = |asked: &Move| if let Action::To(to) = &asked.action { to.len() } else { 0 };
+    let named = moves.len() + moves.iter().map(brokers).sum::<usize>();
+    if named <= NAMED_MAX {
+        return Ok(());
+    }
+    let message = format!(
+        "the request names {named} partitions and brokers, at most {NAMED_MAX} are allowed; move fewer partitions at a time"
+    );
+    Err(Failure::new(ErrorCode::InvalidRequest, message))
+}
+
+fn find(image: &Image, asked: &Move) -> Result<TopicPartition, Failure> {
+    let unknown = || Refusal::UnknownTopic { name: asked.topic.clone() };
+    let topic = image.topic_named(&asked.topic).ok_or_else(unknown)?;
+    let partition = TopicPartition::new(topic.id, asked.partition);
+    if image.partition(partition).is_none() {
+        let last = topic.partitions.len().saturating_sub(1);
+        let message = format!("topic {} has partitions 0 to {last}", topic.name);
+        return Err(Failure::new(ErrorCode::UnknownPartition, message));
+    }
+    Ok(partition)
+}
+
+fn order(partition: TopicPartition, action: &Action, keeps_factor: bool) -> MoveOrder {
+    let action = match action {
+        Action::To(to) => {
+            MoveAction::Start { to: to.clone(), reason: MoveReason::Manual, keeps_factor }
+        }
+        Action::Cancel => MoveAction::Cancel,
+        Action::Unpin => MoveAction::Unpin,
+    };
+    MoveOrder { partition, partition_epoch: None, action }
+}

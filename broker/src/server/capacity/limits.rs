@@ -1,0 +1,151 @@
+//! The limits for connections of clients and of brokers: their number, sizes, memory and time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::codec::ELEMENTS_MAX;
+
+use super::admission::Admission;
+use super::connection_slots::ConnectionSlots;
+use super::memory::ConnectionMemory;
+use crate::base::ByteSize;
+use crate::config::Limits as Settings;
+use crate::metrics::ConnectionMetrics;
+
+/// The time limit for handling a request, whatever timeout the client sets.
+const REQUEST_TIMEOUT_MAX: Duration = Duration::from_mins(2);
+
+/// A connection begins no request while it has this many unsent bytes, not counting records. Records are sent from the log
+/// without a copy.
+pub(in crate::server) const COPIED_BYTES_MAX: usize = 32 * 1024;
+
+/// Connections of brokers for one purpose. A broker has at most two, but connections of one that restarted may linger.
+const BROKERS_MAX: usize = 512;
+
+/// Connections for one purpose that claim to be from a broker and have not proved it yet. Few, because anybody can claim that,
+/// and their descriptors come on top of those for clients.
+const BROKER_HANDSHAKES_MAX: usize = 16;
+
+/// The largest frame of a broker: the positions of a million partitions, or a call.
+const BROKER_FRAME_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Memory for the requests of brokers, and again for the responses.
+const BROKER_MEMORY_BYTES: usize = 256 * 1024 * 1024;
+
+/// Requests in flight on one connection of a broker. Each open transaction may have a call that waits.
+pub(in crate::server) const BROKER_REQUESTS_MAX: usize = 4_096;
+
+/// A running broker is never silent for so long: it sends heartbeats or fetches.
+const BROKER_SILENT_MAX: Duration = Duration::from_mins(1);
+
+/// The time for a large entry of the metadata to pass a slow link.
+const BROKER_FRAME_MAX: Duration = Duration::from_mins(15);
+
+/// The time for a broker to prove that it belongs to the cluster.
+const BROKER_HANDSHAKE_MAX: Duration = Duration::from_secs(10);
+
+/// Descriptors for neither connections nor log files.
+const OTHER_DESCRIPTORS: u64 = 160;
+
+/// The limits of each connection, and what all of them share.
+#[derive(Debug)]
+pub(crate) struct Limits {
+    /// The largest frame, without its length field.
+    pub(crate) frame_bytes_max: usize,
+    /// With this many requests in flight, a connection is not read.
+    pub(crate) requests_in_flight_max: usize,
+    /// With this many bytes in flight, a connection is not read.
+    pub(crate) bytes_in_flight_max: usize,
+    /// The time without a request.
+    pub(crate) idle_max: Duration,
+    /// The time until the handshake.
+    pub(crate) handshake_max: Duration,
+    /// The time in which a client reads nothing of its responses.
+    pub(crate) slow_reader_max: Duration,
+    /// The time from the first to the last byte of a frame.
+    pub(crate) frame_max: Duration,
+    /// The time that the broker works on a request.
+    pub(crate) request_timeout_max: Duration,
+    /// Elements of all lists in one request.
+    pub(crate) request_elements_max: usize,
+    /// Open connections.
+    pub(crate) admission: Arc<Admission>,
+    /// Connections before the end of their handshake.
+    pub(crate) handshakes: Arc<ConnectionSlots>,
+    pub(crate) memory: ConnectionMemory,
+}
+
+impl Limits {
+    /// The configured limits for clients. Of the `descriptors_max` descriptors of this process, `log_files_max` are kept for
+    /// log files, so that connections never prevent a new segment.
+    pub(crate) fn of(
+        settings: &Settings,
+        metrics: &ConnectionMetrics,
+        descriptors_max: u64,
+        log_files_max: usize,
+    ) -> Self {
+        let bytes = |size: ByteSize| usize::try_from(size.bytes()).unwrap_or(usize::MAX);
+        let count = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
+        let connections_max =
+            count(settings.connections_max).min(connections_for(descriptors_max, log_files_max));
+        Self {
+            frame_bytes_max: bytes(settings.frame_bytes_max),
+            requests_in_flight_max: count(settings.requests_in_flight_max),
+            bytes_in_flight_max: bytes(settings.bytes_in_flight_max),
+            idle_max: settings.connection_idle_ms_max.duration(),
+            handshake_max: settings.handshake_ms_max.duration(),
+            slow_reader_max: settings.slow_reader_ms_max.duration(),
+            frame_max: settings.slow_reader_ms_max.duration(),
+            request_timeout_max: REQUEST_TIMEOUT_MAX,
+            request_elements_max: count(settings.request_elements_max),
+            admission: Admission::new(connections_max, count(settings.connections_per_address_max)),
+            handshakes: ConnectionSlots::new(count(settings.handshakes_max)),
+            memory: ConnectionMemory::new(
+                bytes(settings.request_memory_bytes_max),
+                bytes(settings.answer_memory_bytes_max),
+                metrics,
+            ),
+        }
+    }
+
+    /// The limits for other brokers, which no setting changes.
+    pub(crate) fn for_brokers(metrics: &ConnectionMetrics) -> Self {
+        Self {
+            frame_bytes_max: BROKER_FRAME_BYTES_MAX,
+            requests_in_flight_max: BROKER_REQUESTS_MAX,
+            bytes_in_flight_max: BROKER_FRAME_BYTES_MAX,
+            idle_max: BROKER_SILENT_MAX,
+            handshake_max: BROKER_HANDSHAKE_MAX,
+            slow_reader_max: BROKER_SILENT_MAX,
+            frame_max: BROKER_FRAME_MAX,
+            request_timeout_max: REQUEST_TIMEOUT_MAX,
+            request_elements_max: ELEMENTS_MAX,
+            admission: Admission::new(BROKERS_MAX, BROKERS_MAX),
+            handshakes: ConnectionSlots::new(BROKER_HANDSHAKES_MAX),
+            memory: ConnectionMemory::new(BROKER_MEMORY_BYTES, BROKER_MEMORY_BYTES, metrics),
+        }
+    }
+
+    /// How long the broker works on a request: as long as its client waits, up to the broker's own limit.
+    pub(crate) fn request_timeout(&self, client: Option<Duration>) -> Duration {
+        client.map_or(self.request_timeout_max, |client| client.min(self.request_timeout_max))
+    }
+}
+
+/// How many connections the descriptors of this process allow.
+fn connections_for(descriptors_max: u64, log_files_max: usize) -> usize {
+    let log_files = u64::try_from(log_files_max).unwrap_or(u64::MAX);
+    let left = descriptors_max.saturating_sub(log_files).saturating_sub(OTHER_DESCRIPTORS);
+    usize::try_from(left).unwrap_or(usize::MAX).max(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn connections_leave_descriptors_for_log_files() {
+        assert_eq!(connections_for(1024, 400), 464);
+        assert_eq!(connections_for(100, 400), 1);
+    }
+}

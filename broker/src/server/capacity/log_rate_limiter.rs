@@ -1,0 +1,91 @@
+//! Limits the log lines that clients can cause. Without a limit, anybody who reaches the port could fill the disk with them.
+//! Metrics still count every event.
+
+use std::sync::Mutex;
+use std::time::Duration;
+
+use thalweg_foundation::MutexExt;
+
+use crate::base::Monotonic;
+
+/// Lines in each period.
+const LINES_MAX: u32 = 10;
+
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// The same reason is logged again after this time. A refused broker tries again several times a second.
+const REPEATED_AFTER: Duration = Duration::from_mins(1);
+
+/// Reasons that are remembered.
+const REASONS_MAX: usize = 32;
+
+/// Decides which lines are logged.
+#[derive(Debug, Default)]
+pub(in crate::server) struct LogRateLimiter {
+    state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    period_began: Monotonic,
+    /// Lines that were logged in this period.
+    logged: u32,
+    /// Lines that were left out since the last one.
+    suppressed: u64,
+    /// Recently logged reasons, and when they were logged.
+    reasons: Vec<(String, Monotonic)>,
+}
+
+impl LogRateLimiter {
+    /// Whether to log a line now: the number of lines that were left out since the last one, or `None` to leave out this one.
+    pub(in crate::server) fn permit(&self, now: Monotonic) -> Option<u64> {
+        let mut state = self.state.locked();
+        if now.since(state.period_began) >= PERIOD {
+            (state.period_began, state.logged) = (now, 0);
+        }
+        if state.logged == LINES_MAX {
+            state.suppressed += 1;
+            return None;
+        }
+        state.logged += 1;
+        Some(std::mem::take(&mut state.suppressed))
+    }
+
+    /// Whether `reason` was not logged recently. If so, it counts as logged now.
+    pub(in crate::server) fn is_new(&self, reason: &str, now: Monotonic) -> bool {
+        let mut state = self.state.locked();
+        state.reasons.retain(|(_, logged)| now.since(*logged) < REPEATED_AFTER);
+        if state.reasons.iter().any(|(known, _)| known == reason) {
+            return false;
+        }
+        if state.reasons.len() < REASONS_MAX {
+            state.reasons.push((reason.to_owned(), now));
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_reason_is_logged_once_a_minute() {
+        let limiter = LogRateLimiter::default();
+        let is_new = |reason, ms| limiter.is_new(reason, Monotonic::from_ms(ms));
+        assert!(is_new("other secret", 0) && is_new("other cluster", 100));
+        assert!(!is_new("other secret", 59_999));
+        assert!(is_new("other secret", 60_000));
+    }
+
+    #[test]
+    fn flood_is_logged_as_few_lines_and_a_count() {
+        let limiter = LogRateLimiter::default();
+        let permits =
+            |ms| (0..1000).filter_map(|_| limiter.permit(Monotonic::from_ms(ms))).collect();
+        let first: Vec<u64> = permits(500);
+        assert_eq!(first, [0; 10]);
+        let second: Vec<u64> = permits(1500);
+        assert_eq!(second, [990, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+    }
+}
