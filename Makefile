@@ -127,16 +127,16 @@ release: ## the optimised binary, in target/release
 	$(CARGO) build --release --package thalweg
 
 package: ## a tarball and a Debian package with a static binary, in target/dist: make package TARGET=aarch64-unknown-linux-musl
-	@CARGO="$(CARGO)" scripts/package.sh $(TARGET)
+	@CARGO="$(CARGO)" packaging/package.sh $(TARGET)
 
 package-check: ## install, run, upgrade and remove those packages in a new Debian; needs root, debootstrap and systemd-nspawn
-	@scripts/package-check.sh
+	@packaging/package-check.sh
 
 image: ## the container image `thalweg`; needs Docker, Podman or Buildah: make image TARGET=aarch64-unknown-linux-musl
-	@CARGO="$(CARGO)" scripts/image.sh $(TARGET)
+	@CARGO="$(CARGO)" packaging/image.sh $(TARGET)
 
 image-test: ## run that image, with kcat as its client; needs Docker or Podman
-	@scripts/image-test.sh
+	@packaging/image-test.sh
 
 cross: ## check for macOS, run the demo on arm64 under qemu, and test the fallbacks; STEPS=macos selects one
 	@CARGO="$(CARGO)" scripts/cross.sh $(STEPS)
@@ -148,19 +148,19 @@ bench: release ## what this machine can do, and what a broker makes of it
 	done
 
 bench-peers: ## the same client drives Kafka and Thalweg in turn; needs Java, Maven and a C compiler, and 40 minutes; ROWS=production takes seven
-	@scripts/bench-peers.sh
+	@benches/peers.sh
 
 bench-starts: ## what a start, a kill, an idle broker or cluster and many partitions cost; five minutes
-	@scripts/bench-starts.sh
+	@benches/starts.sh
 
 bench-moves: ## the rates of moves, backups and restores, and what moves cost live traffic; three minutes
-	@scripts/bench-moves.sh
+	@benches/moves.sh
 
 bench-partitions: ## synced writes to 1,000 partitions against 8: latency, peak rate and CPU; as root also on a slow disk; five minutes
-	@scripts/bench-partitions.sh
+	@benches/partitions.sh
 
 bench-search: ## a key against a full scan of 10 GiB (SIZE) with a cold cache, and what the index costs a producer; ten minutes
-	@scripts/bench-search.sh
+	@benches/search.sh
 
 bench-http: ## JSON lines by HTTP against thalweg produce, and the console's pages with 10,000 partitions; needs Python
 	@$(if $(THALWEG),,$(CARGO) build --release --package thalweg)
@@ -173,33 +173,33 @@ audit: ## licences and advisories; needs cargo-deny
 	$(CARGO) deny check
 
 dump-tool: ## have Kafka's own tool read segments that we wrote, and our tool those that Kafka wrote; needs Java and Maven
-	@scripts/dump-tool.sh
+	@scripts/kafka/dump-tool.sh
 
 kafka-oracle: ## compare our codecs of Kafka's protocol with Kafka's classes, and our topic settings with its brokers; needs Java and Maven
-	@scripts/kafka-oracle.sh
-	@scripts/kafka-oracle/settings.sh
+	@scripts/kafka/oracle.sh
+	@scripts/kafka/oracle/settings.sh
 
 kafka-clients: ## twelve Kafka clients against a broker, which is also killed: make kafka-clients KILLS=20; see docs/testing.md
-	@KILLS=$(KILLS) scripts/kafka-clients.sh
+	@KILLS=$(KILLS) scripts/kafka/clients.sh
 
 kafka-record: ## record real clients and a real Kafka, for the tests that compare our responses; needs `make kafka-clients` first
-	@scripts/kafka-record.sh
+	@scripts/kafka/record.sh
 
 kafka-tools: ## Kafka's own command-line tools against a broker of ours; needs Java and Maven
-	@scripts/kafka-tools.sh
+	@scripts/kafka/tools.sh
 
 kafka-suite: ## librdkafka's own tests against brokers of ours; needs a C++ compiler: make kafka-suite TESTS='0030 0081'
-	@TESTS="$(TESTS)" scripts/kafka-suite.sh
+	@TESTS="$(TESTS)" scripts/kafka/suite.sh
 
 franz-go: ## franz-go's own tests of transactions against three brokers of ours; needs Go
-	@scripts/kafka-suite/franz-go.sh
+	@scripts/kafka/suite/franz-go.sh
 
 mirror-maker: ## MirrorMaker 2 moves topics with unusual settings from Kafka 3.9 and 4.3 to a broker of ours; needs Java and Maven
-	@scripts/mirror-maker.sh
+	@scripts/kafka/mirror-maker.sh
 
 schema-registry: ## Avro, Protobuf and JSON Schema records with a real registry; needs Java, Maven and Python
 	@$(BUILD)
-	@scripts/schema-registry.sh
+	@scripts/kafka/schema-registry.sh
 
 exactly-once: ## Streams, Connect, Flink and our example copy records through kills; needs Java and Maven: make exactly-once KILLS=3
-	@KILLS=$(KILLS) scripts/exactly-once.sh
+	@KILLS=$(KILLS) scripts/kafka/exactly-once.sh

@@ -34,7 +34,7 @@ emulated() {
 
 check_arm64() {
     local binary
-    binary=$(scripts/portable-binary.sh --unoptimised aarch64-unknown-linux-musl)
+    binary=$(packaging/portable-binary.sh --unoptimised aarch64-unknown-linux-musl)
     if "$binary" --version 2>/dev/null; then "$binary" demo; else emulated "$binary" demo; fi
 }
 

@@ -1,4 +1,4 @@
-# Builds the packages for a tag of scripts/release.sh, and attaches them to a draft of the release.
+# Builds the packages for a tag of packaging/release.sh, and attaches them to a draft of the release.
 name: Release
 
 on:
@@ -17,7 +17,7 @@ jobs:
         with:
           persist-credentials: false
       - name: Compare the tag with the workspace's version
-        run: test "$GITHUB_REF_NAME" = "v$(scripts/version.sh)"
+        run: test "$GITHUB_REF_NAME" = "v$(packaging/version.sh)"
       - name: Install the Rust of Cargo.toml
         run: |
           rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
@@ -25,13 +25,13 @@ jobs:
           rustup default "$rust"
       - name: Build the packages
         run: |
-          scripts/package.sh x86_64-unknown-linux-musl
-          scripts/package.sh aarch64-unknown-linux-musl
+          packaging/package.sh x86_64-unknown-linux-musl
+          packaging/package.sh aarch64-unknown-linux-musl
       - name: Try the packages in a new Debian
         run: |
           sudo apt-get update
           sudo apt-get install --yes debootstrap debian-archive-keyring systemd-container
-          sudo scripts/package-check.sh
+          sudo packaging/package-check.sh
       - name: Draft the release, with its section of CHANGELOG.md
         env:
           GH_TOKEN: ${{ github.token }}

@@ -1,5 +1,5 @@
 # The image of Thalweg: the static binary, and the few files that it expects of a system.
-# `make image` (scripts/image.sh) prepares the folders that are copied here, and builds it.
+# `make image` (packaging/image.sh) prepares the folders that are copied here, and builds it.
 FROM scratch
 
 ARG VERSION

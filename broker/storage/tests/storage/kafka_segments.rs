@@ -3,7 +3,7 @@
 //! used without changes.
 //!
 //! `tests/golden/kafka/<topic>-0/` is a folder of Kafka's broker after a clean stop; `VERSION` contains the release.
-//! `scripts/dump-tool/WriteSegments.java` created it, and [`sent`] implements the same formula.
+//! `scripts/kafka/dump-tool/WriteSegments.java` created it, and [`sent`] implements the same formula.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -53,8 +53,8 @@ fn files(folder: &Path) -> Vec<Source> {
 pub(crate) fn texts() -> Vec<Source> {
     let root = workspace();
     let mut found = Vec::new();
-    let folders = ["protocol", "broker", "client", "tools", "benches", "docs", "config", "scripts"];
-    for folder in folders {
+    let packages = ["protocol", "broker", "client", "tools", "benches"];
+    for folder in packages.into_iter().chain(["docs", "config", "packaging", "scripts"]) {
         found.extend(read(&root.join(folder), &["rs", "md", "toml", "sh", "hex", "txt"]));
     }
     for file in [

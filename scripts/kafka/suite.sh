@@ -1,0 +1,44 @@
+#!/usr/bin/env bash
+# Runs librdkafka's own tests against three brokers of ours.
+#
+#   scripts/kafka/suite.sh                     all tests that need a broker
+#   TESTS='0030 0081' scripts/kafka/suite.sh   these alone
+#   scripts/kafka/suite.sh --quick             ten short ones, as in CI; needs a C compiler only
+#   scripts/kafka/suite.sh --build-quick       only builds these ten
+#   TEST_CONSUMER_GROUP_PROTOCOL=consumer scripts/kafka/suite.sh    with the consumer groups of KIP-848
+#
+# scripts/kafka/suite/expected.txt lists the tests that fail, each with its reason. Any other failure fails the run (exit 1),
+# and so does a listed test that passes. JOBS is the number of tests at a time; THALWEG=FILE takes a broker that is built.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+source scripts/kafka/librdkafka/build.sh
+source scripts/kafka/suite/build.sh
+source scripts/kafka/suite/brokers.sh
+source scripts/kafka/suite/tests.sh
+
+if [[ ${1:-} = --quick || ${1:-} = --build-quick ]]; then
+    TESTS='0001 0003 0005 0008 0012 0013 0022 0031 0034 0130'
+    build_tests $TESTS
+    [ "$1" = --quick ] || exit 0
+else
+    build_all_tests
+fi
+export LD_LIBRARY_PATH=$librdkafka/src:$librdkafka/src-cpp
+[ -n "${THALWEG:-}" ] || cargo build --quiet --package thalweg
+# Some tests call Kafka's scripts; ours stand in for them.
+thalweg=$(realpath "${THALWEG:-target/debug/thalweg}")
+export THALWEG=$thalweg KAFKA_PATH=$PWD/scripts/kafka/suite
+
+results=$PWD/target/kafka-suite
+rm -rf "$results"
+mkdir -p "$results"
+trap stop_brokers EXIT
+trap 'exit 130' INT TERM
+for scenario in default noautocreate rights; do
+    chosen=$(tests_of "$scenario")
+    [ -n "$chosen" ] || continue
+    start_brokers "$scenario"
+    run_tests "$scenario" $chosen
+    stop_brokers
+done
+report

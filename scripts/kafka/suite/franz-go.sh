@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Runs the transaction tests of franz-go's package kgo against three brokers of ours. Needs Go.
+#
+#   scripts/kafka/suite/franz-go.sh                            a chain of read-transform-write loops, with six kinds of groups
+#   KGO_TEST_RECORDS=50000 scripts/kafka/suite/franz-go.sh     with fewer records than the tests' 500,000
+#   TESTS='TestTxnEtl/range$' scripts/kafka/suite/franz-go.sh  other tests, as a pattern for `go test -run`
+#
+# The release is the one in scripts/kafka/clients/go/go.mod. THALWEG=FILE takes a broker that is built.
+set -euo pipefail
+cd "$(dirname "$0")/../../.."
+# shellcheck source=/dev/null # lint/exempt.txt lists it
+source scripts/kafka/suite/brokers.sh
+
+command -v go >/dev/null || { echo "franz-go: did not run: no go"; exit 1; }
+[ -n "${THALWEG:-}" ] || cargo build --quiet --package thalweg
+thalweg=$(realpath "${THALWEG:-target/debug/thalweg}")
+
+results=$PWD/target/franz-go
+rm -rf "$results"
+mkdir -p "$results"
+module=github.com/twmb/franz-go
+version=$(go -C scripts/kafka/clients/go list -m -f '{{.Version}}' "$module")
+nice go -C scripts/kafka/clients/go test -c -vet=off -o "$results/tests" "$module/pkg/kgo"
+
+trap stop_brokers EXIT
+trap 'exit 130' INT TERM
+# The tests create their topics, and delete them at the end.
+start_brokers noautocreate
+status=0
+KGO_SEEDS=${BROKERS:?} KGO_TEST_RF=3 "$results/tests" -test.v -test.timeout 30m -test.run "${TESTS:-^TestTxn}" \
+    >"$results/output.txt" 2>&1 || status=$?
+
+grep -E '^ *--- (PASS|FAIL|SKIP)|^panic: ' "$results/output.txt" || true
+count() { grep -cE "^ *--- $1" "$results/output.txt" || true; }
+echo "franz-go $version, $("$thalweg" --version), $SECONDS s; the output of the tests is in $results"
+echo "franz-go: $(count PASS) passed, $(count FAIL) failed, $(count SKIP) skipped"
+# A test skips itself if a broker lacks an API.
+[ "$status" = 0 ] && [ "$(count PASS)" -gt 0 ] && [ "$(count SKIP)" = 0 ]
