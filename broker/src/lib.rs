@@ -1,5 +1,7 @@
 //! The broker as a library: partitions, metadata, request handlers, server.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Owns everything between a socket and a log. [`Broker`] starts and stops all parts in the right order; the binary that
 //! runs it, its command line and its log output are in the package `thalweg`. Never prints, never exits the process, never
 //! reads the command line.

@@ -1,6 +1,9 @@
 //! Encoding and decoding of everything that Thalweg's brokers and clients exchange, and of records
 //! on disk.
 //!
+//! This package is internal to Thalweg: any release may change its API, except for the items that
+//! `thalweg-client` re-exports.
+//!
 //! Owns the record batch ([`batch`]), the native protocol ([`native`]), Kafka's protocol
 //! ([`kafka`]), the frames of both ([`frame`]), users, ACLs and quotas as values ([`access`]), the
 //! conditions of a search ([`filter`]), and the shared identifiers and error codes.

@@ -1,5 +1,7 @@
 //! Logins, rights, quotas and the audit log of a broker.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Owns the decisions about clients: whose connection it is, what it may do, and how fast. [`Auth`] holds all parts. Users,
 //! ACLs and quotas are metadata, and come with the image. Never reads or writes a client's socket.
 

@@ -2,6 +2,8 @@
 //! blocking work, and sizes and times as text. Above these lie the settings ([`config`]), [`metrics`] and sockets
 //! ([`transport`]).
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Owns all access to the system time in a broker.
 
 mod blocking;

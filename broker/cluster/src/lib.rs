@@ -1,6 +1,8 @@
 //! The cluster's metadata: brokers, topics, partitions and their leaders, users, ACLs and quotas, and the controller that
 //! changes them.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Owns the metadata log ([`MetadataLog`], stored in files by [`FileMetadataLog`]), the [`Image`] that results from its
 //! records, and the controller, which turns each [`ControllerRequest`] into records or refuses it. Other modules read
 //! images and send requests through the [`MetadataHandle`].

@@ -1,6 +1,8 @@
 //! The few items that every package of the broker needs: invariants, planted defects, and locks
 //! without poisoning.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Depends on no other package of ours, and does no I/O. A change here compiles the whole broker
 //! again, so an item belongs here only if `thalweg-storage` and a package beside it both use it.
 

@@ -1,6 +1,8 @@
 //! The groups and transactional ids of one shard, as a pure state machine: [`ShardState`] gets requests with the current
 //! time, and returns records to write, responses and markers.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Does not read a clock, send or store anything. Only `replay` changes the stored state, by applying records, both live and
 //! when loading. Sessions, drain timers, waiting requests and counters restart with each load.
 //!

@@ -1,5 +1,7 @@
 //! One replica of each partition on this broker: its role, its offsets, and its ISR.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Owns the decision when a record is committed ([`Replica`], pure), the log, and the thread that syncs logs.
 //! A partition has two short mutexes, `log` and `replica`, taken in this order and never held across an await;
 //! fetches, the flusher and timers never take `log`.

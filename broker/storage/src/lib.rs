@@ -1,5 +1,7 @@
 //! Log storage: partitions as sequences of segments, with group commit and crash recovery.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! ```text
 //!     40 41 42 43 44 45 46 | 47 48 49 50 51 52 | 53 54 55 |
 //!           ^ log start               ^ synced end        ^ log end

@@ -1,5 +1,7 @@
 //! Gets a small document over HTTP or HTTPS, on a connection of its own.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Bounds the size of the document and follows no redirect. The caller sets the deadline.
 
 use std::{fmt, io};

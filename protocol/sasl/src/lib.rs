@@ -1,5 +1,7 @@
 //! The mechanisms of SASL as pure state machines, for broker and client.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Owns the tokens of SCRAM (RFC 5802, 7677), PLAIN (RFC 4616) and OAUTHBEARER (RFC 7628), and the
 //! keys that are derived from passwords. Never reads a clock or a socket, and does not check
 //! bearer tokens. As in Kafka, names and passwords are not normalized with `SASLprep`, and there

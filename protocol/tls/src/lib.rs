@@ -1,5 +1,7 @@
 //! TLS for broker and client: key files, configurations and the stream.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! [`Identity`] and [`Trust`] are read from key files in the forms that OpenSSL and `keytool`
 //! write. [`server_config`] and [`client_config`] turn them into configurations for a [`Stream`].
 //! [`FileError`] and [`HandshakeError`] explain failures in plain words. They name no setting,

@@ -1,5 +1,7 @@
 //! The operations and JSON types that the command line, the HTTP API and the console share.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! An operation takes a client and returns data or a [`Failure`]. It prints nothing, and has only the rights of the
 //! client's user.
 

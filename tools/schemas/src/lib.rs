@@ -1,5 +1,7 @@
 //! Turns Avro, Protobuf and JSON Schema records into JSON, with the schemas of a registry.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! [`Decoder`] finds the schema id in a key or value (`framing`), takes the schema from its `cache`
 //! or from the `registry`, and decodes the payload (`schema`, with `avro` and `protobuf`).
 //!

@@ -1,5 +1,7 @@
 //! The HTTP API and the web console, as one router.
 //!
+//! This package is internal to Thalweg: any release may change its API.
+//!
 //! Each request is served by a client that has its caller's credentials, so rights, quotas and audit apply as for any other
 //! client. This package opens no socket and knows no broker's internals: a broker or `thalweg console` serves the router.
 
