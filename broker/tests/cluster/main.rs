@@ -30,6 +30,7 @@ mod quorum;
 mod recovery;
 mod removal;
 mod slow;
+#[path = "../../../tools/testing/src/internal/cluster.rs"]
 mod support;
 mod transactions;
 mod upgrade;

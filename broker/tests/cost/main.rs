@@ -14,7 +14,7 @@
 )]
 
 mod raw;
-#[path = "../one_broker/support.rs"]
+#[path = "../../../tools/testing/src/internal/one_broker.rs"]
 mod support;
 
 use bytes::Bytes;

@@ -41,7 +41,7 @@ mod replay;
 mod sequences;
 mod sessions;
 mod several_brokers;
-#[path = "../one_broker/support.rs"]
+#[path = "../../../tools/testing/src/internal/one_broker.rs"]
 #[allow(dead_code, reason = "other tests use the rest")]
 mod support;
 mod timestamps;

@@ -13,9 +13,9 @@
 )]
 
 mod before_login;
-#[path = "../security/support.rs"]
+#[path = "../../../tools/testing/src/internal/security.rs"]
 mod secured;
-#[path = "../cluster/support.rs"]
+#[path = "../../../tools/testing/src/internal/cluster.rs"]
 mod support;
 
 use futures_util::future::join_all;

@@ -30,6 +30,7 @@ mod read;
 mod restart;
 mod scrub;
 mod strays;
+#[path = "../../../tools/testing/src/internal/one_broker.rs"]
 mod support;
 mod topics;
 mod transactions;

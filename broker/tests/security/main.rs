@@ -15,12 +15,13 @@ mod access;
 mod brokers;
 mod caller;
 #[expect(dead_code, reason = "the tests of clusters use the rest")]
-#[path = "../cluster/support.rs"]
+#[path = "../../../tools/testing/src/internal/cluster.rs"]
 mod cluster;
 mod login;
 mod quotas;
 mod rights;
 mod sockets;
 mod start;
+#[path = "../../../tools/testing/src/internal/security.rs"]
 mod support;
 mod tls;
