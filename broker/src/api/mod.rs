@@ -21,6 +21,7 @@ mod internal;
 pub(crate) mod logs;
 pub(crate) mod metadata;
 mod named_topics;
+pub(crate) mod native_fields;
 pub(crate) mod peers;
 pub(crate) mod produce;
 mod read_pool;

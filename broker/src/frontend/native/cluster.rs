@@ -3,11 +3,11 @@
 use thalweg_protocol::native;
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 
-use super::fields::{count, endpoint, millis, split};
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::cluster::{
     check_cluster, describe_cluster, remove_broker, upgrade_cluster, voters,
 };
+use crate::api::native_fields::{count, endpoint, millis, split};
 use crate::api::replicas::describe_replicas::{self, LedPartition};
 use crate::api::replicas::{elect_leaders, rebuild_replicas, stray_replicas};
 use crate::cluster::{CheckResult, Finding, METADATA_VERSION};

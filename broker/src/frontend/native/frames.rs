@@ -4,8 +4,8 @@ use thalweg_protocol::codec::Chunks;
 use thalweg_protocol::frame::{error_frame, response_frame, response_frame_in};
 use thalweg_protocol::native::{self, ResponseHeader, Wire};
 
-use super::fields::error;
 use crate::api::Failure;
+use crate::api::native_fields::error;
 use crate::frontend::{Encode, EncodedResponse, Reply, ThrottleTime};
 
 /// Whether a request may change something.

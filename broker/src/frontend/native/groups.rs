@@ -6,9 +6,9 @@ use thalweg_protocol::{
 };
 
 use super::by_topic::by_topic;
-use super::fields::error;
 use super::frames::Effect;
 use super::request::{Decoded, RequestContext, Translate};
+use crate::api::native_fields::error;
 use crate::api::{Failure, groups, transactions};
 use crate::coordinator::{
     AssignedTopic, ClientInfo, Commit, CommitItem, CommittedOffset, DeleteOffsets, DescribedGroup,

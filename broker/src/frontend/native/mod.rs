@@ -8,7 +8,6 @@ mod access;
 mod by_topic;
 mod cluster;
 mod decode;
-mod fields;
 mod find;
 mod frames;
 mod groups;

@@ -3,10 +3,10 @@
 use thalweg_protocol::TopicPartition;
 use thalweg_protocol::native::{self, MoveAction};
 
-use super::fields::{count, millis, split};
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::View;
 use crate::api::cluster::{cluster_settings, drain_broker};
+use crate::api::native_fields::{count, millis, split};
 use crate::api::replicas::describe_moves;
 use crate::api::replicas::move_replicas::{self, Action};
 use crate::cluster::{BalanceReport, MoveProgress, Obstacle, Partition, Topic};

@@ -8,10 +8,10 @@ use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs, TopicPartition};
 
 use super::aborted::without_aborted;
 use super::by_topic::by_topic;
-use super::fields::{error, split};
 use super::frames::Effect;
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::logs::{compact_topics, delete_records, leader_epoch, list_offsets};
+use crate::api::native_fields::{error, split};
 use crate::api::{Failure, Hint, fetch, produce};
 use crate::frontend::{Exchange, LogSlices, Reply, Typed, error_codes};
 use crate::partition::{Fetched, OffsetQuery, ReadFrom};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use thalweg_protocol::native;
 use thalweg_protocol::{Offset, TopicId};
 
-use super::fields::{endpoint, error, split};
 use super::request::{Decoded, RequestContext, Translate};
+use crate::api::native_fields::{endpoint, error, split};
 use crate::api::{Failure, describe_topics, metadata, topics};
 use crate::cluster::{CreatedTopic, NewTopic, Partition, Topic, TopicChange, TopicSelector};
 use crate::config::{DescribedSetting, SettingSource};

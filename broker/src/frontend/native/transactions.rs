@@ -3,9 +3,9 @@
 use thalweg_protocol::native;
 use thalweg_protocol::{ErrorCode, ProducerPair};
 
-use super::fields::error;
 use super::frames::Effect;
 use super::request::{Decoded, RequestContext, Translate};
+use crate::api::native_fields::error;
 use crate::api::{Failure, init_producer, transactions};
 use crate::coordinator::{DescribedTransaction, TransactionState};
 use crate::frontend::{Encode, Exchange, Reply, ThrottleTime};
