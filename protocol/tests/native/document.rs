@@ -1,5 +1,5 @@
-//! Tests that `docs/native-protocol.md` matches the code: messages, fields, numbers, errors,
-//! hexadecimal blocks.
+//! Tests that `docs/native-protocol.md` and `docs/native-messages.md` match the code: messages,
+//! fields, numbers, errors, hexadecimal blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,9 +14,15 @@ use thalweg_protocol::{ErrorCode, Retry, TopicName};
 
 use super::vectors;
 
-fn document() -> String {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs/native-protocol.md");
+const PAGES: [&str; 2] = ["native-protocol.md", "native-messages.md"];
+
+fn page(name: &str) -> String {
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name);
     fs::read_to_string(path).unwrap()
+}
+
+fn document() -> String {
+    PAGES.map(page).join("\n")
 }
 
 /// The fields of one struct in the sources, with name and Rust type.
@@ -229,22 +235,26 @@ fn every_vector_is_mentioned() {
     }
 }
 
+fn anchors(page: &str) -> BTreeSet<String> {
+    page.lines()
+        .filter_map(|line| line.strip_prefix('#')?.trim_start_matches('#').strip_prefix(' '))
+        .map(|heading| heading.to_lowercase().replace(',', "").replace(' ', "-"))
+        .collect()
+}
+
 #[test]
 fn internal_links_are_valid() {
-    let document = document();
-    let anchors: BTreeSet<String> = document
-        .lines()
-        .filter_map(|line| {
-            line.trim_start_matches('#').strip_prefix(' ').filter(|_| line.starts_with('#'))
-        })
-        .map(|heading| heading.to_lowercase().replace(',', "").replace(' ', "-"))
-        .collect();
-    let links: Vec<&str> =
-        document.split("](#").skip(1).map(|rest| rest.split(')').next().unwrap()).collect();
-    assert!(links.len() > 12);
-    for link in links {
-        assert!(anchors.contains(link), "#{link}");
+    let mut checked = 0;
+    for source in PAGES {
+        for rest in page(source).split("](").skip(1) {
+            let link = rest.split(')').next().unwrap();
+            let Some((target, anchor)) = link.split_once('#') else { continue };
+            let target = if target.is_empty() { source } else { target };
+            assert!(anchors(&page(target)).contains(anchor), "{source}: {link}");
+            checked += 1;
+        }
     }
+    assert!(checked > 12);
 }
 
 #[test]
