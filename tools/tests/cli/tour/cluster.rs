@@ -35,13 +35,11 @@ fn partitions(described: &str) -> Vec<Partition<'_>> {
     rows.take_while(|line| !line.is_empty()).map(Partition::of).collect()
 }
 
-#[test]
-#[ignore = "slow: runs real processes"]
-fn every_line_of_the_cluster_tour_works() {
+pub fn check(shell: &mut Shell) {
     let commands = tour("<!-- tour: cluster -->");
     let port = ClosedPort::reserve();
     let first = port.address.as_str();
-    let shell = Shell::new(&[
+    shell.set_variables(&[
         ("THALWEG_LISTENERS", "127.0.0.1:0"),
         ("THALWEG_HTTP_ADDRESS", "127.0.0.1:0"),
         ("THALWEG_STORAGE__FREE_BYTES_MIN", "1MiB"),
@@ -54,11 +52,13 @@ fn every_line_of_the_cluster_tour_works() {
             lines.push(command);
             continue;
         };
-        let listener = if number == 0 { first } else { "127.0.0.1:0" };
-        let begun = format!("THALWEG_LISTENERS={listener} {begun} > broker-{number}.log 2>&1 &");
+        let listener = if begun.contains("--join") { "127.0.0.1:0" } else { first };
+        let begun = format!("THALWEG_LISTENERS={listener} {begun} > ../broker-{number}.log 2>&1 &");
         let is_last = !commands[number + 1].ends_with(" &");
         lines.push(if is_last { format!("{begun}\nsettled") } else { begun });
     }
+    // The next tour begins in the clone again.
+    lines.push("test -e tools".to_owned());
     let printed = shell.run(SETTLED, &lines);
     let printed_by = |start: &str| -> Vec<&str> {
         let by = commands.iter().zip(&printed).filter(|(command, _)| command.starts_with(start));

@@ -9,6 +9,17 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 use thalweg_harness::thalweg;
 
+/// A shell function that waits until a broker has announced itself in the log `$1`.
+pub const ANNOUNCED: &str = r"
+announced() {
+    local end=$((SECONDS + 60))
+    until grep -qs 'stop with Ctrl-C' $1; do
+        ((SECONDS < end)) || return 1
+        sleep 0.05
+    done
+}
+";
+
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
@@ -48,7 +59,7 @@ pub fn commands(readme: &str, mark: &str) -> Vec<String> {
 /// A shell in the situation of a reader after the build: in a folder that contains `tools`, with `thalweg` in the path.
 pub struct Shell {
     folder: TempDir,
-    command: Command,
+    variables: Vec<(String, String)>,
 }
 
 /// Kills all processes that a failed script has left running.
@@ -69,12 +80,24 @@ impl Shell {
         let bin = folder.path().join("bin");
         std::fs::create_dir(&bin).unwrap();
         symlink(thalweg().get_program(), bin.join("thalweg")).unwrap();
-        let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
+        let mut shell = Self { folder, variables: Vec::new() };
+        shell.set_variables(variables);
+        shell
+    }
+
+    /// Replaces the environment variables for later runs. The folder keeps its files.
+    pub fn set_variables(&mut self, variables: &[(&str, &str)]) {
+        self.variables =
+            variables.iter().map(|&(name, value)| (name.into(), value.into())).collect();
+    }
+
+    fn bash(&self) -> Command {
+        let path = format!("{}:{}", self.file("bin").display(), std::env::var("PATH").unwrap());
         let mut command = Command::new("bash");
-        command.current_dir(folder.path()).env("PATH", path).envs(variables.iter().copied());
+        command.current_dir(self.folder.path()).env("PATH", path).envs(self.variables.clone());
         // A tour must neither use nor change the contexts of the user.
-        command.env("XDG_CONFIG_HOME", folder.path().join("config"));
-        Self { folder, command }
+        command.env("XDG_CONFIG_HOME", self.file("config"));
+        command
     }
 
     /// The path of a file in the folder.
@@ -84,15 +107,16 @@ impl Shell {
 
     /// Runs the lines in order and stops at the first failure. Returns the output of each. `functions` are shell functions
     /// that the lines may call.
-    pub fn run(mut self, functions: &str, lines: &[String]) -> Vec<String> {
+    pub fn run(&self, functions: &str, lines: &[String]) -> Vec<String> {
         let mut script = format!("set -e -o pipefail\n{functions}\n");
         for line in lines {
             script.extend(["echo '### '\n", line, "\n"]);
         }
         let errors = std::fs::File::create(self.file("errors")).unwrap();
-        self.command.args(["-c", &script]).process_group(0);
-        self.command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
-        let child = self.command.spawn().unwrap();
+        let mut command = self.bash();
+        command.args(["-c", &script]).process_group(0);
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(errors);
+        let child = command.spawn().unwrap();
         let group = Group(Pid::from_raw(i32::try_from(child.id()).unwrap()).unwrap());
         let output = child.wait_with_output().unwrap();
         drop(group);

@@ -2,31 +2,18 @@
 
 use thalweg_harness::closed_ports;
 
-use super::script::{Shell, tour};
-
-/// A shell function that waits until the broker has announced itself, as a reader does.
-const ANNOUNCED: &str = r"
-announced() {
-    local end=$((SECONDS + 60))
-    until grep -qs 'stop with Ctrl-C' broker.log; do
-        ((SECONDS < end)) || return 1
-        sleep 0.05
-    done
-}
-";
+use super::script::{ANNOUNCED, Shell, tour};
 
 /// Copies the settings from the screen, and reads as a member of the user's group.
 const PRINTED: &str = "
 thalweg user add audit --read orders | sed -n '/^# librdkafka/,/^$/p' > copied
 kcat -F copied -G audit -o beginning -c 1 orders";
 
-#[test]
-#[ignore = "needs kcat"]
-fn every_line_of_the_secure_tour_works() {
+pub fn check(shell: &mut Shell) {
     let commands = tour("<!-- tour: secure -->");
     let ports = closed_ports();
     let [listen, http] = ports.each_ref().map(|port| &port.address);
-    let shell = Shell::new(&[
+    shell.set_variables(&[
         ("THALWEG_LISTENERS", listen),
         ("THALWEG_HTTP_ADDRESS", http),
         ("THALWEG_STORAGE__FREE_BYTES_MIN", "1MiB"),
@@ -34,14 +21,14 @@ fn every_line_of_the_secure_tour_works() {
         ("THALWEG_CONTEXT", "secure-local"),
     ]);
     let line = |command: &String| match command.strip_suffix(" &") {
-        Some(begun) => format!("{begun} > broker.log 2>&1 &\nannounced"),
+        Some(begun) => format!("{begun} > secure.log 2>&1 &\nannounced secure.log"),
         None => command.replace("127.0.0.1:9092", listen),
     };
     let mut lines: Vec<_> = commands.iter().map(line).collect();
     let stop = lines.iter().position(|line| line.starts_with("kill ")).unwrap();
     lines.insert(stop, PRINTED.to_owned());
     lines.push("cat billing.password".to_owned());
-    lines.push("cat broker.log".to_owned());
+    lines.push("cat secure.log".to_owned());
     let printed = shell.run(ANNOUNCED, &lines);
     let printed_by = |part: &str| {
         let index = lines.iter().position(|line| line.contains(part)).unwrap();
@@ -53,5 +40,5 @@ fn every_line_of_the_secure_tour_works() {
     assert_eq!(printed_by("thalweg consume"), "paid");
     assert_eq!(printed_by("kcat -b"), "refused");
     assert!(printed_by("user can").ends_with("refused"), "{printed:#?}");
-    assert!(!printed_by("cat broker.log").contains(printed_by("cat billing.password")));
+    assert!(!printed_by("cat secure.log").contains(printed_by("cat billing.password")));
 }
