@@ -11,15 +11,20 @@
 //! a batch is accepted only with the leader epoch that this log has at its offset, so both logs had the same records
 //! there, whatever has happened to the other one since.
 //!
+//! Where either log may be compacted, a batch is accepted only if the damaged bytes show that they
+//! were the same batch. With fewer records this log could lose a tombstone and keep the record that
+//! it deletes. With more it could get back a record whose tombstone or abort it has forgotten.
+//!
 //! The other replica also decides a dispute about a leader epoch (`recovery/epochs.rs`).
 
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use thalweg_protocol::Offset;
-use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, HEADER_BYTES};
+use thalweg_protocol::batch::{Batch, BatchHeader, BatchReader, HEADER_BYTES, checksum};
 
 use super::error::CompactionError;
 use super::output::Output;
@@ -36,6 +41,9 @@ const REPAIR_FILE: &str = "repair.tmp";
 
 /// The size of one read of damaged bytes.
 const PIECE_BYTES: u64 = 1024 * 1024;
+
+/// The bytes of a batch that hold its checksum.
+const CHECKSUM_FIELD: Range<usize> = 17..21;
 
 /// Returns whole batches of another replica, beginning with the first one in the range that any replica has.
 pub type FindRecords<'a> = &'a mut dyn FnMut(BadRange) -> Option<Bytes>;
@@ -219,9 +227,8 @@ impl SegmentCopy<'_> {
     ) -> Result<(), RepairError> {
         let segment = self.segment;
         let failed = |error| CompactionError::io("repair", &segment.log_path(), error);
-        let (begun_at, mut at) = (self.output.bytes(), range.from);
-        let mut is_uncompacted =
-            at >= self.reader.cleaned_end().max(self.reader.removed_tombstones_end());
+        // The damaged bytes from the offset `at` on.
+        let (mut at, mut unreplaced) = (range.from, bytes.clone());
         loop {
             let wanted = BadRange { from: at.max(self.reader.log_start()), ..range };
             let found = (wanted.from < wanted.next_good).then(|| find(wanted)).flatten();
@@ -233,16 +240,23 @@ impl SegmentCopy<'_> {
             let before = at;
             for batch in batches {
                 self.check_fits(&batch, BadRange { from: at, ..range })?;
+                if batch.header.base_offset > at {
+                    // The size of the missing batches is unknown, and so are all later positions.
+                    unreplaced.start = unreplaced.end;
+                }
+                if self.may_be_compacted(&batch.header)
+                    && !self.was_stored(&batch, &unreplaced).map_err(failed)?
+                {
+                    let reason = "the two logs may be compacted differently";
+                    return Err(RepairError::Misfit { at, reason });
+                }
                 self.leave_out(at, batch.header.base_offset).map_err(failed)?;
                 let fill = |target: &mut Vec<u8>| {
                     target.extend_from_slice(batch.bytes());
                     batch.header
                 };
                 self.output.push(segment, fill).map_err(failed)?;
-                // An interrupted run may have removed an aborted transaction above `cleaned_end`, also from the aborted index.
-                let may_be_removed =
-                    self.is_compacted && batch.header.attributes.is_transactional();
-                is_uncompacted &= is_as_written(&batch.header) && !may_be_removed;
+                unreplaced.start += batch.bytes().len() as u64;
                 self.restored += u64::from(batch.header.last_offset_delta.unsigned_abs()) + 1;
                 at = batch.header.next_offset();
             }
@@ -253,13 +267,30 @@ impl SegmentCopy<'_> {
         if at == range.from {
             return Ok(self.keep_damaged(range, bytes).map_err(failed)?);
         }
-        // With fewer records the log could lose a tombstone and keep the record that it deletes. With more it could get
-        // back a record whose tombstone or abort it has forgotten.
-        if !is_uncompacted && self.output.bytes() - begun_at != bytes.end - bytes.start {
-            let reason = "the two logs are compacted differently";
-            return Err(RepairError::Misfit { at: range.from, reason });
-        }
         Ok(self.leave_out(at, range.next_good).map_err(failed)?)
+    }
+
+    /// Whether compaction may have changed this batch in the other log or in this log.
+    fn may_be_compacted(&self, theirs: &BatchHeader) -> bool {
+        let reader = self.reader;
+        let pass_end = Offset::new(reader.shared.pass_end.load(Ordering::Acquire));
+        let compacted_end = pass_end.max(reader.cleaned_end()).max(reader.removed_tombstones_end());
+        // A pass removes aborted transactions above its end, too, also from the aborted index.
+        let may_be_aborted = self.is_compacted && theirs.attributes.is_transactional();
+        theirs.base_offset < compacted_end || may_be_aborted || !is_as_written(theirs)
+    }
+
+    /// Whether the damaged `bytes` began with `batch`: they still have either its checksum, or the
+    /// content that the checksum covers. An equal size proves nothing, because a delete horizon
+    /// makes the remaining records longer.
+    fn was_stored(&self, batch: &Batch, bytes: &Range<u64>) -> io::Result<bool> {
+        let theirs = batch.bytes();
+        if bytes.start + theirs.len() as u64 > bytes.end {
+            return Ok(false);
+        }
+        let mut ours = vec![0; theirs.len()];
+        self.file.read_at(bytes.start, &mut ours)?;
+        Ok(ours[CHECKSUM_FIELD] == theirs[CHECKSUM_FIELD] || checksum(&ours) == batch.header.crc)
     }
 
     fn check_fits(&self, batch: &Batch, range: BadRange) -> Result<(), RepairError> {

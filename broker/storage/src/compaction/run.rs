@@ -149,6 +149,7 @@ impl Run<'_> {
             aborts.map_err(|it| CompactionError::unknown_aborts(self.reader.folder(), it))?;
         let aborts = Aborts::new(&aborts);
         let (keys, map_end) = map_keys(self.reader, segments, &aborts, memory, (from, end), pace)?;
+        shared.pass_end.store(map_end.get(), Ordering::Release);
         self.sum.passes += 1;
         self.rewrite.transactions = KeptTransactions::default();
         let range: Vec<_> =

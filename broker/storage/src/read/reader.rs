@@ -47,6 +47,8 @@ pub(crate) struct Shared {
     pub(crate) syncing: Mutex<()>,
     /// The time of the last append, by the broker's clock.
     pub(crate) last_append: AtomicI64,
+    /// The cleaned end that the latest pass of compaction records after replacing its segments.
+    pub(crate) pass_end: AtomicI64,
     /// The progress of compaction. Written while `exchange` is locked.
     pub(crate) cleaned_end: AtomicI64,
     pub(crate) removed_tombstones_end: AtomicI64,

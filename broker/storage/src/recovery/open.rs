@@ -318,6 +318,7 @@ fn share(
         was_truncated: AtomicBool::new(false),
         syncing: Mutex::new(()),
         last_append: AtomicI64::new(last_append.get()),
+        pass_end: AtomicI64::new(0),
         cleaned_end: AtomicI64::new(0),
         removed_tombstones_end: AtomicI64::new(0),
         discarded_producers_end: AtomicI64::new(0),

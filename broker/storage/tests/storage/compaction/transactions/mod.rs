@@ -8,4 +8,5 @@ mod horizons;
 mod model;
 mod pair;
 mod random;
+mod repairs;
 mod replica;

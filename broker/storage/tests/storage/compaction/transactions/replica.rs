@@ -107,7 +107,7 @@ impl Replica {
         self.locked(|with_log| repair(&reader, with_log, at, &mut find, &|| true))
     }
 
-    fn locked<T>(&mut self, work: impl FnOnce(WithLog<'_>) -> T) -> T {
+    pub(super) fn locked<T>(&mut self, work: impl FnOnce(WithLog<'_>) -> T) -> T {
         let log = RefCell::new(self.log());
         work(&|with| {
             with(&mut log.borrow_mut());
