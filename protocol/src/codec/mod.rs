@@ -3,6 +3,7 @@
 //! Owns [`Reader`], [`Writer`] and the variable-length integers. Never allocates by a decoded
 //! number before checking that the announced bytes are there.
 
+mod in_order;
 mod reader;
 pub mod varint;
 mod writer;

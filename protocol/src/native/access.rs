@@ -6,6 +6,7 @@ use crate::access::{
     QuotaEntity, QuotaKey, QuotaName, QuotaValue, ResourceKind, ScramCredential, ScramHash, Secret,
 };
 use crate::codec::{DecodeError, Reader, Writer};
+use crate::{encode_enum, encode_struct};
 
 /// Enums, encoded as their number.
 macro_rules! choices {
@@ -26,32 +27,25 @@ macro_rules! choices {
 }
 choices!(Operation, ResourceKind, PatternKind, PatternFilter, Permission, ScramHash, QuotaKey);
 
-/// Structs, encoded as their fields in order.
-macro_rules! structs {
-    ($($name:ident: $bytes_min:literal { $($field:ident),* })*) => {$(
-        impl Wire for $name {
-            const BYTES_MIN: usize = $bytes_min;
-
-            fn encode(&self, writer: &mut Writer) {
-                $(self.$field.encode(writer);)*
-            }
-
-            fn decode(reader: &mut Reader, _what: &'static str) -> Result<Self, DecodeError> {
-                Ok(Self {$(
-                    $field: Wire::decode(reader, concat!(stringify!($name), ".", stringify!($field)))?
-                ),*})
-            }
-        }
-    )*};
+encode_struct! {
+    Wire:
+    Pattern { resource: ResourceKind, kind: PatternKind, name: String }
+    Acl {
+        user: String, host: String, pattern: Pattern, operation: Operation, permission: Permission,
+    }
+    AclFilter {
+        user: Option<String>, host: Option<String>, resource: Option<ResourceKind>,
+        name: Option<String>, pattern: PatternFilter, operation: Option<Operation>,
+        permission: Option<Permission>,
+    }
+    ScramCredential {
+        hash: ScramHash, iterations: u32, salt: Vec<u8>, stored_key: Secret, server_key: Secret,
+    }
+    QuotaEntity { user: Option<QuotaName>, client_id: Option<QuotaName> }
+    Quota { entity: QuotaEntity, key: QuotaKey, value: QuotaValue }
 }
-structs! {
-    Pattern: 4 { resource, kind, name }
-    Acl: 10 { user, host, pattern, operation, permission }
-    AclFilter: 7 { user, host, resource, name, pattern, operation, permission }
-    ScramCredential: 17 { hash, iterations, salt, stored_key, server_key }
-    QuotaEntity: 2 { user, client_id }
-    Quota: 11 { entity, key, value }
-}
+
+encode_enum! { Wire: QuotaName as u8 { 0 => Default, 1 => Named(name) } }
 
 /// As `bytes`.
 impl Wire for Secret {
@@ -64,22 +58,6 @@ impl Wire for Secret {
 
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
         reader.bytes(what).map(|bytes| Self::from(&bytes[..]))
-    }
-}
-
-/// An optional text, which is absent for the default.
-impl Wire for QuotaName {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        matches!(self, Self::Named(_)).encode(writer);
-        if let Self::Named(name) = self {
-            name.encode(writer);
-        }
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        Ok(Option::<String>::decode(reader, what)?.map_or(Self::Default, Self::Named))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::wire::message;
 use super::{Api, Request, Wire};
 use crate::access::{Acl, AclFilter, Quota, QuotaEntity, QuotaKey, Secret};
-use crate::codec::{DecodeError, Reader, Writer};
+use crate::encode_enum;
 
 message! {
     /// Requests changes; they are applied in order, all together or not at all.
@@ -60,63 +60,15 @@ pub enum AccessChange {
     },
 }
 
-/// A `u8` for the kind of change, then its fields.
-impl Wire for AccessChange {
-    const BYTES_MIN: usize = 3;
-
-    fn encode(&self, writer: &mut Writer) {
-        match self {
-            Self::AddUser { user, password } => {
-                writer.u8(0);
-                user.encode(writer);
-                password.encode(writer);
-            }
-            Self::SetPassword { user, password } => {
-                writer.u8(1);
-                user.encode(writer);
-                password.encode(writer);
-            }
-            Self::RemoveUser { user } => {
-                writer.u8(2);
-                user.encode(writer);
-            }
-            Self::AddAcl(acl) => {
-                writer.u8(3);
-                acl.encode(writer);
-            }
-            Self::RemoveAcls(filter) => {
-                writer.u8(4);
-                filter.encode(writer);
-            }
-            Self::SetQuota(quota) => {
-                writer.u8(5);
-                quota.encode(writer);
-            }
-            Self::RemoveQuota { entity, key } => {
-                writer.u8(6);
-                entity.encode(writer);
-                key.encode(writer);
-            }
-        }
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        Ok(match reader.u8(what)? {
-            0 => Self::AddUser { user: reader.text(what)?, password: Wire::decode(reader, what)? },
-            1 => Self::SetPassword {
-                user: reader.text(what)?,
-                password: Wire::decode(reader, what)?,
-            },
-            2 => Self::RemoveUser { user: reader.text(what)? },
-            3 => Self::AddAcl(Wire::decode(reader, what)?),
-            4 => Self::RemoveAcls(Wire::decode(reader, what)?),
-            5 => Self::SetQuota(Wire::decode(reader, what)?),
-            6 => Self::RemoveQuota {
-                entity: Wire::decode(reader, what)?,
-                key: Wire::decode(reader, what)?,
-            },
-            found => return Err(DecodeError::Value { what, found: found.into() }),
-        })
+encode_enum! {
+    Wire: AccessChange as u8 + 2 {
+        0 => AddUser { user, password },
+        1 => SetPassword { user, password },
+        2 => RemoveUser { user },
+        3 => AddAcl(acl),
+        4 => RemoveAcls(filter),
+        5 => SetQuota(quota),
+        6 => RemoveQuota { entity, key },
     }
 }
 

@@ -2,8 +2,7 @@
 
 use super::wire::message;
 use super::{Api, ApiError, Request, Wire};
-use crate::codec::{DecodeError, Reader, Writer};
-use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId};
+use crate::{BrokerId, LeaderEpoch, Offset, PartitionIndex, TopicId, encode_enum};
 
 /// The origin of an option's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,26 +15,7 @@ pub enum ConfigSource {
     Broker,
 }
 
-impl Wire for ConfigSource {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        writer.u8(match self {
-            Self::Default => 0,
-            Self::Topic => 1,
-            Self::Broker => 2,
-        });
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        match reader.u8(what)? {
-            0 => Ok(Self::Default),
-            1 => Ok(Self::Topic),
-            2 => Ok(Self::Broker),
-            found => Err(DecodeError::Value { what, found: i64::from(found) }),
-        }
-    }
-}
+encode_enum! { Wire: ConfigSource as u8 { 0 => Default, 1 => Topic, 2 => Broker } }
 
 message! {
     /// Requests descriptions of topics.

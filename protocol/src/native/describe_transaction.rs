@@ -2,8 +2,7 @@
 
 use super::wire::message;
 use super::{Api, Request, Wire};
-use crate::codec::{DecodeError, Reader, Writer};
-use crate::{PartitionIndex, ProducerEpoch, ProducerId, TimestampMs};
+use crate::{PartitionIndex, ProducerEpoch, ProducerId, TimestampMs, encode_enum};
 
 /// The state of the latest transaction of a transactional id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,17 +39,14 @@ impl TransactionState {
     }
 }
 
-impl Wire for TransactionState {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        writer.u8(*self as u8);
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        let found = reader.u8(what)?;
-        let state = Self::ALL.get(usize::from(found)).copied();
-        state.ok_or(DecodeError::Value { what, found: i64::from(found) })
+encode_enum! {
+    Wire: TransactionState as u8 {
+        0 => Empty,
+        1 => Open,
+        2 => Committing,
+        3 => Aborting,
+        4 => Committed,
+        5 => Aborted,
     }
 }
 

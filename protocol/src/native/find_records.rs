@@ -7,7 +7,7 @@ use super::{Api, Request, Wire};
 use crate::batch::{Headers, Record};
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::filter::{FieldCondition, HeaderCondition, RecordFilter};
-use crate::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
+use crate::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_struct};
 
 message! {
     /// Searches a range of offsets from its newest end, until a limit is reached. The broker keeps
@@ -64,25 +64,8 @@ impl Request for FindRecordsRequest {
     type Response = FindRecordsResponse;
 }
 
-/// Gives structs of other modules the wire format of a message: their fields in order.
-macro_rules! fields_in_order {
-    ($($name:ident { $($field:ident: $kind:ty),* })*) => {$(
-        impl Wire for $name {
-            const BYTES_MIN: usize = 0 $(+ <$kind>::BYTES_MIN)*;
-
-            fn encode(&self, writer: &mut Writer) {
-                $(self.$field.encode(writer);)*
-            }
-
-            fn decode(reader: &mut Reader, _: &'static str) -> Result<Self, DecodeError> {
-                Ok(Self {
-                    $($field: Wire::decode(reader, concat!(stringify!($name), ".", stringify!($field)))?,)*
-                })
-            }
-        }
-    )*};
-}
-fields_in_order! {
+encode_struct! {
+    Wire:
     RecordFilter {
         key: Option<Bytes>, headers: Vec<HeaderCondition>, fields: Vec<FieldCondition>,
         texts: Vec<String>, passes_framed: bool

@@ -2,8 +2,7 @@
 
 use super::wire::message;
 use super::{Api, ApiRange, Request, Wire};
-use crate::codec::{DecodeError, Reader, Writer};
-use crate::{BrokerEpoch, BrokerId, ClusterId};
+use crate::{BrokerEpoch, BrokerId, ClusterId, encode_enum};
 
 /// The purpose of a connection. Brokers serve control connections separately, so that appends do
 /// not delay them.
@@ -28,28 +27,13 @@ impl Purpose {
     }
 }
 
-impl Wire for Purpose {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        writer.u8(match self {
-            Self::Data => 0,
-            Self::Control => 1,
-            Self::Broker => 2,
-            Self::Replica => 3,
-            Self::Joining => 4,
-        });
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        match reader.u8(what)? {
-            0 => Ok(Self::Data),
-            1 => Ok(Self::Control),
-            2 => Ok(Self::Broker),
-            3 => Ok(Self::Replica),
-            4 => Ok(Self::Joining),
-            found => Err(DecodeError::Value { what, found: i64::from(found) }),
-        }
+encode_enum! {
+    Wire: Purpose as u8 {
+        0 => Data,
+        1 => Control,
+        2 => Broker,
+        3 => Replica,
+        4 => Joining,
     }
 }
 

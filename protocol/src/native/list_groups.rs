@@ -2,8 +2,7 @@
 
 use super::wire::message;
 use super::{Api, ApiError, Request, Wire};
-use crate::PartitionIndex;
-use crate::codec::{DecodeError, Reader, Writer};
+use crate::{PartitionIndex, encode_enum};
 
 /// The protocol by which the members of a group share partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -15,24 +14,7 @@ pub enum GroupKind {
     Classic,
 }
 
-impl Wire for GroupKind {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        writer.u8(match self {
-            Self::Consumer => 0,
-            Self::Classic => 1,
-        });
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        match reader.u8(what)? {
-            0 => Ok(Self::Consumer),
-            1 => Ok(Self::Classic),
-            found => Err(DecodeError::Value { what, found: i64::from(found) }),
-        }
-    }
-}
+encode_enum! { Wire: GroupKind as u8 { 0 => Consumer, 1 => Classic } }
 
 /// The state of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -62,22 +44,12 @@ impl GroupState {
     }
 }
 
-impl Wire for GroupState {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        writer.u8(match self {
-            Self::Empty => 0,
-            Self::Assigning => 1,
-            Self::Reconciling => 2,
-            Self::Stable => 3,
-        });
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        let found = reader.u8(what)?;
-        let state = Self::ALL.get(usize::from(found)).copied();
-        state.ok_or(DecodeError::Value { what, found: i64::from(found) })
+encode_enum! {
+    Wire: GroupState as u8 {
+        0 => Empty,
+        1 => Assigning,
+        2 => Reconciling,
+        3 => Stable,
     }
 }
 

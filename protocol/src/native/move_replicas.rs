@@ -2,8 +2,7 @@
 
 use super::wire::message;
 use super::{Api, ApiError, Request, Wire};
-use crate::codec::{DecodeError, Reader, Writer};
-use crate::{BrokerId, PartitionIndex};
+use crate::{BrokerId, PartitionIndex, encode_enum};
 
 /// The change to the placement of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,26 +15,7 @@ pub enum MoveAction {
     Unpin,
 }
 
-impl Wire for MoveAction {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        writer.u8(match self {
-            Self::Start => 0,
-            Self::Cancel => 1,
-            Self::Unpin => 2,
-        });
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        match reader.u8(what)? {
-            0 => Ok(Self::Start),
-            1 => Ok(Self::Cancel),
-            2 => Ok(Self::Unpin),
-            found => Err(DecodeError::Value { what, found: i64::from(found) }),
-        }
-    }
-}
+encode_enum! { Wire: MoveAction as u8 { 0 => Start, 1 => Cancel, 2 => Unpin } }
 
 message! {
     /// Requests changes of placements; each succeeds or fails on its own.

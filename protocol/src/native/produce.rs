@@ -4,8 +4,7 @@ use bytes::Bytes;
 
 use super::wire::message;
 use super::{Api, ApiError, LeaderHint, Request, Wire};
-use crate::codec::{DecodeError, Reader, Writer};
-use crate::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
+use crate::{LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_enum};
 
 /// When the broker responds to a produce request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,27 +17,7 @@ pub enum Acks {
     All,
 }
 
-impl Wire for Acks {
-    const BYTES_MIN: usize = 1;
-
-    fn encode(&self, writer: &mut Writer) {
-        let number: i8 = match self {
-            Self::None => 0,
-            Self::Leader => 1,
-            Self::All => -1,
-        };
-        number.encode(writer);
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        match i8::decode(reader, what)? {
-            0 => Ok(Self::None),
-            1 => Ok(Self::Leader),
-            -1 => Ok(Self::All),
-            found => Err(DecodeError::Value { what, found: i64::from(found) }),
-        }
-    }
-}
+encode_enum! { Wire: Acks as i8 { 0 => None, 1 => Leader, -1 => All } }
 
 message! {
     /// Appends batches; each partition succeeds or fails on its own.

@@ -2,11 +2,13 @@
 
 use bytes::Bytes;
 
+use crate::batch::control::Marker;
 use crate::codec::{DecodeError, Reader, Writer};
 use crate::{
     AbortedTransaction, BrokerEpoch, BrokerId, ClusterId, DirectoryId, ErrorCode, GroupEpoch,
     Isolation, LeaderEpoch, MemberEpoch, Offset, PartitionIndex, ProducerEpoch, ProducerId,
-    TimestampMs, TopicId,
+    ProducerPair, TimestampMs, TopicId, TopicPartition, TransactionNumber, encode_enum,
+    encode_struct,
 };
 
 /// A type with a wire format.
@@ -27,22 +29,6 @@ pub trait Wire: Sized {
 /// A field with `where version >= N` is encoded from version N on. In earlier versions it has its
 /// default. After `without Debug;`, messages with secrets implement that trait themselves.
 macro_rules! message {
-    (@bytes_min $kind:ty) => { <$kind as $crate::native::Wire>::BYTES_MIN };
-    (@bytes_min $kind:ty, $since:literal) => { 0 };
-    (@encode $field:expr, $writer:ident) => { $crate::native::Wire::encode(&$field, $writer); };
-    (@encode $field:expr, $writer:ident, $since:literal) => {
-        if $writer.version() >= $since {
-            $crate::native::Wire::encode(&$field, $writer);
-        }
-    };
-    (@decode $reader:ident, $what:expr) => { $crate::native::Wire::decode($reader, $what)? };
-    (@decode $reader:ident, $what:expr, $since:literal) => {
-        if $reader.version() >= $since {
-            $crate::native::Wire::decode($reader, $what)?
-        } else {
-            Default::default()
-        }
-    };
     (@derive $traits:tt $(
         $(#[$meta:meta])*
         pub struct $name:ident {
@@ -55,27 +41,9 @@ macro_rules! message {
             $($(#[$field_meta])* pub $field: $kind,)*
         }
 
-        impl $crate::native::Wire for $name {
-            const BYTES_MIN: usize = 0 $(+ message!(@bytes_min $kind $(, $since)?))*;
-
-            fn encode(&self, writer: &mut $crate::codec::Writer) {
-                let _ = &writer;
-                $(message!(@encode self.$field, writer $(, $since)?);)*
-            }
-
-            fn decode(
-                reader: &mut $crate::codec::Reader,
-                _what: &'static str,
-            ) -> Result<Self, $crate::codec::DecodeError> {
-                let _ = &reader;
-                Ok(Self {
-                    $($field: message!(
-                        @decode reader,
-                        concat!(stringify!($name), ".", stringify!($field))
-                        $(, $since)?
-                    ),)*
-                })
-            }
+        $crate::encode_struct! {
+            $crate::native::Wire:
+            $name { $($field: $kind $(= since $since else Default::default())?),* }
         }
     )+};
     (without Debug; $($structs:tt)+) => { message!(@derive (Clone, PartialEq, Eq) $($structs)+); };
@@ -138,6 +106,7 @@ macro_rules! numbers {
 numbers! {
     BrokerEpoch(i64), BrokerId(i32), GroupEpoch(i32), LeaderEpoch(i32), MemberEpoch(i32),
     Offset(i64), PartitionIndex(i32), ProducerEpoch(i16), ProducerId(i64), TimestampMs(i64),
+    TransactionNumber(i32),
 }
 
 /// UUIDs, encoded as 16 bytes.
@@ -174,31 +143,26 @@ impl Wire for bool {
     }
 }
 
-impl Wire for Isolation {
-    const BYTES_MIN: usize = 1;
+encode_enum! { Wire: Isolation as u8 { 0 => ReadUncommitted, 1 => ReadCommitted } }
+encode_enum! { Wire: Marker as u8 { 0 => Abort, 1 => Commit } }
 
-    fn encode(&self, writer: &mut Writer) {
-        (*self == Self::ReadCommitted).encode(writer);
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        Ok(if bool::decode(reader, what)? { Self::ReadCommitted } else { Self::ReadUncommitted })
-    }
+encode_struct! {
+    Wire:
+    AbortedTransaction { producer: ProducerId, first_offset: Offset }
+    ProducerPair { id: ProducerId, epoch: ProducerEpoch }
+    TopicPartition { topic: TopicId, partition: PartitionIndex }
 }
 
-impl Wire for AbortedTransaction {
-    const BYTES_MIN: usize = ProducerId::BYTES_MIN + Offset::BYTES_MIN;
+impl<A: Wire, B: Wire> Wire for (A, B) {
+    const BYTES_MIN: usize = A::BYTES_MIN + B::BYTES_MIN;
 
     fn encode(&self, writer: &mut Writer) {
-        self.producer.encode(writer);
-        self.first_offset.encode(writer);
+        self.0.encode(writer);
+        self.1.encode(writer);
     }
 
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        Ok(Self {
-            producer: Wire::decode(reader, what)?,
-            first_offset: Wire::decode(reader, what)?,
-        })
+        Ok((A::decode(reader, what)?, B::decode(reader, what)?))
     }
 }
 

@@ -3,12 +3,14 @@
 use std::fmt::Debug;
 
 use bytes::Bytes;
+use thalweg_protocol::access::QuotaName;
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::{
-    Acks, Api, ApiError, ConfigSource, GroupKind, GroupState, OffsetQuery, Purpose, RequestHeader,
-    Tags, Wire,
+    Acks, Api, ApiError, ConfigSource, GroupKind, GroupState, MoveAction, OffsetQuery, Purpose,
+    RequestHeader, Tags, TransactionState, Wire,
 };
-use thalweg_protocol::{ErrorCode, TimestampMs};
+use thalweg_protocol::{ErrorCode, Isolation, TimestampMs};
 
 fn decode<T: Wire>(bytes: &[u8]) -> Result<T, DecodeError> {
     let mut reader = Reader::new(Bytes::copy_from_slice(bytes));
@@ -50,6 +52,18 @@ fn enumerated_values_are_encoded_as_documented() {
     for (number, state) in (0..).zip(GroupState::ALL) {
         stands_as(state, &[number]);
     }
+    for (number, state) in (0..).zip(TransactionState::ALL) {
+        stands_as(state, &[number]);
+    }
+    stands_as(MoveAction::Start, &[0]);
+    stands_as(MoveAction::Cancel, &[1]);
+    stands_as(MoveAction::Unpin, &[2]);
+    stands_as(Isolation::ReadUncommitted, &[0]);
+    stands_as(Isolation::ReadCommitted, &[1]);
+    stands_as(Marker::Abort, &[0]);
+    stands_as(Marker::Commit, &[1]);
+    stands_as(QuotaName::Default, &[0]);
+    stands_as(QuotaName::Named("a".to_owned()), &[1, 0, 1, b'a']);
     stands_as(OffsetQuery::Latest, &[0xff; 8]);
     stands_as(OffsetQuery::Earliest, &(-2_i64).to_be_bytes());
     stands_as(OffsetQuery::MaxTimestamp, &(-3_i64).to_be_bytes());
@@ -75,6 +89,11 @@ fn undefined_values_are_refused() {
     refused::<ConfigSource>(&[3], 3);
     refused::<GroupKind>(&[2], 2);
     refused::<GroupState>(&[4], 4);
+    refused::<TransactionState>(&[6], 6);
+    refused::<MoveAction>(&[3], 3);
+    refused::<Isolation>(&[2], 2);
+    refused::<Marker>(&[2], 2);
+    refused::<QuotaName>(&[2], 2);
     refused::<OffsetQuery>(&(-4_i64).to_be_bytes(), -4);
     refused::<OffsetQuery>(&i64::MIN.to_be_bytes(), i64::MIN);
 }

@@ -19,11 +19,6 @@ pub(crate) trait Field: Sized {
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError>;
 }
 
-/// The contribution of a field to the minimum size of its struct: 0 if it was added in a later version.
-pub(crate) const fn bytes_min(bytes: usize, since: &[u16]) -> usize {
-    if since.is_empty() { bytes } else { 0 }
-}
-
 /// Declares structs that are encoded as their fields, in order. `= since 2 else DEFAULT` marks a field that was added
 /// in metadata version 2: older versions omit it, and reading them gives the default.
 macro_rules! fields {
@@ -42,31 +37,9 @@ macro_rules! fields {
             $($(#[$field_meta])* pub $field: $kind,)*
         }
 
-        impl $crate::metadata::field::Field for $name {
-            const BYTES_MIN: usize = 0 $(+ $crate::metadata::field::bytes_min(
-                <$kind as $crate::metadata::field::Field>::BYTES_MIN,
-                &[$($since)?],
-            ))*;
-
-            fn encode(&self, writer: &mut thalweg_protocol::codec::Writer) {
-                $($(if writer.version() >= $since)? {
-                    $crate::metadata::field::Field::encode(&self.$field, writer);
-                })*
-            }
-
-            fn decode(
-                reader: &mut thalweg_protocol::codec::Reader,
-                _what: &'static str,
-            ) -> Result<Self, thalweg_protocol::codec::DecodeError> {
-                Ok(Self {
-                    $($field: $(if reader.version() < $since { $default } else)? {
-                        $crate::metadata::field::Field::decode(
-                            reader,
-                            concat!(stringify!($name), ".", stringify!($field)),
-                        )?
-                    },)*
-                })
-            }
+        thalweg_protocol::encode_struct! {
+            $crate::metadata::field::Field:
+            $name { $($field: $kind $(= since $since else $default)?),* }
         }
     )+};
 }
@@ -101,53 +74,10 @@ macro_rules! variants {
             }
         }
 
-        $crate::metadata::field::numbered! {
+        thalweg_protocol::encode_enum! {
+            $crate::metadata::field::Field:
             $name as u16 { $($number => $variant $({ $($field),* })?,)* }
         }
     )+};
 }
 pub(crate) use variants;
-
-/// Encodes an enum as the variant's number, which has the given type, followed by its fields in the given order.
-macro_rules! numbered {
-    ($name:ident as $tag:ident {
-        $($number:literal => $variant:ident $({ $($field:ident),* })? $(($value:ident))?,)*
-    }) => {
-        impl $crate::metadata::field::Field for $name {
-            const BYTES_MIN: usize = size_of::<$tag>();
-
-            fn encode(&self, writer: &mut thalweg_protocol::codec::Writer) {
-                match self {
-                    $(Self::$variant $({ $($field),* })? $(($value))? => {
-                        writer.$tag($number);
-                        $($($crate::metadata::field::Field::encode($field, writer);)*)?
-                        $($crate::metadata::field::Field::encode($value, writer);)?
-                    })*
-                }
-            }
-
-            fn decode(
-                reader: &mut thalweg_protocol::codec::Reader,
-                what: &'static str,
-            ) -> Result<Self, thalweg_protocol::codec::DecodeError> {
-                match reader.$tag(what)? {
-                    $($number => Ok(Self::$variant
-                        $({ $($field: $crate::metadata::field::Field::decode(
-                            reader,
-                            concat!(stringify!($variant), ".", stringify!($field)),
-                        )?,)* })?
-                        $(($crate::metadata::field::Field::decode(
-                            reader,
-                            concat!(stringify!($variant), ".", stringify!($value)),
-                        )?))?
-                    ),)*
-                    found => Err(thalweg_protocol::codec::DecodeError::Value {
-                        what,
-                        found: i64::from(found),
-                    }),
-                }
-            }
-        }
-    };
-}
-pub(crate) use numbered;

@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_protocol::ErrorCode;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
+use thalweg_protocol::{ErrorCode, encode_enum};
 
 use super::{ClusterCall, ClusterReply};
-use crate::metadata::field::{Field, numbered};
+use crate::metadata::field::Field;
 
 /// The version of calls and replies. A later one may add fields after those of an earlier one.
 const VERSION: u16 = 1;
 
-numbered! {
-    ClusterCall as u8 {
+encode_enum! {
+    Field: ClusterCall as u8 {
         0 => Submit { id, request },
         1 => Heartbeat(heartbeat),
         2 => FetchMetadata { position, wait_max, bytes_max },
@@ -30,8 +30,8 @@ numbered! {
     }
 }
 
-numbered! {
-    ClusterReply as u8 {
+encode_enum! {
+    Field: ClusterReply as u8 {
         0 => Submitted { index, result },
         1 => Heartbeat(reply),
         2 => Metadata { last, part },

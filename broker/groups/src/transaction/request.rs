@@ -6,8 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::batch::control::Marker;
+use thalweg_protocol::native::Wire;
 use thalweg_protocol::{
     ProducerEpoch, ProducerId, ProducerPair, TimestampMs, TopicPartition, TransactionNumber,
+    encode_struct,
 };
 
 use super::connection::ConnectionNumber;
@@ -66,6 +68,8 @@ pub struct Outcome {
     pub number: TransactionNumber,
     pub marker: Marker,
 }
+
+encode_struct! { Wire: Outcome { pair: ProducerPair, number: TransactionNumber, marker: Marker } }
 
 /// The markers that participants must append.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,18 +2,12 @@
 
 use bytes::Bytes;
 use thalweg_groups::Outcome;
-use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::codec::{DecodeError, Reader, Writer};
 use thalweg_protocol::native::Wire;
 use thalweg_protocol::{
     LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, ProducerPair, TopicPartition,
-    TransactionNumber,
+    TransactionNumber, encode_enum, encode_struct,
 };
-
-/// The first byte of a call and of its reply.
-const PERMIT: u8 = 1;
-const WRITE_MARKERS: u8 = 2;
-const CHECK_ORPHANS: u8 = 3;
 
 const WHAT: &str = "shard_call";
 
@@ -52,145 +46,54 @@ pub struct Marked {
     pub last_epoch: ProducerEpoch,
 }
 
+encode_enum! {
+    Wire: ShardCall as u8 {
+        1 => Permit { id, pair, enlists, participants },
+        2 => WriteMarkers { shard, shard_epoch, outcome, participants },
+        3 => CheckOrphans { shards, suspects },
+    }
+}
+
+encode_enum! {
+    Wire: ShardReply as u8 { 1 => Permit(number), 2 => Marked(participants), 3 => Known(suspects) }
+}
+
+encode_struct! {
+    Wire: Marked {
+        participant: TopicPartition, last_number: TransactionNumber, last_epoch: ProducerEpoch,
+    }
+}
+
 impl ShardCall {
     pub fn encode(&self) -> Bytes {
-        let mut writer = Writer::new();
-        match self {
-            Self::Permit { id, pair, enlists, participants } => {
-                writer.u8(PERMIT);
-                id.encode(&mut writer);
-                encode_pair(pair, &mut writer);
-                enlists.encode(&mut writer);
-                encode_list(participants, &mut writer, encode_partition);
-            }
-            Self::WriteMarkers { shard, shard_epoch, outcome, participants } => {
-                writer.u8(WRITE_MARKERS);
-                shard.encode(&mut writer);
-                shard_epoch.encode(&mut writer);
-                encode_pair(&outcome.pair, &mut writer);
-                outcome.number.get().encode(&mut writer);
-                (outcome.marker == Marker::Commit).encode(&mut writer);
-                encode_list(participants, &mut writer, encode_partition);
-            }
-            Self::CheckOrphans { shards, suspects } => {
-                writer.u8(CHECK_ORPHANS);
-                shards.encode(&mut writer);
-                encode_list(suspects, &mut writer, |(producer, participant), writer| {
-                    producer.encode(writer);
-                    encode_partition(participant, writer);
-                });
-            }
-        }
-        writer.into_bytes()
+        encode_body(self)
     }
 
     pub fn decode(body: Bytes) -> Result<Self, DecodeError> {
-        let mut reader = Reader::new(body);
-        let call = match reader.u8(WHAT)? {
-            PERMIT => Self::Permit {
-                id: decode(&mut reader)?,
-                pair: decode_pair(&mut reader)?,
-                enlists: decode(&mut reader)?,
-                participants: decode_list(&mut reader, decode_partition)?,
-            },
-            WRITE_MARKERS => Self::WriteMarkers {
-                shard: decode(&mut reader)?,
-                shard_epoch: decode(&mut reader)?,
-                outcome: Outcome {
-                    pair: decode_pair(&mut reader)?,
-                    number: TransactionNumber::new(decode(&mut reader)?),
-                    marker: if decode(&mut reader)? { Marker::Commit } else { Marker::Abort },
-                },
-                participants: decode_list(&mut reader, decode_partition)?,
-            },
-            CHECK_ORPHANS => Self::CheckOrphans {
-                shards: decode(&mut reader)?,
-                suspects: decode_list(&mut reader, |reader| {
-                    Ok((decode(reader)?, decode_partition(reader)?))
-                })?,
-            },
-            kind => return Err(DecodeError::Value { what: WHAT, found: kind.into() }),
-        };
-        reader.finish(WHAT).map(|()| call)
+        decode_body(body)
     }
 }
 
 impl ShardReply {
     pub fn encode(&self) -> Bytes {
-        let mut writer = Writer::new();
-        match self {
-            Self::Permit(number) => {
-                writer.u8(PERMIT);
-                number.get().encode(&mut writer);
-            }
-            Self::Marked(marked) => {
-                writer.u8(WRITE_MARKERS);
-                encode_list(marked, &mut writer, |marked, writer| {
-                    encode_partition(&marked.participant, writer);
-                    marked.last_number.get().encode(writer);
-                    marked.last_epoch.encode(writer);
-                });
-            }
-            Self::Known(known) => {
-                writer.u8(CHECK_ORPHANS);
-                known.encode(&mut writer);
-            }
-        }
-        writer.into_bytes()
+        encode_body(self)
     }
 
     pub fn decode(body: Bytes) -> Result<Self, DecodeError> {
-        let mut reader = Reader::new(body);
-        let reply = match reader.u8(WHAT)? {
-            PERMIT => Self::Permit(TransactionNumber::new(decode(&mut reader)?)),
-            WRITE_MARKERS => Self::Marked(decode_list(&mut reader, |reader| {
-                Ok(Marked {
-                    participant: decode_partition(reader)?,
-                    last_number: TransactionNumber::new(decode(reader)?),
-                    last_epoch: decode(reader)?,
-                })
-            })?),
-            CHECK_ORPHANS => Self::Known(decode(&mut reader)?),
-            kind => return Err(DecodeError::Value { what: WHAT, found: kind.into() }),
-        };
-        reader.finish(WHAT).map(|()| reply)
+        decode_body(body)
     }
 }
 
-fn decode<T: Wire>(reader: &mut Reader) -> Result<T, DecodeError> {
-    T::decode(reader, WHAT)
+fn encode_body(message: &impl Wire) -> Bytes {
+    let mut writer = Writer::new();
+    message.encode(&mut writer);
+    writer.into_bytes()
 }
 
-fn encode_list<T>(items: &[T], writer: &mut Writer, encode: impl Fn(&T, &mut Writer)) {
-    writer.count(items.len());
-    for item in items {
-        encode(item, writer);
-    }
-}
-
-fn decode_list<T>(
-    reader: &mut Reader,
-    decode: impl Fn(&mut Reader) -> Result<T, DecodeError>,
-) -> Result<Vec<T>, DecodeError> {
-    (0..reader.count(1, WHAT)?).map(|_| decode(reader)).collect()
-}
-
-fn encode_pair(pair: &ProducerPair, writer: &mut Writer) {
-    pair.id.encode(writer);
-    pair.epoch.encode(writer);
-}
-
-fn decode_pair(reader: &mut Reader) -> Result<ProducerPair, DecodeError> {
-    Ok(ProducerPair { id: decode(reader)?, epoch: decode(reader)? })
-}
-
-fn encode_partition(at: &TopicPartition, writer: &mut Writer) {
-    at.topic.encode(writer);
-    at.partition.encode(writer);
-}
-
-fn decode_partition(reader: &mut Reader) -> Result<TopicPartition, DecodeError> {
-    Ok(TopicPartition::new(decode(reader)?, decode(reader)?))
+fn decode_body<T: Wire>(body: Bytes) -> Result<T, DecodeError> {
+    let mut reader = Reader::new(body);
+    let message = T::decode(&mut reader, WHAT)?;
+    reader.finish(WHAT).map(|()| message)
 }
 
 #[cfg(test)]
@@ -198,6 +101,7 @@ mod tests {
     use std::fmt::Debug;
 
     use thalweg_protocol::TopicId;
+    use thalweg_protocol::batch::control::Marker;
 
     use super::*;
 

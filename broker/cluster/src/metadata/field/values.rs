@@ -36,7 +36,7 @@ macro_rules! as_on_the_wire {
 }
 as_on_the_wire! {
     bool, i16, i32, i64, u16, u32, u64, BrokerEpoch, BrokerId, ClusterId, DirectoryId, LeaderEpoch, Offset, PartitionIndex,
-    ProducerId, TimestampMs, TopicId,
+    ProducerId, TimestampMs, TopicId, TopicPartition,
     Acl, AclFilter, Quota, QuotaEntity, QuotaKey, QuotaValue, ScramCredential, ScramHash, Secret,
 }
 
@@ -174,19 +174,6 @@ impl Field for Arc<Partition> {
 
     fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
         Partition::decode(reader, what).map(Self::new)
-    }
-}
-
-impl Field for TopicPartition {
-    const BYTES_MIN: usize = TopicId::BYTES_MIN + PartitionIndex::BYTES_MIN;
-
-    fn encode(&self, writer: &mut Writer) {
-        self.topic.encode(writer);
-        self.partition.encode(writer);
-    }
-
-    fn decode(reader: &mut Reader, what: &'static str) -> Result<Self, DecodeError> {
-        Ok(Self::new(Field::decode(reader, what)?, Field::decode(reader, what)?))
     }
 }
 
