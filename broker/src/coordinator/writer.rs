@@ -3,11 +3,14 @@
 //! Runs on the data runtime, because the control runtime never touches a log file. Responses of rounds without records
 //! wait too, because they are based on the previous rounds.
 
+use std::fmt::Display;
 use std::sync::{Arc, OnceLock};
 
 use thalweg_foundation::defects::{Defect, planted};
+use thalweg_foundation::invariant;
+use thalweg_foundation::invariants::Violation;
 use thalweg_protocol::batch::BatchHeader;
-use thalweg_protocol::{LeaderEpoch, PartitionIndex};
+use thalweg_protocol::{LeaderEpoch, Offset, PartitionIndex};
 use thalweg_storage::CheckedBatch;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
@@ -110,12 +113,16 @@ impl Writer {
         };
         let answering = answer(commits, shard, failure, release.clone());
         self.tasks.spawn("group answers", &Handle::current(), answering);
+        let mut end = Offset::ZERO;
         while let Some(round) = rounds.recv().await {
             if planted(Defect::MarkBeforeDecision) {
                 release(round.markers.clone());
             }
-            let commit =
-                if self.failure.has_happened() { Err(()) } else { self.append(&round.records) };
+            let commit = if self.failure.has_happened() {
+                Err(())
+            } else {
+                self.append(&round.records, &mut end)
+            };
             if waiting.send((commit, round.answers, round.markers)).await.is_err() {
                 break;
             }
@@ -123,25 +130,43 @@ impl Writer {
         drop(self.append_permit);
     }
 
-    /// Appends the records of a round. Returns the future of their commit, unless they are committed already.
-    fn append(&self, records: &[Record]) -> Result<Option<Commit>, ()> {
-        let mut commit = None;
+    /// Appends the records of a round, and advances `end` past them. Returns the future of their
+    /// commit, unless they are committed already.
+    fn append(&self, records: &[Record], end: &mut Offset) -> Result<Option<Commit>, ()> {
+        let (mut commit, mut appended) = (None, 0);
         let bytes_max = self.partition.settings().batch_bytes_max;
         for bytes in batches(records, self.clock.wall(), bytes_max) {
             let header = BatchHeader::decode(&bytes).expect("the batch was just built");
             let batch = CheckedBatch::new(header, bytes);
-            let now = self.clock.wall();
-            match self.partition.append(&batch, self.leader_epoch, true, now) {
-                Ok(accepted) => commit = accepted.commit.or(commit),
-                Err(error) => {
-                    tracing::warn!(partition = %self.partition, %error, "groups could not be written; reloading them");
-                    self.failure.report(error.to_string());
-                    return Err(());
-                }
-            }
+            let accepted =
+                self.partition.append(&batch, self.leader_epoch, true, self.clock.wall());
+            let accepted = accepted.map_err(|error| self.fail(&error))?;
+            let base_offset = accepted.base_offset.expect("a batch without a producer is new");
+            check_order(base_offset, *end).map_err(|violation| self.fail(&violation))?;
+            *end = BatchHeader { base_offset, ..header }.next_offset();
+            appended += i64::from(header.record_count);
+            commit = accepted.commit.or(commit);
         }
+        check_complete(appended, records.len()).map_err(|violation| self.fail(&violation))?;
         Ok(commit)
     }
+
+    fn fail(&self, error: &dyn Display) {
+        tracing::warn!(partition = %self.partition, %error, "groups could not be written; reloading them");
+        self.failure.report(error.to_string());
+    }
+}
+
+/// The commit of a batch stands for the commits of all earlier batches, which end at `end`.
+fn check_order(base_offset: Offset, end: Offset) -> Result<(), Violation> {
+    invariant!(base_offset >= end, "a shard's batches follow each other", base_offset, end);
+    Ok(())
+}
+
+fn check_complete(appended: i64, records: usize) -> Result<(), Violation> {
+    let is_complete = usize::try_from(appended) == Ok(records);
+    invariant!(is_complete, "all records of a round are appended", appended, records);
+    Ok(())
 }
 
 /// A written round: the future of its commit, its responses and its markers.

@@ -233,6 +233,8 @@ impl Shared {
         }
         state.round.done(&self.metrics, &*self.clock);
         drop(state);
+        let is_durable = outcome == SyncResult::Synced && !has_failed;
+        assert!(is_durable || !is_published, "nothing is published after a failed sync");
         if has_failed {
             // The directory is offline, so no further round will start or succeed. Also fail the requests that have joined in
             // the meantime.

@@ -68,6 +68,7 @@ impl Lane {
     /// Waits for the next round. `None` when the flusher is stopping and everything is synced.
     pub(super) fn next_round(&self, clock: &dyn Clock) -> Option<Vec<Arc<dyn SyncTarget>>> {
         let mut state = self.state.locked();
+        assert_eq!(state.round.done, state.round.logs, "each log of a round gets one result");
         let mut sleep_max = Some(FIRST_SLEEP_MAX);
         loop {
             let now = clock.now();
@@ -76,6 +77,8 @@ impl Lane {
                 return Some(round);
             }
             if state.stopping {
+                let is_done = state.commit.is_idle() || state.commit.has_failed();
+                assert!(is_done, "a flusher stops only when its logs are synced or its disk fails");
                 return None;
             }
             let limit = sleep_max.take().map(|sleep_max| now.get() + sleep_max);
@@ -107,8 +110,10 @@ impl State {
     pub(super) fn begin(&mut self, now: Monotonic) -> Vec<Arc<dyn SyncTarget>> {
         let round =
             if self.stopping { self.commit.begin_all() } else { self.commit.begin(now.get()) };
-        let partition = |flush: &Flush<_>| self.partitions.get(&flush.log).map(Arc::clone);
-        let round: Vec<_> = round.iter().filter_map(partition).collect();
+        let partition = |flush: &Flush<_>| {
+            Arc::clone(self.partitions.get(&flush.log).expect("a dirty log has its partition"))
+        };
+        let round: Vec<_> = round.iter().map(partition).collect();
         if !round.is_empty() {
             let recent = std::mem::take(&mut self.round.recent);
             self.round = Tally { logs: round.len(), done: 0, began: now, moved: now, recent };
