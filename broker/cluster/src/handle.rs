@@ -3,6 +3,7 @@
 mod balance;
 mod forwarding;
 
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -129,7 +130,17 @@ impl MetadataHandle {
         request: R,
         timeout: Duration,
     ) -> Result<R::Response, MetadataError> {
-        R::take(self.submit(request.into(), timeout).await?).map_err(|other| unexpected(&other))
+        let response = self.submit_boxed(request.into(), timeout).await?;
+        R::take(response).map_err(|other| unexpected(&other))
+    }
+
+    /// Keeps the large future of a submission from being compiled into each caller.
+    fn submit_boxed(
+        &self,
+        request: ControllerRequest,
+        timeout: Duration,
+    ) -> Pin<Box<dyn Future<Output = Result<ControllerResponse, MetadataError>> + Send + '_>> {
+        Box::pin(self.submit(request, timeout))
     }
 
     /// Registers this broker's start: returns its new epoch, and starts a new leader epoch for every partition that it

@@ -3,7 +3,7 @@
 use thalweg_protocol::batch::BatchError;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 use thalweg_storage::checkpoint::CheckpointError;
-use thalweg_storage::{AppendError, LogError, ReadError, SequenceError};
+use thalweg_storage::{AppendError, LogError, ReadError};
 
 /// The reason why a partition refused a request or failed.
 #[derive(Debug, thiserror::Error)]
@@ -190,17 +190,6 @@ pub enum PartitionError {
 }
 
 impl PartitionError {
-    /// Whether a batch was refused because the partition has no state of its producer.
-    pub(crate) const fn is_unknown_producer(&self) -> bool {
-        matches!(
-            self,
-            Self::Append {
-                error: AppendError::Sequence(SequenceError::UnknownProducer { .. }),
-                ..
-            }
-        )
-    }
-
     /// The code for clients.
     pub fn code(&self) -> ErrorCode {
         match self {

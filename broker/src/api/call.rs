@@ -13,7 +13,7 @@ use super::{Context, Guard, Services, Started, Verdict};
 pub(crate) trait Call: Sized + Send + 'static {
     type Response: Send + 'static;
 
-    const WAIT: Wait<Self>;
+    const WAIT: Wait<Self> = Wait::Ordinary;
 
     /// Checks the rights of a client, and removes the items for which it has none. Has no default, so that no request lacks a
     /// rule.
@@ -21,12 +21,7 @@ pub(crate) trait Call: Sized + Send + 'static {
 
     /// Handles the request of a client. Effects whose order matters have happened when this returns, so the requests of one
     /// connection take effect in their order. Only waits overlap.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        checked: Checked<Self>,
-    ) -> Started<Self::Response>;
+    fn begin(self, checked: Checked<Self>) -> Started<Self::Response>;
 
     /// Handles the request of another broker. Most requests are for clients only.
     fn begin_for_broker(self, _: &Session, _: &Context) -> Started<Self::Response> {
@@ -48,8 +43,13 @@ pub(crate) enum Wait<C> {
     ForRebalance,
 }
 
-/// The proof that a request `C` has passed its rule. Only [`begin_checked`] makes one, so nothing else can call a handler.
-pub(crate) struct Checked<C>(PhantomData<fn(C)>);
+/// The argument of a handler, which proves that its request `C` has passed its rule. Only
+/// [`begin_checked`] can create this value, so nothing else can call a handler.
+pub(crate) struct Checked<C> {
+    pub(super) services: Arc<Services>,
+    pub(super) context: Context,
+    proof: PhantomData<fn(C)>,
+}
 
 /// Checks the request of a client, and handles the permitted part. A handler that needs another request calls this, too.
 pub(super) fn begin_checked<C: Call>(
@@ -61,16 +61,17 @@ pub(super) fn begin_checked<C: Call>(
         Ok(permit) => permit,
         Err(failure) => return Started::Ready(Err(failure)),
     };
-    let checked = Checked(PhantomData);
+    let checked = Checked { services, context, proof: PhantomData };
     // The constant condition keeps this branch from being compiled for every request.
     if const { matches!(C::WAIT, Wait::ForLeadership(_)) }
         && let Wait::ForLeadership(partitions) = C::WAIT
-        && let Some(partitions) = possibly_outdated(&services, || partitions(&call, &services))
+        && let Some(partitions) =
+            possibly_outdated(&checked.services, || partitions(&call, &checked.services))
     {
         return Started::pending(async move {
-            wait_until_current(&services, &partitions, context.timeout).await?;
-            permit.finish(call.begin(services, context, checked)).response().await
+            wait_until_current(&checked.services, &partitions, checked.context.timeout).await?;
+            permit.finish(call.begin(checked)).response().await
         });
     }
-    permit.finish(call.begin(services, context, checked))
+    permit.finish(call.begin(checked))
 }

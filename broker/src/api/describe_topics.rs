@@ -7,8 +7,7 @@ use thalweg_protocol::TopicPartition;
 use super::in_pool::answer_all;
 use super::named_topics::{Missing, by_name, check_size, count, size};
 use super::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, View, Wait,
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict, View,
 };
 use crate::cluster::{Partition, Topic, TopicSettings};
 use crate::config::DescribedSetting;
@@ -44,19 +43,13 @@ const SETTING_BYTES: usize = 8;
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     /// The handler finds topics through the view, and shows settings only with the right to describe them.
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Response> {
         Ok(Permit::whole())
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         let topics = count(&services, self.names.as_deref());
         let view = Guard::new(&services, &context).view();
         answer_all(services, topics, move |services| answer(services, &view, &self))

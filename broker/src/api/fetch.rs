@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::attempt::Attempt;
 use super::read_replica::{Location, Routing, route};
-use super::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait};
+use super::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
 use crate::partition::{Fetched, ReadFrom, Reader};
 
 #[derive(Debug)]
@@ -48,7 +48,6 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     /// A client needs the right to read even if it claims to be a replica.
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
@@ -66,12 +65,7 @@ impl Call for Request {
     }
 
     /// Reads the available records, and waits if they are fewer than the client wants.
-    fn begin(
-        mut self,
-        services: Arc<Services>,
-        mut context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(mut self, Checked { services, mut context, .. }: Checked<Self>) -> Started<Response> {
         let bytes_max = services.config.limits.fetch_bytes_max.bytes();
         self.bytes_max = self.bytes_max.min(usize::try_from(bytes_max).unwrap_or(usize::MAX));
         self.wait_max = self.wait_max.min(context.timeout);

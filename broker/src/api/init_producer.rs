@@ -1,14 +1,9 @@
 //! Assigns producer ids from blocks that were reserved in the metadata, and starts the producers of transactional ids.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{ErrorCode, ProducerEpoch, ProducerId, ProducerPair};
 
 use super::transactions::ask_for_pair;
-use super::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use super::{Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict};
 use crate::coordinator::TransactionRequest;
 
 /// Requests a new id, perhaps to replace an old one. With a transactional id, it fences the earlier producers of that id.
@@ -29,7 +24,6 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         match &self.transactional_id {
@@ -40,12 +34,7 @@ impl Call for Request {
     }
 
     /// Assigns each id once, even across restarts, because its block is on stable storage before the first of its ids is used.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         let pair = match self.pair() {
             Ok(pair) => pair,
             Err(failure) => return Started::Ready(Err(failure)),

@@ -11,7 +11,7 @@ pub(crate) use super::named_topics::Missing;
 use super::named_topics::{by_id, by_name, check_size, size};
 use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Services, Started, Verdict, View,
-    Wait, topics,
+    topics,
 };
 use crate::cluster::{OFFSETS_TOPIC, Topic};
 use crate::partition::Doubted;
@@ -66,19 +66,13 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     /// The handler finds topics through the view, and creates them with a request of their own, which has its rule.
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Response> {
         Ok(Permit::whole())
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         let missing = self.missing(&services, &context);
         if missing.is_empty() {
             return answer_all(services, self.topic_count(), move |services| {

@@ -2,6 +2,7 @@
 //! and implements [`Call`] with its rule and its handler.
 //!
 //! Never uses a socket, a frame or a wire version: the protocols in `frontend` convert from and to the types here.
+//! A handler that only the native protocol needs may take and return the native messages.
 
 pub(crate) mod access;
 mod append_queue;
@@ -35,7 +36,7 @@ mod superseded;
 pub(crate) mod topics;
 pub(crate) mod transactions;
 
-pub(crate) use append_queue::AppendQueue;
+pub use append_queue::AppendQueue;
 use call::begin_checked;
 pub(crate) use call::{Call, Checked, Wait};
 pub(crate) use context::Context;

@@ -4,13 +4,14 @@ mod commits;
 mod permits;
 mod queued;
 mod refusals;
+mod slots;
 
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use thalweg_protocol::batch::Scratch;
+use thalweg_protocol::batch::{BriefCheck, Scratch};
 use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset, ProducerId, TimestampMs, TopicPartition};
 use thalweg_storage::{CheckedBatch, Repetition};
 
@@ -18,10 +19,11 @@ use self::commits::{Uncommitted, wait};
 use self::permits::{Unpermitted, append_permitted};
 use self::queued::{Queued, may_queue};
 use self::refusals::{check_still_leads, forgotten, not_checked, not_given};
+use self::slots::{Slot, Slots};
 use super::superseded::{may_have_other_leader, refuse_doubted};
 use super::{
-    AppendQueue, Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services,
-    Started, Verdict, Wait,
+    AppendQueue, Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started,
+    Verdict,
 };
 use crate::partition::{Accepted, AppendAttempt, Partition, PartitionError, append_together};
 
@@ -73,7 +75,16 @@ pub(crate) struct Item {
 /// The result of each batch, in the order of the request.
 #[derive(Debug)]
 pub(crate) struct Response {
-    pub(crate) items: Vec<(TopicPartition, Result<Accepted, Failure>)>,
+    pub(crate) items: Vec<(TopicPartition, Result<Stored, Failure>)>,
+}
+
+/// A batch that is in the log.
+#[derive(Debug)]
+pub(crate) struct Stored {
+    pub(crate) base_offset: Offset,
+    /// The broker's time if the topic uses `LogAppendTime`, else -1.
+    pub(crate) log_append_time: TimestampMs,
+    pub(crate) log_start: Offset,
 }
 
 impl Response {
@@ -90,7 +101,6 @@ thread_local! {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         if let Some(Transaction { id, .. }) = &self.transaction
@@ -111,12 +121,7 @@ impl Call for Request {
     }
 
     /// Appends all batches, then waits for their commit if the producer demands that.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         let mut queue = context.append_queue;
         if let Some(earlier) = queue.take_if(|_| !may_queue(&self)) {
             earlier.flush();
@@ -137,7 +142,7 @@ struct Appending {
     timeout: Duration,
     /// The batches that are not appended yet.
     left: std::vec::IntoIter<Item>,
-    items: Vec<(TopicPartition, Result<Accepted, Failure>)>,
+    slots: Slots,
     /// The batches that begin a transaction in their partition. They are appended last, after one call to the coordinator.
     unpermitted: Vec<Unpermitted>,
     queued: Vec<Queued>,
@@ -166,7 +171,7 @@ impl Appending {
             idempotence,
             transaction,
             timeout,
-            items: Vec::with_capacity(items.len()),
+            slots: Slots::new(items.len()),
             left: items.into_iter(),
             unpermitted: Vec::new(),
             queued: Vec::new(),
@@ -182,10 +187,10 @@ impl Appending {
                 let partition = services.table.get(item.partition)?;
                 super::refuse_internal(&partition, "written to")?;
                 refuse_doubted(&services.table, item.partition)?;
-                let header = partition.check_briefly(&item.records, now, scratch)?;
-                Ok((partition, header))
+                let check = partition.check_briefly(&item.records, now, scratch)?;
+                Ok((partition, check))
             });
-            let (partition, header) = match checked {
+            let (partition, check) = match checked {
                 Ok(checked) => checked,
                 Err(failure) => {
                     self.refuse(item.partition, failure);
@@ -193,7 +198,7 @@ impl Appending {
                 }
             };
             let Item { leader_epoch, records, .. } = item;
-            let Some(header) = header else {
+            let BriefCheck::Valid(header) = check else {
                 return Some(Slow { partition, leader_epoch, check: SlowCheck::Validate(records) });
             };
             let batch = CheckedBatch::new(header, records);
@@ -201,8 +206,8 @@ impl Appending {
                 match self.admit(services, &partition, batch) {
                     Ok(batch) => {
                         let result = queue.push(&partition, leader_epoch, batch, now);
-                        let place = self.items.len();
-                        self.items.push((partition.at(), Err(placeholder())));
+                        let place = self.slots.next_place();
+                        self.slots.push(partition.at(), Slot::Queued);
                         self.queued.push(Queued { place, partition, leader_epoch, result });
                     }
                     Err(failure) => self.refuse(partition.at(), failure),
@@ -244,7 +249,7 @@ impl Appending {
             self.timeout = self.timeout.saturating_sub(services.clock.now().since(asked));
             for (place, partition, result) in results {
                 let result = result.and_then(|accepted| self.accept(place, partition, accepted));
-                self.items[place].1 = result;
+                self.slots.settle(place, result);
             }
         }
         self.finish(services)
@@ -260,20 +265,23 @@ impl Appending {
         batch: CheckedBatch,
         now: TimestampMs,
     ) -> Option<Slow> {
-        let (at, place) = (partition.at(), self.items.len());
-        let result = match self.try_append(services, &partition, leader_epoch, batch, now) {
-            Ok(AppendAttempt::Accepted(accepted)) => self.accept(place, partition, accepted),
+        let (at, place) = (partition.at(), self.slots.next_place());
+        let slot = match self.try_append(services, &partition, leader_epoch, batch, now) {
+            Ok(AppendAttempt::Accepted(accepted)) => {
+                Slot::Settled(self.accept(place, partition, accepted))
+            }
             Ok(AppendAttempt::NeedsComparison(repetition)) => {
                 let check = SlowCheck::Compare(repetition);
                 return Some(Slow { partition, leader_epoch, check });
             }
             Ok(AppendAttempt::NeedsPermit(batch)) => {
+                assert!(self.transaction.is_some(), "only a transaction needs a permit");
                 self.unpermitted.push(Unpermitted { place, partition, leader_epoch, batch });
-                Err(placeholder())
+                Slot::Unpermitted
             }
-            Err(failure) => Err(failure),
+            Err(failure) => Slot::Settled(Err(failure)),
         };
-        self.items.push((at, result));
+        self.slots.push(at, slot);
         None
     }
 
@@ -353,43 +361,43 @@ impl Appending {
         &mut self,
         place: usize,
         partition: Arc<Partition>,
-        mut accepted: Accepted,
-    ) -> Result<Accepted, Failure> {
-        let forgotten = (accepted.base_offset == Offset::NONE).then(|| forgotten(&partition));
-        if let Some(commit) = accepted.commit.take() {
+        accepted: Accepted,
+    ) -> Result<Stored, Failure> {
+        let Accepted { base_offset, log_append_time, log_start, commit } = accepted;
+        let base_offset = base_offset.ok_or_else(|| forgotten(&partition));
+        // A forgotten duplicate waits, too: its error tells the producer that the batch is stored.
+        if let Some(commit) = commit {
+            assert!(self.acks != Acks::None, "only a request with a response awaits a commit");
             self.waiting.push(Uncommitted { place, partition, commit });
         }
-        forgotten.map_or(Ok(accepted), Err)
+        Ok(Stored { base_offset: base_offset?, log_append_time, log_start })
     }
 
     fn refuse(&mut self, at: TopicPartition, failure: Failure) {
-        self.items.push((at, Err(failure)));
+        self.slots.push(at, Slot::Settled(Err(failure)));
     }
 
     /// Called when every batch was appended, queued or refused.
     fn finish(mut self, services: Arc<Services>) -> Started<Response> {
         if !self.queued.is_empty() {
+            assert_eq!(self.acks, Acks::All, "a queued batch waits for its commit");
             return Started::pending(async move {
                 for mut queued in std::mem::take(&mut self.queued) {
                     let accepted = queued.accepted(&services, self.timeout).await;
                     let Queued { place, partition, .. } = queued;
-                    self.items[place].1 = accepted.and_then(|it| self.accept(place, partition, it));
+                    let result = accepted.and_then(|it| self.accept(place, partition, it));
+                    self.slots.settle(place, result);
                 }
-                wait(Response { items: self.items }, self.waiting, self.timeout).await
+                wait(self.slots.into_response(), self.waiting, self.timeout).await
             });
         }
-        let response = Response { items: self.items };
+        let response = self.slots.into_response();
         match self.acks {
             Acks::None => Started::NoResponse(response.failure()),
             _ if self.waiting.is_empty() => Started::Ready(Ok(response)),
             _ => Started::pending(wait(response, self.waiting, self.timeout)),
         }
     }
-}
-
-/// Keeps a place in the response until its batch has a result.
-fn placeholder() -> Failure {
-    Failure::new(ErrorCode::CoordinatorNotAvailable, String::new())
 }
 
 /// Checks a batch on another thread.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use metrics::Gauge;
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::base::run_blocking;
 use crate::metrics::UnderWay;
@@ -26,15 +26,19 @@ impl ReadPool {
         &self,
         read: impl FnOnce() -> T + Send + 'static,
     ) -> T {
-        let counted = UnderWay::new(&self.reads);
-        let permit = Arc::clone(&self.permits).acquire_owned().await;
-        let permit = permit.expect("the pool is never closed");
+        let turn = self.turn().await;
         // The read continues when its request is dropped, so it holds the permit itself.
         let held = move || {
             let value = read();
-            drop((permit, counted));
+            drop(turn);
             value
         };
         run_blocking(held).await
+    }
+
+    async fn turn(&self) -> (OwnedSemaphorePermit, UnderWay) {
+        let counted = UnderWay::new(&self.reads);
+        let permit = Arc::clone(&self.permits).acquire_owned().await;
+        (permit.expect("the pool is never closed"), counted)
     }
 }

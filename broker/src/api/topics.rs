@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{
     Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait, begin_checked,
+    Verdict, begin_checked,
 };
 use crate::cluster::request::{AlterTopics, ChangeFactor, DeleteTopics};
 use crate::cluster::{
@@ -72,7 +72,6 @@ pub(crate) struct Outcomes {
 
 impl Call for Create {
     type Response = Created;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Created> {
         Ok(Permit::each(
@@ -83,12 +82,7 @@ impl Call for Create {
         ))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Created> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Created> {
         Started::pending(create(services, self, context))
     }
 }
@@ -212,7 +206,6 @@ pub(super) async fn create_missing(
 
 impl Call for Delete {
     type Response = Deleted;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Deleted> {
         let view = guard.view();
@@ -235,12 +228,7 @@ impl Call for Delete {
         Ok(Permit::each(&mut self.topics, check, refused, |it| &mut it.topics))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Deleted> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Deleted> {
         if self.topics.is_empty() {
             return Started::Ready(Ok(Deleted { topics: Vec::new() }));
         }
@@ -293,7 +281,6 @@ impl Outcomes {
 
 impl Call for Alter {
     type Response = Outcomes;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Outcomes> {
         Ok(Permit::each(
@@ -304,12 +291,7 @@ impl Call for Alter {
         ))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Outcomes> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Outcomes> {
         Started::pending(alter(services, self, context))
     }
 }

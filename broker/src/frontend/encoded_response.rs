@@ -84,6 +84,11 @@ impl<M> Reply<M> {
         Self { message, error_codes, slices: LogSlices::default(), searched_bytes: 0 }
     }
 
+    /// A response without entries that count as errors.
+    pub(super) fn plain(message: M) -> Self {
+        Self::new(Vec::new(), message)
+    }
+
     /// The same response, which contains these slices of the log.
     #[must_use]
     pub(super) fn with_slices(self, slices: LogSlices) -> Self {

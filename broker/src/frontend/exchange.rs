@@ -57,33 +57,30 @@ pub(crate) trait Steps: Send {
 /// An exchange with its types. Each step takes the field that it consumes.
 pub(crate) struct Typed<C: Call, E> {
     call: Option<C>,
-    started: Option<Started<C::Response>>,
+    handling: Handling<C::Response>,
     encoder: Option<E>,
 }
 
 impl<C: Call, E> Typed<C, E> {
     pub(super) const fn new(call: C, encoder: E) -> Self {
-        Self { call: Some(call), started: None, encoder: Some(encoder) }
+        Self { call: Some(call), handling: Handling { started: None }, encoder: Some(encoder) }
     }
+}
 
-    fn reach(&mut self, started: Started<C::Response>) -> Progress {
+/// The handler's side of an exchange. Depends only on the response `T`, so all requests and
+/// protocols with that response share its code.
+struct Handling<T> {
+    started: Option<Started<T>>,
+}
+
+impl<T> Handling<T> {
+    fn reach(&mut self, started: Started<T>) -> Progress {
         match self.started.insert(started) {
             Started::Ready(_) => Progress::Ready,
             Started::Pending(_) => Progress::Pending,
             Started::Blocking(_) => Progress::Blocking,
             Started::NoResponse(result) => Progress::NoResponse(result.clone()),
         }
-    }
-}
-
-impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
-    fn awaits_rebalance(&self) -> bool {
-        matches!(C::WAIT, Wait::ForRebalance)
-    }
-
-    fn begin(&mut self, service: &Service, context: Context) -> Progress {
-        let Some(call) = self.call.take() else { unreachable!("a request begins once") };
-        self.reach(service.begin(call, context))
     }
 
     fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<Progress> {
@@ -98,10 +95,30 @@ impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
         Poll::Ready(self.reach(started))
     }
 
-    fn encode(&mut self, throttle: ThrottleTime<'_>) -> EncodedResponse {
-        match (self.encoder.take(), self.started.take()) {
-            (Some(encoder), Some(Started::Ready(result))) => encoder.encode(result, throttle),
-            _ => unreachable!("a response is encoded once, when it is ready"),
+    fn take_result(&mut self) -> Result<T, Failure> {
+        match self.started.take() {
+            Some(Started::Ready(result)) => result,
+            _ => unreachable!("a response is encoded when it is ready"),
         }
+    }
+}
+
+impl<C: Call, E: Encode<C::Response>> Steps for Typed<C, E> {
+    fn awaits_rebalance(&self) -> bool {
+        matches!(C::WAIT, Wait::ForRebalance)
+    }
+
+    fn begin(&mut self, service: &Service, context: Context) -> Progress {
+        let Some(call) = self.call.take() else { unreachable!("a request begins once") };
+        self.handling.reach(service.begin(call, context))
+    }
+
+    fn poll(&mut self, task: &mut task::Context<'_>) -> Poll<Progress> {
+        self.handling.poll(task)
+    }
+
+    fn encode(&mut self, throttle: ThrottleTime<'_>) -> EncodedResponse {
+        let Some(encoder) = self.encoder.take() else { unreachable!("a response is encoded once") };
+        encoder.encode(self.handling.take_result(), throttle)
     }
 }

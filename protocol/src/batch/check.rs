@@ -61,6 +61,32 @@ pub fn check_transactional(
     check_records_with(batch, limits, scratch, |header, _| header)
 }
 
+/// The result of [`check_briefly`] for a batch that is not refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BriefCheck {
+    /// The batch is valid, and has this header.
+    Valid(BatchHeader),
+    /// The batch may be valid, but takes longer to check.
+    Unfinished,
+}
+
+/// Like [`check_transactional`], but decompresses at most `budget_bytes`.
+pub fn check_briefly(
+    batch: &[u8],
+    limits: &BatchLimits,
+    budget_bytes: usize,
+    scratch: &mut Scratch,
+) -> Result<BriefCheck, BatchError> {
+    if limits.uncompressed_bytes_max(batch.len().saturating_sub(HEADER_BYTES)) <= budget_bytes {
+        return check_transactional(batch, limits, scratch).map(BriefCheck::Valid);
+    }
+    let budget = BatchLimits { inflated_bytes_max: budget_bytes, ..*limits };
+    match check_transactional(batch, &budget, scratch) {
+        Err(BatchError::Inflated { .. }) => Ok(BriefCheck::Unfinished),
+        checked => checked.map(BriefCheck::Valid),
+    }
+}
+
 /// Refuses a batch that belongs to a transaction.
 pub(super) const fn outside_transaction(header: BatchHeader) -> Result<BatchHeader, BatchError> {
     if header.attributes.is_transactional() { Err(BatchError::Transactional) } else { Ok(header) }

@@ -29,7 +29,7 @@ mod scratch;
 pub use abort_filter::AbortFilter;
 pub use attributes::{Attributes, TimestampType, UnknownTimestampType};
 pub use builder::{BatchBuilder, NO_HEADERS, RecordHeader};
-pub use check::{BatchLimits, check_produced, check_transactional};
+pub use check::{BatchLimits, BriefCheck, check_briefly, check_produced, check_transactional};
 pub use compression::{Compression, UnknownCompression};
 pub use error::{BatchError, RecordFault};
 pub use header::{

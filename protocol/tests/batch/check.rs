@@ -3,8 +3,8 @@
 
 use bytes::Bytes;
 use thalweg_protocol::batch::{
-    Attributes, Batch, BatchBuilder, BatchError, BatchHeader, BatchLimits, Compression,
-    HEADER_BYTES, NO_HEADERS, Recompressor, RecordFault, Scratch, check_produced,
+    Attributes, Batch, BatchBuilder, BatchError, BatchHeader, BatchLimits, BriefCheck, Compression,
+    HEADER_BYTES, NO_HEADERS, Recompressor, RecordFault, Scratch, check_briefly, check_produced,
     check_transactional,
 };
 use thalweg_protocol::{
@@ -439,6 +439,20 @@ fn uncompressed_limit_is_exact() {
         assert_eq!(error, BatchError::Inflated { codec, compressed, inflated_bytes_max: raw - 1 });
         assert_eq!(error.code(), ErrorCode::BatchTooLarge);
     }
+}
+
+#[test]
+fn brief_check_tells_its_budget_from_the_limit() {
+    let records = [Plain::new(0, None, Some(&"x".repeat(10_000)))];
+    let batch = sample::batch_of(&records, Compression::Gzip);
+    let raw = sample::batch_of(&records, Compression::None).len() - HEADER_BYTES;
+    let briefly = |inflated_bytes_max, budget_bytes| {
+        let limits = BatchLimits { inflated_bytes_max, ..sample::limits() };
+        check_briefly(&batch, &limits, budget_bytes, &mut Scratch::new())
+    };
+    assert_eq!(briefly(raw + 1, raw), check(&batch).map(BriefCheck::Valid));
+    assert_eq!(briefly(raw, raw - 1), Ok(BriefCheck::Unfinished));
+    assert!(matches!(briefly(raw - 1, raw - 1), Err(BatchError::Inflated { .. })));
 }
 
 #[test]

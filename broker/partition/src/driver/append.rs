@@ -1,13 +1,14 @@
 //! Appends to one partition: validates the batch without a lock, then appends it under the `log` mutex.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use thalweg_foundation::MutexExt;
 use thalweg_foundation::defects::{Defect, planted};
-use thalweg_protocol::batch::{BatchError, BatchHeader, BatchLimits, Scratch, check_transactional};
+use thalweg_protocol::batch::{
+    BatchError, BatchHeader, BatchLimits, BriefCheck, Scratch, check_briefly, check_transactional,
+};
 use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
-use thalweg_storage::{AppendOutcome, Appended, CheckedBatch, Continuation, Repetition};
+use thalweg_storage::{AppendOutcome, Appended, CheckedBatch, ProducerBatch, Repetition};
 
 use super::decompressor::SMALL_BYTES_MAX;
 use super::partition::Partition;
@@ -17,8 +18,8 @@ use crate::error::PartitionError;
 /// The result of an append.
 #[derive(Debug)]
 pub struct Accepted {
-    /// The offset of its first record.
-    pub base_offset: Offset,
+    /// The offset of its first record; `None` for a duplicate whose offsets are forgotten.
+    pub base_offset: Option<Offset>,
     /// The broker's time if the topic uses `LogAppendTime`, else -1.
     pub log_append_time: TimestampMs,
     /// The log start.
@@ -50,29 +51,24 @@ impl Partition {
             .map_err(|error| self.refused(records, error))
     }
 
-    /// Validates a batch on a shared worker. Returns `None` for a batch that would take too long there:
-    /// [`Recompression`](crate::Recompression) or the [`Decompressor`](crate::Decompressor) validates it.
+    /// Validates a batch on a shared worker. Leaves a check unfinished that would take too long:
+    /// [`Recompression`](crate::Recompression) or the [`Decompressor`](crate::Decompressor) validates that batch.
     pub fn check_briefly(
         &self,
         records: &[u8],
         now: TimestampMs,
         scratch: &mut Scratch,
-    ) -> Result<Option<BatchHeader>, PartitionError> {
-        if self.codec_for(records).is_some() {
+    ) -> Result<BriefCheck, PartitionError> {
+        let checked = if self.codec_for(records).is_some() {
+            BriefCheck::Unfinished
+        } else {
+            check_briefly(records, &self.limits(now), SMALL_BYTES_MAX, scratch)
+                .map_err(|error| self.refused(records, error))?
+        };
+        if checked == BriefCheck::Unfinished {
             self.note_failed(records);
-            return Ok(None);
         }
-        let limits = self.limits(now);
-        let inflated_bytes_max = limits.inflated_bytes_max.min(SMALL_BYTES_MAX);
-        match check_transactional(records, &BatchLimits { inflated_bytes_max, ..limits }, scratch) {
-            Err(BatchError::Inflated { inflated_bytes_max: SMALL_BYTES_MAX, .. })
-                if limits.inflated_bytes_max > SMALL_BYTES_MAX =>
-            {
-                self.note_failed(records);
-                Ok(None)
-            }
-            checked => checked.map(Some).map_err(|error| self.refused(records, error)),
-        }
+        Ok(checked)
     }
 
     pub(crate) fn limits(&self, now: TimestampMs) -> BatchLimits {
@@ -131,23 +127,11 @@ impl Partition {
         wait: bool,
         now: TimestampMs,
     ) -> Result<AppendAttempt, PartitionError> {
-        let refused = match self.append_known(batch, leader_epoch, wait, now) {
-            Ok(attempt) => return Ok(attempt),
-            Err(refused) => refused,
-        };
-        let Some(sequences) = batch.producer() else { return Err(refused) };
-        if !refused.is_unknown_producer() || sequences.continuation == Continuation::Never {
-            self.resumed_sequences.locked().failed(sequences.producer, sequences.first);
-            return Err(refused);
-        }
-        let leading = LeaderEpoch::new(self.leading.load(Ordering::Acquire));
-        let producers_max = self.settings.load().log.producers_max;
-        let resumes = self.resumed_sequences.locked().check(&sequences, leading, producers_max);
-        resumes.map_err(|error| self.append_failed(error.into()))?;
-        self.append_known(&batch.clone().resuming(), leader_epoch, wait, now)
+        self.append_to_log(batch, leader_epoch, wait, now)
+            .inspect_err(|_| self.note_failed(batch.bytes()))
     }
 
-    fn append_known(
+    fn append_to_log(
         self: &Arc<Self>,
         batch: &CheckedBatch,
         leader_epoch: LeaderEpoch,
@@ -156,8 +140,14 @@ impl Partition {
     ) -> Result<AppendAttempt, PartitionError> {
         let (mut log, epoch) = self.lock_for_append(leader_epoch, wait)?;
         let outcome = self.open(&mut log)?.append(batch, epoch, now);
-        let appended = match outcome.map_err(|error| self.append_failed(error))? {
-            AppendOutcome::Appended(appended) => appended,
+        let (appended, end) = match outcome.map_err(|error| self.append_failed(error))? {
+            AppendOutcome::Appended(appended) => (Some(appended), appended.last_offset.next()),
+            AppendOutcome::Forgotten { below } => (None, below),
+            AppendOutcome::NeedsConfirmation(sequences) => {
+                drop(log);
+                self.confirm(&sequences, epoch)?;
+                return self.append_to_log(&batch.clone().resuming(), leader_epoch, wait, now);
+            }
             AppendOutcome::NeedsComparison(repetition) => {
                 return Ok(AppendAttempt::NeedsComparison(repetition));
             }
@@ -170,23 +160,24 @@ impl Partition {
                 drop(log);
                 // The batch follows the marker in the log, so its commit includes that of the marker.
                 self.abort_orphan(orphan, now)?;
-                return self.append_known(batch, leader_epoch, wait, now);
+                return self.append_to_log(batch, leader_epoch, wait, now);
             }
         };
+        let is_duplicate = appended.is_none_or(|appended| appended.duplicate);
         let mut waits = wait;
         if planted(Defect::AckBeforeSync) {
             waits = false;
         }
         if planted(Defect::AckDuplicateEarly) {
-            waits &= !appended.duplicate;
+            waits &= !is_duplicate;
         }
         if planted(Defect::AckTransactionalEarly) {
             waits &= !batch.header().attributes.is_transactional();
         }
         // A duplicate waits for the commit of its original.
-        let awaited = waits.then(|| appended.last_offset.next());
-        let commit = self.finish_append(log, epoch, awaited, !appended.duplicate)?;
-        if appended.duplicate {
+        let awaited = waits.then_some(end);
+        let commit = self.finish_append(log, epoch, awaited, !is_duplicate)?;
+        if is_duplicate {
             self.traffic.duplicate_batches.increment(1);
         } else {
             self.count_produced(batch);
@@ -196,7 +187,18 @@ impl Partition {
             self.check_leads(epoch)
                 .map_err(|_| PartitionError::MaybeLost { name: self.to_string() })?;
         }
-        Ok(AppendAttempt::Accepted(self.accepted(&appended, commit)))
+        Ok(AppendAttempt::Accepted(self.accepted(appended.as_ref(), commit)))
+    }
+
+    /// Succeeds if an unknown producer may continue its sequence with this batch.
+    fn confirm(&self, batch: &ProducerBatch, epoch: LeaderEpoch) -> Result<(), PartitionError> {
+        if let Some(offset) = self.skipped_until_repair() {
+            // The producer's earlier batches may only be damaged here.
+            return Err(PartitionError::Repairing { name: self.to_string(), offset });
+        }
+        let producers_max = self.settings.load().log.producers_max;
+        let confirmed = self.resumed_sequences.locked().check(batch, epoch, producers_max);
+        confirmed.map_err(|error| self.append_failed(error.into()))
     }
 
     /// Appends the first batches with one write, as far as they form a [run](thalweg_storage::Log::append_run). Their producers
@@ -211,7 +213,7 @@ impl Partition {
         let run = self.open(&mut log)?.append_run(batches, epoch, now);
         let run = run.map_err(|error| self.append_failed(error))?;
         let mut accepted: Vec<_> =
-            run.iter().map(|appended| self.accepted(appended, None)).collect();
+            run.iter().map(|appended| self.accepted(Some(appended), None)).collect();
         let mut awaited = run.as_slice();
         if planted(Defect::AckBeforeSync) {
             awaited = &[];
@@ -228,10 +230,11 @@ impl Partition {
         self.traffic.produced(batch.bytes().len() as u64, records);
     }
 
-    fn accepted(&self, appended: &Appended, commit: Option<Commit>) -> Accepted {
+    fn accepted(&self, appended: Option<&Appended>, commit: Option<Commit>) -> Accepted {
+        let log_append_time = appended.and_then(|appended| appended.log_append_time);
         Accepted {
-            base_offset: appended.base_offset,
-            log_append_time: appended.log_append_time.unwrap_or(TimestampMs::NONE),
+            base_offset: appended.map(|appended| appended.base_offset),
+            log_append_time: log_append_time.unwrap_or(TimestampMs::NONE),
             log_start: self.reader.log_start(),
             commit,
         }

@@ -62,7 +62,7 @@ impl Decompressor {
         Ok((Self { queue: queue.clone() }, DecompressorWorker { queue, thread: Some(thread) }))
     }
 
-    /// Validates a batch for which [`Partition::check_briefly`] returned `None`.
+    /// Validates a batch whose [brief check](Partition::check_briefly) is unfinished.
     pub async fn check(
         &self,
         partition: &Arc<Partition>,

@@ -3,16 +3,12 @@
 //! This broker checks the caller's rights and derives the keys of passwords, so no password travels between brokers. The
 //! controller checks the values.
 
-use std::sync::Arc;
-
 use thalweg_protocol::ErrorCode;
 use thalweg_protocol::access::{Acl, Operation, Secret};
 
 use super::audit::AuditedEdits;
 use super::password::derive_credentials;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Permit, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Permit, Services, Started, Verdict};
 use crate::cluster::{AccessEdit, MetadataError};
 
 /// Each password takes milliseconds of processor time.
@@ -50,7 +46,6 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         let has_quotas = self.is_of_quotas || self.changes().any(Change::is_of_quota);
@@ -63,12 +58,7 @@ impl Call for Request {
         Ok(Permit::whole())
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
             self.check_secrets(context.is_confidential)?;
             let Self { validate_only, fails_as_a_whole, .. } = self;

@@ -1,11 +1,9 @@
 //! Lists users, ACLs and quotas, as this broker knows them.
 
-use std::sync::Arc;
-
 use thalweg_protocol::access::{Acl, AclFilter, Operation, Quota, ScramHash};
 
 use crate::api::in_pool::answer_all;
-use crate::api::{Call, Checked, Context, Guard, Permit, Services, Started, Verdict, Wait};
+use crate::api::{Call, Checked, Guard, Permit, Started, Verdict};
 use crate::cluster::Access;
 
 /// The lists that the response is to have.
@@ -34,7 +32,6 @@ pub(crate) struct User {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         if self.quotas {
@@ -46,7 +43,7 @@ impl Call for Request {
         Ok(Permit::whole())
     }
 
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
         let access = services.metadata.image().access().clone();
         let item_count = access.user_count() + access.acls().len() + access.quotas().len();
         answer_all(services, item_count, move |_| Ok(self.describe(&access)))

@@ -1,28 +1,20 @@
 //! Copies users, ACLs and quotas for a backup. This is the only response with the salts and keys of passwords.
 
-use std::sync::Arc;
-
 use thalweg_protocol::ErrorCode;
-use thalweg_protocol::access::Secret;
+use thalweg_protocol::native::{ExportAccessRequest, ExportAccessResponse};
 
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Permit, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Permit, Started, Verdict};
 use crate::cluster::ExportedAccess;
 
-#[derive(Debug)]
-pub(crate) struct Request;
+impl Call for ExportAccessRequest {
+    type Response = ExportAccessResponse;
 
-impl Call for Request {
-    type Response = Secret;
-    const WAIT: Wait<Self> = Wait::Ordinary;
-
-    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Secret> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         guard.require_for_keys()?;
         Ok(Permit::whole())
     }
 
-    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Secret> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let refusal = (!context.is_confidential).then_some("the connection has no TLS");
         context.rights.audit_export(context.request, refusal);
         if refusal.is_some() {
@@ -32,6 +24,8 @@ impl Call for Request {
         }
         let (image, pool) = (services.metadata.image(), services.reads.clone());
         let export = move || ExportedAccess::of(&image).encode();
-        Started::pending(async move { Ok(pool.run(export).await) })
+        Started::pending(
+            async move { Ok(ExportAccessResponse { records: pool.run(export).await }) },
+        )
     }
 }

@@ -5,7 +5,7 @@
 pub(crate) mod alter;
 mod audit;
 pub(crate) mod describe;
-pub(crate) mod explain;
-pub(crate) mod export;
+mod explain;
+mod export;
 mod password;
 pub(crate) mod status;

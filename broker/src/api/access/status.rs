@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::access::Operation;
 use thalweg_protocol::{BrokerId, ErrorCode};
 
-use crate::api::{Call, Checked, Context, Guard, Permit, Services, Started, Verdict, Wait};
+use crate::api::{Call, Checked, Guard, Permit, Started, Verdict};
 use crate::auth::{Principal, StatusReport};
 use crate::config::BrokerConfig;
 
@@ -24,7 +24,6 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         match guard.require_for_access(Operation::Describe) {
@@ -34,12 +33,7 @@ impl Call for Request {
         }
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::Ready(Ok(Response {
             broker: services.config.broker_id(),
             caller: context.rights.identity().principal.clone(),

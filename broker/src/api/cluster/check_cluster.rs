@@ -1,12 +1,8 @@
 //! Checks that the cluster is healthy, or that a broker may be stopped.
 
-use std::sync::Arc;
-
 use thalweg_protocol::BrokerId;
 
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::{CheckResult, Finding};
 use crate::partition::Directory;
 
@@ -18,14 +14,12 @@ pub(crate) struct Request {
 
 impl Call for Request {
     type Response = CheckResult;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<CheckResult> {
-        guard.require(Operation::Describe, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<CheckResult> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<CheckResult> {
         Started::pending(async move {
             let mut result = services.checker.check(self.stop).await;
             // A single broker sends no heartbeats, so the metadata knows nothing of its disks.

@@ -1,52 +1,31 @@
 //! Lists and changes the settings that the metadata stores for the whole cluster.
 
-use std::sync::Arc;
-
 use thalweg_protocol::BrokerId;
+use thalweg_protocol::native::{ClusterSetting, ClusterSettingsRequest, ClusterSettingsResponse};
 
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::ChangeSettings;
 use crate::cluster::{ClusterSettings, DEFAULTS_SINCE, OPERATIONS_SINCE, Refusal, SettingEdit};
 use crate::config::Defaults;
 
-#[derive(Debug)]
-pub(crate) struct Request {
-    /// Names and new values; `None` resets a setting. They take effect together or not at all.
-    pub(crate) changes: Vec<(String, Option<String>)>,
-}
+impl Call for ClusterSettingsRequest {
+    type Response = ClusterSettingsResponse;
 
-#[derive(Debug)]
-pub(crate) struct Setting {
-    pub(crate) name: String,
-    /// `None` if each broker's own configuration applies.
-    pub(crate) value: Option<String>,
-    pub(crate) is_default: bool,
-}
-
-impl Call for Request {
-    type Response = Vec<Setting>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
-
-    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Vec<Setting>> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         let reads = self.changes.is_empty();
         let operation = if reads { Operation::DescribeConfigs } else { Operation::AlterConfigs };
-        guard.require(operation, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(operation, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Vec<Setting>> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             if !self.changes.is_empty() {
-                let edit = |(name, value)| SettingEdit { broker: BrokerId::NONE, name, value };
-                let edits = self.changes.into_iter().map(edit).collect();
-                let change = ChangeSettings { edits, validate_only: false };
+                let edits = self.changes.into_iter().map(|change| SettingEdit {
+                    broker: BrokerId::NONE,
+                    name: change.key,
+                    value: change.value,
+                });
+                let change = ChangeSettings { edits: edits.collect(), validate_only: false };
                 services.metadata.execute(change, context.timeout).await?;
             }
             let image = services.metadata.image();
@@ -58,20 +37,20 @@ impl Call for Request {
             if found >= DEFAULTS_SINCE {
                 settings.extend(list_defaults(image.settings()));
             }
-            Ok(settings)
+            Ok(ClusterSettingsResponse { settings })
         })
     }
 }
 
 /// The settings of the balancer, then the throttles that Kafka's tools have set for all brokers.
-fn list(settings: &ClusterSettings) -> Vec<Setting> {
+fn list(settings: &ClusterSettings) -> Vec<ClusterSetting> {
     let stored = || settings.stored(BrokerId::NONE);
     let throttles = stored().filter(|(name, _)| ClusterSettings::KAFKA_NAMES.contains(name));
     let throttles = throttles.map(|(name, value)| (name, Some(value.to_owned())));
     let mut all: Vec<(&str, Option<String>)> = settings.in_force();
     all.extend(throttles);
-    let setting = |(name, value): (&str, Option<String>)| Setting {
-        name: name.to_owned(),
+    let setting = |(name, value): (&str, Option<String>)| ClusterSetting {
+        key: name.to_owned(),
         value,
         is_default: stored().all(|(set, _)| set != name),
     };
@@ -80,7 +59,7 @@ fn list(settings: &ClusterSettings) -> Vec<Setting> {
 
 /// The defaults for topics. One that the cluster does not set has a value only if all brokers have
 /// the built-in value.
-fn list_defaults(settings: &ClusterSettings) -> impl Iterator<Item = Setting> {
+fn list_defaults(settings: &ClusterSettings) -> impl Iterator<Item = ClusterSetting> {
     let mut of_cluster = settings.defaults(BrokerId::NONE).entries();
     let reported = settings.reported_defaults();
     Defaults::names().map(move |name| {
@@ -90,6 +69,6 @@ fn list_defaults(settings: &ClusterSettings) -> impl Iterator<Item = Setting> {
         let set = of_cluster.remove(&name);
         let is_default = set.is_none();
         let value = set.or_else(|| Defaults::default().value(&name).filter(is_built_in));
-        Setting { name, value, is_default }
+        ClusterSetting { key: name, value, is_default }
     })
 }

@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs};
 
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Context, Guard, Operation, Resource, Services, Started, Verdict};
 use crate::cluster::{Broker, Finding, Image, Topic, cause_of_sickness};
 use crate::metrics::OpenConnections;
 use crate::partition::Directory;
@@ -62,19 +60,12 @@ pub(crate) struct DescribedDirectory {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
-        guard.require(Operation::Describe, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::Ready(Ok(answer(&services, &context)))
     }
 }

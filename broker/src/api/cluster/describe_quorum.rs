@@ -5,8 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, TimestampMs};
 
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
+    Call, Checked, Context, Failure, Guard, Operation, Resource, Services, Started, Verdict,
 };
 use crate::cluster::{Broker, Endpoint, MetadataIndex, Term};
 
@@ -39,14 +38,12 @@ pub(crate) struct Member {
 
 impl Call for Request {
     type Response = Quorum;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Quorum> {
-        guard.require(Operation::Describe, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Quorum> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Quorum> {
         Started::pending(async move { describe(&services, &context).await })
     }
 }

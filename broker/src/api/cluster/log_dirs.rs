@@ -6,10 +6,7 @@ use std::sync::Arc;
 use thalweg_protocol::{ErrorCode, PartitionIndex, TopicName};
 
 use crate::api::in_pool::answer_all;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict};
 use crate::cluster::Image;
 use crate::partition::{Directory, Partition};
 
@@ -44,14 +41,12 @@ pub(crate) struct Replica {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
-        guard.require(Operation::Describe, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, usize::MAX, move |services| Ok(answer(services, &self)))
     }
 }

@@ -1,11 +1,11 @@
 //! Requests that describe or change the cluster as a whole, its brokers and its voters.
 
 pub(crate) mod check_cluster;
-pub(crate) mod cluster_settings;
+mod cluster_settings;
 pub(crate) mod describe_cluster;
 pub(crate) mod describe_quorum;
-pub(crate) mod drain_broker;
+mod drain_broker;
 pub(crate) mod log_dirs;
 pub(crate) mod remove_broker;
 pub(crate) mod upgrade_cluster;
-pub(crate) mod voters;
+mod voters;

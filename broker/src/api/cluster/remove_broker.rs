@@ -1,13 +1,9 @@
 //! Removes a broker that never comes back.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{BrokerId, PartitionIndex, TopicPartition};
 
 use crate::api::topics::warn_of_minimum;
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::RemoveBroker;
 use crate::cluster::{BrokerRemoval, Image};
 
@@ -36,19 +32,12 @@ pub(crate) struct LastCopy {
 
 impl Call for Request {
     type Response = Removal;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Removal> {
-        guard.require(Operation::Alter, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Alter, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Removal> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Removal> {
         Started::pending(async move {
             let Self { broker, accept_loss } = self;
             let before = services.metadata.image();

@@ -1,10 +1,6 @@
 //! Raises the metadata version at an operator's request.
 
-use std::sync::Arc;
-
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::{MetadataError, check_upgrade, request};
 
 #[derive(Debug)]
@@ -23,19 +19,12 @@ pub(crate) struct Upgrade {
 
 impl Call for Request {
     type Response = Upgrade;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Upgrade> {
-        guard.require(Operation::Alter, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Alter, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Upgrade> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Upgrade> {
         Started::pending(async move {
             let image = services.metadata.image();
             let (former_version, version) = (image.metadata_version(), self.version);

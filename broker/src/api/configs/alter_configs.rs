@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 use crate::api::topics::Alter;
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait, begin_checked,
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict,
+    begin_checked,
 };
 use crate::cluster::request::ChangeSettings;
 use crate::cluster::{DEFAULTS_SINCE, OPERATIONS_SINCE, SettingChange, SettingEdit, TopicChange};
@@ -41,7 +41,6 @@ pub(crate) type Results = Vec<Result<(), Failure>>;
 
 impl Call for Request {
     type Response = Results;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     /// The changes of topics become a request of their own, which has its rule.
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Results> {
@@ -52,12 +51,7 @@ impl Call for Request {
         Ok(Permit::each(&mut self.changes, check, |_, failure| Err(failure), |results| results))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Results> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Results> {
         let deadline = Instant::now() + context.timeout;
         let Self { changes, validate_only } = self;
         let (mut topics, mut brokers) = (Vec::new(), Vec::new());

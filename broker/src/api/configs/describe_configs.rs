@@ -8,8 +8,7 @@ use thalweg_protocol::{BrokerId, ErrorCode};
 use crate::api::in_pool::answer_all;
 use crate::api::named_topics::check_size;
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict,
 };
 use crate::cluster::{Configs, Endpoint, Image, Rules, TopicSettings};
 use crate::config::{AppliedDefaults, BrokerConfig, DescribedSetting};
@@ -71,7 +70,6 @@ const SETTING_BYTES: usize = 12;
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         let check = |owner: &SettingsOf| {
@@ -90,7 +88,7 @@ impl Call for Request {
         ))
     }
 
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, self.resources.len(), move |services| answer(services, &self))
     }
 }

@@ -1,13 +1,10 @@
 //! Lists, describes and deletes groups.
 
-use std::sync::Arc;
-
 use thalweg_protocol::PartitionIndex;
 
 use super::ask::{EachGroup, check_distinct, for_each, led_shards, refused};
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, View, Wait,
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, View, Wait,
 };
 use crate::coordinator::{
     self, Answer, AssignedTopic, DescribedGroup, GroupKind, GroupState, ListedGroup,
@@ -39,12 +36,7 @@ impl Call for List {
         }))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let listing = services.groups.list(&self.0, context.timeout);
         Started::pending(async move {
             let listing = listing.await;
@@ -72,12 +64,7 @@ impl Call for Describe {
         }))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         if let Err(failure) = check_distinct("group", self.0.iter()) {
             return Started::Ready(Err(failure));
         }
@@ -119,18 +106,12 @@ fn withhold_topics(view: &View, group: &mut DescribedGroup) -> Result<(), Failur
 
 impl Call for Delete {
     type Response = EachGroup<()>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<EachGroup<()>> {
         Ok(guard.groups(Operation::Delete, &mut self.0))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<EachGroup<()>> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<EachGroup<()>> {
         let all = for_each(self.0, move |name| {
             let answer =
                 services.groups.ask(coordinator::Request::Delete(name.clone()), context.timeout);

@@ -1,14 +1,9 @@
 //! Membership in classic groups, whose members assign partitions among themselves.
 
-use std::sync::Arc;
-
 use uuid::Uuid;
 
 use super::ask::ask;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict, Wait};
 use crate::coordinator::{
     self, Answer, ClassicHeartbeat, JoinGroup, Joined, LeaveGroup, SyncGroup, Synced,
 };
@@ -25,17 +20,11 @@ impl Call for JoinGroup {
     const WAIT: Wait<Self> = Wait::ForRebalance;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<JoinResponse> {
-        guard.require(Operation::Read, Resource::Group(&self.group))?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Read, Resource::Group(&self.group))
     }
 
     /// Waits for the other members, up to the timeouts that the members have chosen.
-    fn begin(
-        mut self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<JoinResponse> {
+    fn begin(mut self, Checked { services, context, .. }: Checked<Self>) -> Started<JoinResponse> {
         self.client = (*context.client).clone();
         self.new_member = new_member(&self);
         let question = coordinator::Request::Join(Box::new(self));
@@ -52,11 +41,10 @@ impl Call for SyncGroup {
     const WAIT: Wait<Self> = Wait::ForRebalance;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Synced> {
-        guard.require(Operation::Read, Resource::Group(&self.group))?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Read, Resource::Group(&self.group))
     }
 
-    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Synced> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Synced> {
         ask(&services, coordinator::Request::Sync(self), &context, |answer| {
             let Answer::Synced(synced) = answer else { return None };
             Some(synced)
@@ -66,14 +54,12 @@ impl Call for SyncGroup {
 
 impl Call for ClassicHeartbeat {
     type Response = ();
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<()> {
-        guard.require(Operation::Read, Resource::Group(&self.group))?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Read, Resource::Group(&self.group))
     }
 
-    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<()> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<()> {
         let renewed = |answer| matches!(answer, Answer::Renewed).then_some(());
         ask(&services, coordinator::Request::ClassicHeartbeat(self), &context, renewed)
     }
@@ -82,19 +68,12 @@ impl Call for ClassicHeartbeat {
 impl Call for LeaveGroup {
     /// One result for each member that leaves, in the order of the request.
     type Response = Vec<Result<(), Failure>>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
-        guard.require(Operation::Read, Resource::Group(&self.group))?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Read, Resource::Group(&self.group))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         ask(&services, coordinator::Request::Leave(self), &context, |answer| {
             let Answer::Left(members) = answer else { return None };
             Some(members.into_iter().map(|left| left.map_err(Failure::from)).collect())

@@ -1,13 +1,9 @@
 //! Finds the coordinator of a group: the leader of the group's shard.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex};
 
 use super::ask::EachGroup;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict};
 
 /// Finds the coordinators of these groups.
 #[derive(Debug)]
@@ -26,19 +22,13 @@ pub(crate) struct CoordinatorAt {
 
 impl Call for Find {
     type Response = EachGroup<CoordinatorAt>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         Ok(guard.groups(Operation::Describe, &mut self.0))
     }
 
     /// Creates `__consumer_offsets` if it does not exist yet.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             let mut found = Vec::with_capacity(self.0.len());
             for name in self.0 {

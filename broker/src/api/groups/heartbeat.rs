@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::ask::ask;
 use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
+    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict,
 };
 use crate::auth::Rights;
 use crate::base::Millis;
@@ -20,7 +20,6 @@ pub(crate) struct PacedHeartbeat(pub(crate) Heartbeat);
 
 impl Call for Heartbeat {
     type Response = HeartbeatAnswer;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<HeartbeatAnswer> {
         guard.require(Operation::Read, Resource::Group(&self.group))?;
@@ -41,30 +40,19 @@ impl Call for Heartbeat {
         }))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<HeartbeatAnswer> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<HeartbeatAnswer> {
         send(&services, self, &context, |answer| answer)
     }
 }
 
 impl Call for PacedHeartbeat {
     type Response = HeartbeatAnswer;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<HeartbeatAnswer> {
         self.0.rule(guard)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<HeartbeatAnswer> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<HeartbeatAnswer> {
         let config = Arc::clone(&services.config);
         let heartbeat = with_timeouts(&config.groups, self.0);
         send(&services, heartbeat, &context, move |answer| with_interval(&config.groups, answer))

@@ -7,8 +7,7 @@ use thalweg_protocol::TopicPartition;
 use super::ask::{ask, check_distinct, for_each, led_shards, refused};
 use super::size::{OffsetsSize, check_repetitions};
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, View, Wait,
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Started, Verdict, View, Wait,
 };
 use crate::coordinator::{
     self, Answer, Commit, CommittedOffset, DeleteOffsets, Each, FetchOffsets,
@@ -23,38 +22,26 @@ pub(in crate::api) type EachPartition<T> = Vec<(TopicPartition, Result<T, Failur
 
 impl Call for Commit {
     type Response = EachPartition<()>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         guard.require(Operation::Read, Resource::Group(&self.group))?;
         Ok(guard.partitions(Operation::Read, &mut self.items, |item| item.partition, |each| each))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         ask(&services, coordinator::Request::Commit(self), &context, done)
     }
 }
 
 impl Call for DeleteOffsets {
     type Response = EachPartition<()>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         guard.require(Operation::Delete, Resource::Group(&self.group))?;
         Ok(guard.partitions(Operation::Read, &mut self.partitions, |at| *at, |each| each))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         ask(&services, coordinator::Request::DeleteOffsets(self), &context, done)
     }
 }
@@ -81,12 +68,7 @@ impl Call for FetchAllOffsets {
         }))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let checked = check_distinct("group", self.0.iter().map(|fetch| &fetch.group))
             .and_then(|()| check_repetitions(&self.0, &services.config));
         if let Err(failure) = checked {

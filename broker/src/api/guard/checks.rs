@@ -5,7 +5,7 @@ use std::sync::Arc;
 use thalweg_protocol::access::Operation;
 use thalweg_protocol::{ErrorCode, TopicId, TopicPartition};
 
-use super::permit::Permit;
+use super::permit::{Permit, Verdict};
 use super::view::View;
 use crate::api::{Context, Failure, Services};
 use crate::auth::Resource;
@@ -42,6 +42,16 @@ impl<'a> Guard<'a> {
         resource: Resource<'_>,
     ) -> Result<(), Failure> {
         self.view_to_check(operation).map_or(Ok(()), |view| view.require(operation, resource))
+    }
+
+    /// Permits all of a request if the caller has the right.
+    pub(crate) fn whole<R: Send + 'static>(
+        &self,
+        operation: Operation,
+        resource: Resource<'_>,
+    ) -> Verdict<R> {
+        self.require(operation, resource)?;
+        Ok(Permit::whole())
     }
 
     /// Checks an operation on a topic that the same right on the cluster allows, too.

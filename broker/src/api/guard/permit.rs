@@ -5,21 +5,21 @@ use crate::api::{Failure, Started};
 /// The result of the rule of a request with the response `R`. An error refuses the whole request.
 pub(crate) type Verdict<R> = Result<Permit<R>, Failure>;
 
-/// Changes the response of the handler to the response for the caller.
-type Amend<R> = Box<dyn FnOnce(&mut R) + Send>;
+/// Changes the response of the handler to the response for the caller. Includes the wait for the
+/// response, so that the futures are compiled only for the requests whose rules amend something.
+type Amendment<R> = Box<dyn FnOnce(Started<R>) -> Started<R> + Send>;
 
 /// The permission to handle a request with the response `R`. Costs nothing unless something is withheld.
 #[must_use]
 pub(crate) struct Permit<R> {
-    /// The error of the first withheld item.
-    refusal: Option<Failure>,
-    amendments: Vec<Amend<R>>,
+    has_withheld: bool,
+    amendment: Option<Amendment<R>>,
 }
 
 impl<R: Send + 'static> Permit<R> {
     /// Permits all of the request.
     pub(crate) const fn whole() -> Self {
-        Self { refusal: None, amendments: Vec::new() }
+        Self { has_withheld: false, amendment: None }
     }
 
     /// Removes the items that fail `check` from the request. The handler must respond with one of the `entries` for each
@@ -30,52 +30,64 @@ impl<R: Send + 'static> Permit<R> {
         refused: impl Fn(&I, Failure) -> E,
         entries: fn(&mut R) -> &mut Vec<E>,
     ) -> Self {
-        let (mut permit, mut withheld, mut places) = (Self::whole(), Vec::new(), 0..);
+        let (mut refusal, mut withheld, mut places) = (None, Vec::new(), 0..);
         items.retain(|item| {
             let place = places.next().unwrap_or(usize::MAX);
             let Err(failure) = check(item) else { return true };
-            permit.refusal.get_or_insert_with(|| failure.clone());
+            refusal.get_or_insert_with(|| failure.clone());
             withheld.push((place, refused(item, failure)));
             false
         });
         if withheld.is_empty() {
-            return permit;
+            return Self::whole();
         }
-        permit.amended(move |response| insert(withheld, entries(response)))
+        let amend = move |response: &mut R| insert(withheld, entries(response));
+        let amendment = move |started| amend_started(started, refusal, amend);
+        Self { has_withheld: true, amendment: Some(Box::new(amendment)) }
     }
 
     /// Also changes the response, such as to remove the entries that the caller may not see.
-    pub(crate) fn amended(mut self, amend: impl FnOnce(&mut R) + Send + 'static) -> Self {
-        self.amendments.push(Box::new(amend));
-        self
+    pub(crate) fn amended(self, amend: impl FnOnce(&mut R) + Send + 'static) -> Self {
+        let has_withheld = self.has_withheld;
+        let amendment = move |started| amend_started(self.finish(started), None, amend);
+        Self { has_withheld, amendment: Some(Box::new(amendment)) }
     }
 
     pub(crate) const fn has_withheld(&self) -> bool {
-        self.refusal.is_some()
+        self.has_withheld
     }
 
     /// Applies the permit to the response, once the handler has it.
     pub(in crate::api) fn finish(self, started: Started<R>) -> Started<R> {
-        if self.amendments.is_empty() {
-            return started;
-        }
-        match started {
-            Started::Ready(result) => Started::Ready(result.map(|response| self.amend(response))),
-            Started::Pending(result) => {
-                Started::pending(async move { result.await.map(|response| self.amend(response)) })
-            }
-            Started::Blocking(started) => {
-                Started::Blocking(Box::pin(async move { self.finish(started.await) }))
-            }
-            Started::NoResponse(result) => Started::NoResponse(self.refusal.map_or(result, Err)),
+        match self.amendment {
+            Some(amendment) => amendment(started),
+            None => started,
         }
     }
+}
 
-    fn amend(self, mut response: R) -> R {
-        for amend in self.amendments {
+/// Amends the response when it is ready. A request without a response fails with `refusal`, the
+/// error of the first withheld item.
+fn amend_started<R: Send + 'static>(
+    started: Started<R>,
+    refusal: Option<Failure>,
+    amend: impl FnOnce(&mut R) + Send + 'static,
+) -> Started<R> {
+    match started {
+        Started::Ready(Ok(mut response)) => {
             amend(&mut response);
+            Started::Ready(Ok(response))
         }
-        response
+        failed @ Started::Ready(Err(_)) => failed,
+        Started::Pending(result) => Started::pending(async move {
+            let mut response = result.await?;
+            amend(&mut response);
+            Ok(response)
+        }),
+        Started::Blocking(started) => {
+            Started::Blocking(Box::pin(async move { amend_started(started.await, refusal, amend) }))
+        }
+        Started::NoResponse(result) => Started::NoResponse(refusal.map_or(result, Err)),
     }
 }
 

@@ -1,13 +1,9 @@
 //! Requests compaction runs and describes the state of compacted logs.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::api::in_pool::answer_all;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Started, Verdict};
 use crate::partition::Standing;
 
 #[derive(Debug)]
@@ -36,7 +32,6 @@ pub(crate) struct Log {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         let operation = if self.run { Operation::Alter } else { Operation::Describe };
@@ -44,7 +39,7 @@ impl Call for Request {
     }
 
     /// Requests the runs and returns without waiting for them. Clients repeat the request to see the progress.
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
             let log = |at: TopicPartition| {
                 let partition = services.table.get(at)?;

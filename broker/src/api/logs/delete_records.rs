@@ -6,9 +6,7 @@ use std::time::Duration;
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 
 use crate::api::in_pool::answer_in_turns;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Services, Started, Verdict};
 use crate::partition::{Partition, delete_records};
 
 #[derive(Debug)]
@@ -31,7 +29,6 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         Ok(guard.partitions(
@@ -44,12 +41,7 @@ impl Call for Request {
 
     /// Runs in the read pool, because the log start is synced before the response. By then every in-sync replica has it, too:
     /// none may bring the records back when it is elected.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
             let mut items = answer_in_turns(Arc::clone(&services), self.items, delete).await;
             let deadline = tokio::time::Instant::now() + context.timeout;

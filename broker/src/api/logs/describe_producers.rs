@@ -1,13 +1,9 @@
 //! Describes the idempotent and transactional producers of partitions that have a replica on this broker.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{ErrorCode, TopicPartition};
 
 use crate::api::in_pool::answer_all;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Started, Verdict};
 use crate::partition::ActiveProducer;
 
 /// The size of a producer in a response. A partition may have thousands.
@@ -26,14 +22,13 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         Ok(guard.partitions(Operation::Read, &mut self.partitions, |at| *at, |it| &mut it.items))
     }
 
     /// Runs in the read pool, because it waits for appends.
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, usize::MAX, move |services| {
             let bytes_max = services.config.limits.answer_bytes_max;
             let mut bytes = 0;

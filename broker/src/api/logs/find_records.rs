@@ -9,7 +9,7 @@ use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use thalweg_storage::SearchResult;
 
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Services, Started, Verdict, Wait,
+    Call, Checked, Failure, Guard, Operation, Permit, Services, Started, Verdict, Wait,
 };
 use crate::partition::Search;
 
@@ -38,12 +38,7 @@ impl Call for Request {
     }
 
     /// Runs in a pool of its own, so that searches delay no fetch.
-    fn begin(
-        mut self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<SearchResult> {
+    fn begin(mut self, Checked { services, context, .. }: Checked<Self>) -> Started<SearchResult> {
         if let Err(message) = check(&self.search) {
             return Started::Ready(Err(Failure::new(ErrorCode::InvalidRequest, message)));
         }

@@ -1,13 +1,9 @@
 //! Finds the end of a leader epoch.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{LeaderEpoch, Offset, TopicPartition};
 
 use crate::api::in_pool::answer_all;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Started, Verdict};
 
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -33,7 +29,6 @@ pub(crate) struct Response {
 
 impl Call for Request {
     type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
         Ok(guard.partitions(
@@ -45,7 +40,7 @@ impl Call for Request {
     }
 
     /// Reads only the epochs that each log keeps in memory.
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Response> {
         answer_all(services, self.items.len(), move |services| {
             let find = |item: &Item| {
                 Ok(services.table.ask(item.partition, |partition| {

@@ -1,7 +1,5 @@
 //! Finds offsets by time, or the ends of the log.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{Isolation, LeaderEpoch, TopicPartition};
 
 use crate::api::call::NO_CLIENTS;
@@ -49,12 +47,7 @@ impl Call for Request {
 
     /// Runs in the read pool, because searches by time read the disk. A new leader first waits until it knows the high
     /// watermark.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Response> {
         Started::pending(async move {
             let known = async {
                 for item in self.items.iter().filter(|item| item.query != OffsetQuery::Earliest) {

@@ -1,13 +1,11 @@
 //! Requests between brokers, and the kind of connection that accepts each of them.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use thalweg_protocol::ErrorCode;
 use thalweg_storage::Read;
 
 use super::Session;
-use crate::api::{Call, Checked, Context, Failure, Guard, Services, Started, Verdict, Wait};
+use crate::api::{Call, Checked, Context, Failure, Guard, Started, Verdict};
 use crate::replication::{ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced};
 
 /// An encoded call for `cluster`. The response is the encoded reply.
@@ -16,13 +14,12 @@ pub(crate) struct EncodedCall(pub(crate) Bytes);
 
 impl Call for EncodedCall {
     type Response = Bytes;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
         Err(refusal("cluster_call"))
     }
 
-    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
+    fn begin(self, _: Checked<Self>) -> Started<Self::Response> {
         refuse("cluster_call")
     }
 
@@ -38,13 +35,12 @@ pub(crate) struct EncodedShardCall(pub(crate) Bytes);
 
 impl Call for EncodedShardCall {
     type Response = Bytes;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
         Err(refusal("shard_call"))
     }
 
-    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
+    fn begin(self, _: Checked<Self>) -> Started<Self::Response> {
         refuse("shard_call")
     }
 
@@ -56,13 +52,12 @@ impl Call for EncodedShardCall {
 
 impl Call for ReplicaFetch {
     type Response = ReplicaFetched;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
         Err(refusal("replica_fetch"))
     }
 
-    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
+    fn begin(self, _: Checked<Self>) -> Started<Self::Response> {
         refuse("replica_fetch")
     }
 
@@ -75,13 +70,12 @@ impl Call for ReplicaFetch {
 impl Call for ReplicaRead {
     /// `None` if this replica lacks the records, too.
     type Response = Option<Read>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
         Err(refusal("replica_read"))
     }
 
-    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
+    fn begin(self, _: Checked<Self>) -> Started<Self::Response> {
         refuse("replica_read")
     }
 
@@ -93,13 +87,12 @@ impl Call for ReplicaRead {
 
 impl Call for ReplicaSynced {
     type Response = ();
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, _: &Guard<'_>) -> Verdict<Self::Response> {
         Err(refusal("replica_synced"))
     }
 
-    fn begin(self, _: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Self::Response> {
+    fn begin(self, _: Checked<Self>) -> Started<Self::Response> {
         refuse("replica_synced")
     }
 

@@ -49,8 +49,8 @@ fn fail(
     code: ErrorCode,
     reason: &str,
 ) {
-    if let Some((_, outcome)) = response.items.get_mut(place) {
-        let message = format!("{partition}: written, but {reason}; send the same sequence again");
-        *outcome = Err(Failure::new(code, message));
-    }
+    let (answered, result) = &mut response.items[place];
+    assert_eq!(*answered, partition.at(), "a commit belongs to the batch in its place");
+    let message = format!("{partition}: written, but {reason}; send the same sequence again");
+    *result = Err(Failure::new(code, message));
 }

@@ -1,59 +1,30 @@
 //! Describes the moves and drains in the metadata, with the progress that the controller knows.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_protocol::BrokerId;
-
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, View,
-    Wait,
+use thalweg_protocol::native::{
+    self, BalancerState, DescribeMovesRequest, DescribeMovesResponse, DescribedDrain, DescribedMove,
 };
-use crate::cluster::{Balance, BalanceReport, Image, OPERATIONS_SINCE};
+use thalweg_protocol::{BrokerId, TopicPartition};
+
+use crate::api::native_fields::{count, millis};
+use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict, View};
+use crate::cluster::{
+    BalanceReport, Image, MoveProgress, OPERATIONS_SINCE, Obstacle, Partition, Topic,
+};
 
 /// The longest wait for the controller. The metadata alone still shows which partitions move.
 const REPORT_WAIT_MAX: Duration = Duration::from_secs(1);
 
-#[derive(Debug)]
-pub(crate) struct Request;
-
-#[derive(Debug)]
-pub(crate) struct Response {
-    /// Has the moves. If there is a report, the view is at least as new.
-    pub(crate) view: View,
-    /// `None` if the metadata version has no moves.
-    pub(crate) balance: Option<Balance>,
-    /// `None` without moves in the metadata version, or if the controller does not respond.
-    pub(crate) report: Option<BalanceReport>,
-    pub(crate) drains: Vec<Drain>,
-}
-
-/// The duties that a draining broker still has.
-#[derive(Debug)]
-pub(crate) struct Drain {
-    pub(crate) broker: BrokerId,
-    pub(crate) replicas: usize,
-    pub(crate) log_bytes: Option<u64>,
-    /// Includes the controller, because commands wait for this before they remove the broker.
-    pub(crate) is_voter: bool,
-}
-
-impl Call for Request {
-    type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
+impl Call for DescribeMovesRequest {
+    type Response = DescribeMovesResponse;
 
     /// The view leaves out the moves of topics that the caller may not describe.
-    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
-        guard.require(Operation::Describe, Resource::Cluster)?;
-        Ok(Permit::whole())
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             let wait = REPORT_WAIT_MAX.min(context.timeout / 2);
             let report = services.metadata.describe_balance(wait).await.ok();
@@ -62,20 +33,71 @@ impl Call for Request {
             let report = report.filter(|_| has_moves);
             let drains = image.draining().iter().map(|id| drain(&image, report.as_ref(), *id));
             let drains = drains.collect();
-            let balance = has_moves.then(|| image.settings().balance());
+            let balance = has_moves.then(|| image.settings().balance().to_string());
+            // Take the view after the report, so that the view is at least as new.
             let view = Guard::new(&services, &context).view();
-            Ok(Response { view, balance, report, drains })
+            let moves = view.topics().flat_map(|topic| {
+                let partitions = topic.partitions.iter();
+                partitions.filter_map(|partition| described_move(topic, partition, report.as_ref()))
+            });
+            let moves = moves.collect();
+            let balancer = report.map(|report| balancer(report, &view));
+            Ok(DescribeMovesResponse { balance, moves, drains, balancer })
         })
     }
 }
 
-fn drain(image: &Image, report: Option<&BalanceReport>, broker: BrokerId) -> Drain {
+fn drain(image: &Image, report: Option<&BalanceReport>, broker: BrokerId) -> DescribedDrain {
     let replicas = image.partitions().filter(|(_, partition)| partition.replica(broker).is_some());
     let size = report.and_then(|report| report.log_bytes.iter().find(|(id, _)| *id == broker));
-    Drain {
+    DescribedDrain {
         broker,
-        replicas: replicas.count(),
+        replicas: count(replicas.count()),
         log_bytes: size.map(|(_, bytes)| *bytes),
+        // Includes the controller, because commands wait for this before they remove the broker.
         is_voter: image.votes_or_controls(broker),
+    }
+}
+
+fn described_move(
+    topic: &Topic,
+    partition: &Partition,
+    report: Option<&BalanceReport>,
+) -> Option<DescribedMove> {
+    let moving = partition.moving.as_ref()?;
+    let progress =
+        report.and_then(|it| it.progress(TopicPartition::new(topic.id, partition.index)));
+    Some(DescribedMove {
+        topic: topic.name.to_string(),
+        partition: partition.index,
+        from: moving.from.clone(),
+        to: moving.to.clone(),
+        reason: moving.reason.to_string(),
+        total_bytes: progress.map_or(0, |it| it.bytes_total),
+        remaining_bytes: progress.map_or(0, |it| it.bytes_left),
+        bytes_per_second: progress.map_or(0, |it| it.bytes_per_second),
+        remaining_ms: progress.and_then(MoveProgress::time_left).map(millis),
+        waits_for: progress.and_then(|it| it.waits_for.clone()),
+    })
+}
+
+fn balancer(report: BalanceReport, view: &View) -> BalancerState {
+    let name =
+        |it: TopicPartition| Some(format!("{}:{}", view.topic(it.topic)?.name, it.partition));
+    let obstacle = |obstacle: Obstacle| native::Obstacle {
+        reason: obstacle.reason.to_string(),
+        partitions: obstacle.partitions,
+        is_urgent: obstacle.is_urgent,
+        message: obstacle.message,
+        example: obstacle.example.and_then(name),
+    };
+    BalancerState {
+        activity: report.activity(),
+        is_settled: report.is_settled(),
+        queued: report.queued,
+        pause: report.pause,
+        replica_skew: report.replica_skew,
+        leader_skew: report.leader_skew,
+        obstacles: report.obstacles.into_iter().map(obstacle).collect(),
     }
 }

@@ -1,15 +1,11 @@
 //! Holds elections that an operator requests.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, TopicPartition};
 use tokio::time::Instant;
 
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::{Elect, ElectLeaders};
 use crate::cluster::{Each, Image, MetadataError, MetadataHandle, OPERATIONS_SINCE, Partition};
 
@@ -38,20 +34,13 @@ pub(crate) type Leadership = (BrokerId, LeaderEpoch);
 
 impl Call for Request {
     type Response = Elected;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Elected> {
-        guard.require(Operation::Alter, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Alter, Resource::Cluster)
     }
 
     /// Has the controller hold the elections one after the other.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Elected> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Elected> {
         Started::pending(async move {
             let deadline = Instant::now() + context.timeout;
             let mut items = Vec::with_capacity(self.elections.len());

@@ -7,10 +7,7 @@ use std::sync::Arc;
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
 use tokio::time::Instant;
 
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::Elect;
 use crate::cluster::{Image, Partition, Refusal, Topic, is_healthy};
 
@@ -46,19 +43,12 @@ type Decisions = BTreeMap<TopicPartition, Result<BrokerId, Refusal>>;
 
 impl Call for Request {
     type Response = Elections;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Elections> {
-        guard.require(Operation::Alter, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Alter, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Elections> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Elections> {
         Started::pending(async move {
             let deadline = Instant::now() + context.timeout;
             let (Self { kind, topics }, image) = (self, services.metadata.image());

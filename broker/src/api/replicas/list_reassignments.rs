@@ -6,9 +6,7 @@ use std::sync::Arc;
 use thalweg_protocol::PartitionIndex;
 
 use crate::api::in_pool::answer_all;
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::{Image, Partition, Topic};
 
 /// Partitions by topic; `None` for all.
@@ -22,14 +20,12 @@ pub(crate) type Moving = Vec<(Arc<Topic>, Arc<Partition>)>;
 
 impl Call for Request {
     type Response = Moving;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Moving> {
-        guard.require(Operation::Describe, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Describe, Resource::Cluster)
     }
 
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Moving> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Moving> {
         let image = services.metadata.image();
         let named = self.topics.iter().flatten().map(|(_, partitions)| partitions.len());
         let count = image.partition_count() + named.sum::<usize>();

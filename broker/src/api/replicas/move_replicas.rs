@@ -1,13 +1,8 @@
 //! Starts and cancels the moves of replicas that an operator requests, and unpins partitions.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{BrokerId, ErrorCode, PartitionIndex, TopicPartition};
 
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::MoveReplicas;
 use crate::cluster::{Image, MoveAction, MoveOrder, MoveReason, Refusal};
 
@@ -46,14 +41,12 @@ pub(crate) struct Moved {
 
 impl Call for Request {
     type Response = Moved;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Moved> {
-        guard.require(Operation::Alter, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Alter, Resource::Cluster)
     }
 
-    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<Moved> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Moved> {
         Started::pending(async move {
             let Self { moves, keeps_factor, validate_only } = self;
             check_size(&moves)?;

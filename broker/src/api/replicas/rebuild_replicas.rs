@@ -2,44 +2,23 @@
 
 use std::sync::Arc;
 
-use thalweg_protocol::{BrokerId, ErrorCode, TopicPartition};
+use thalweg_protocol::native::{RebuildReplicasRequest, RebuildReplicasResponse};
+use thalweg_protocol::{ErrorCode, TopicPartition};
 
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::native_fields::count;
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 use crate::cluster::request::Rebuild;
 use crate::cluster::{Partition, Refusal, Topic};
 use crate::replication::lost_replicas;
 
-#[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) broker: BrokerId,
-}
+impl Call for RebuildReplicasRequest {
+    type Response = RebuildReplicasResponse;
 
-/// The number of replicas that are rebuilt.
-#[derive(Debug)]
-pub(crate) struct Rebuilding {
-    pub(crate) replicas: usize,
-    /// Replicas without another copy, which are left as they are.
-    pub(crate) without_copy: usize,
-}
-
-impl Call for Request {
-    type Response = Rebuilding;
-    const WAIT: Wait<Self> = Wait::Ordinary;
-
-    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Rebuilding> {
-        guard.require(Operation::Alter, Resource::Cluster)?;
-        Ok(Permit::whole())
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
+        guard.whole(Operation::Alter, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Rebuilding> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             let (broker, image) = (self.broker, services.metadata.image());
             if image.broker(broker).is_none() {
@@ -56,13 +35,13 @@ impl Call for Request {
             };
             let lost: Vec<_> = lost_replicas(&image, &services.table).map(at).collect();
             if lost.is_empty() {
-                return Ok(Rebuilding { replicas: 0, without_copy: 0 });
+                return Ok(RebuildReplicasResponse { replicas: 0, without_copy: 0 });
             }
             let order = Rebuild { broker, partitions: lost };
             let partitions = services.metadata.execute(order, context.timeout).await?;
             let replicas = partitions.iter().filter(|one| one.is_ok()).count();
-            let without_copy = partitions.len() - replicas;
-            Ok(Rebuilding { replicas, without_copy })
+            let without_copy = count(partitions.len() - replicas);
+            Ok(RebuildReplicasResponse { replicas: count(replicas), without_copy })
         })
     }
 }

@@ -1,52 +1,25 @@
 //! Lists and removes folders that were set aside because the metadata did not contain their partitions.
 
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::Path;
 
+use thalweg_protocol::native::{StrayReplica, StrayReplicasRequest, StrayReplicasResponse};
 use thalweg_protocol::{ErrorCode, TopicPartition};
 use thalweg_storage::{LogDir, METADATA_FILE, PartitionMetadata};
 
 use crate::api::in_pool::answer_all;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::native_fields::split;
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Started, Verdict};
 
-/// The folders to remove. If it is empty, nothing is removed.
-#[derive(Debug)]
-pub(crate) struct Request {
-    pub(crate) remove: Vec<TopicPartition>,
-}
+impl Call for StrayReplicasRequest {
+    type Response = StrayReplicasResponse;
 
-/// All folders that this broker has set aside, including those that this request removed.
-#[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) replicas: Vec<Stray>,
-}
-
-#[derive(Debug)]
-pub(crate) struct Stray {
-    pub(crate) at: TopicPartition,
-    /// The topic's name when the folder was created.
-    pub(crate) name: String,
-    pub(crate) path: PathBuf,
-    pub(crate) bytes: u64,
-    /// Whether this request has removed the folder, or why it could not.
-    pub(crate) removed: Result<bool, Failure>,
-}
-
-impl Call for Request {
-    type Response = Response;
-    const WAIT: Wait<Self> = Wait::Ordinary;
-
-    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Response> {
+    fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         let operation = if self.remove.is_empty() { Operation::Describe } else { Operation::Alter };
-        guard.require(operation, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(operation, Resource::Cluster)
     }
 
     /// Lists the folders of all directories and removes the requested ones.
-    fn begin(self, services: Arc<Services>, _: Context, _: Checked<Self>) -> Started<Response> {
+    fn begin(self, Checked { services, .. }: Checked<Self>) -> Started<Self::Response> {
         answer_all(services, usize::MAX, move |services| {
             let mut replicas = Vec::new();
             for directory in services.table.directories() {
@@ -54,13 +27,26 @@ impl Call for Request {
                 // The description of the cluster reports directories that cannot be read.
                 let found = dir.folders().unwrap_or_default();
                 for (at, path) in found.strays {
+                    let TopicPartition { topic, partition } = at;
                     let (name, bytes) = (topic_name(dir, &path), size(dir, &path));
-                    let removed =
-                        if self.remove.contains(&at) { remove(dir, at) } else { Ok(false) };
-                    replicas.push(Stray { at, name, path, bytes, removed });
+                    let is_named = self
+                        .remove
+                        .iter()
+                        .any(|named| (named.topic, named.partition) == (topic, partition));
+                    let (removed, error) =
+                        split(if is_named { remove(dir, at) } else { Ok(false) });
+                    replicas.push(StrayReplica {
+                        topic,
+                        partition,
+                        name,
+                        path: path.display().to_string(),
+                        bytes,
+                        removed: removed.unwrap_or(false),
+                        error,
+                    });
                 }
             }
-            Ok(Response { replicas })
+            Ok(StrayReplicasResponse { replicas })
         })
     }
 }

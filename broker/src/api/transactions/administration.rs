@@ -1,15 +1,13 @@
 //! Lists and describes transactions, and aborts orphans.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_protocol::{ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, TopicPartition};
 
 use crate::api::groups::{check_distinct, for_each, led_shards, refused};
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
+    Call, Checked, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict, Wait,
 };
 use crate::cluster::Image;
 use crate::coordinator::{
@@ -54,12 +52,7 @@ impl Call for List {
         }))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let Self { states, producers, open_for_ms_min, pattern } = self;
         let running_longer_than = open_for_ms_min.map(Duration::from_millis);
         let filter = TransactionFilter { states, producers, running_longer_than, pattern };
@@ -95,12 +88,7 @@ impl Call for Describe {
         }))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         if let Err(failure) = check_distinct("transactional id", self.0.iter()) {
             return Started::Ready(Err(failure));
         }
@@ -134,19 +122,12 @@ fn with_topics(transaction: DescribedTransaction, image: &Image) -> Described {
 impl Call for AbortOrphans {
     /// One result for each item, in the order of the request.
     type Response = Vec<Result<(), Failure>>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
-        guard.require(Operation::Alter, Resource::Cluster)?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Alter, Resource::Cluster)
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             let mut results = Vec::with_capacity(self.0.len());
             let deadline = tokio::time::Instant::now() + context.timeout;

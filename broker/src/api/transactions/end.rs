@@ -7,10 +7,7 @@ use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ProducerId, ProducerPair};
 
 use crate::api::groups::refused;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
-};
+use crate::api::{Call, Checked, Failure, Guard, Operation, Resource, Services, Started, Verdict};
 use crate::coordinator::{Answer, EndMode, Request, TransactionRequest};
 
 #[derive(Debug)]
@@ -26,20 +23,13 @@ pub(crate) struct End {
 impl Call for End {
     /// The pair for the next transaction.
     type Response = ProducerPair;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<ProducerPair> {
-        guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Write, Resource::TransactionalId(&self.transactional_id))
     }
 
     /// Responds once the decision is committed. The markers follow.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<ProducerPair> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<ProducerPair> {
         let Self { transactional_id, pair, commit, raises_epoch } = self;
         let marker = if commit { Marker::Commit } else { Marker::Abort };
         let (connection, began) = (context.connection, services.clock.now());

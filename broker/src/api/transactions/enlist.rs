@@ -1,13 +1,10 @@
 //! Adds participants to a transaction, for clients whose writes do not do that by themselves.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{ErrorCode, ProducerPair, TopicPartition};
 
 use crate::api::groups::ask;
 use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started,
-    Verdict, Wait,
+    Call, Checked, Context, Failure, Guard, Operation, Permit, Resource, Services, Started, Verdict,
 };
 use crate::cluster::{Image, OFFSETS_TOPIC};
 use crate::coordinator::{Answer, Enlistment, Request, TransactionRequest};
@@ -40,7 +37,6 @@ pub(crate) struct AddGroup {
 impl Call for AddPartitions {
     /// One result for each partition, in the order of the request.
     type Response = Vec<(TopicPartition, Added)>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
@@ -52,12 +48,7 @@ impl Call for AddPartitions {
         Ok(Permit::whole().amended(move |response| *response = refusals))
     }
 
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         let Self { transactional_id, pair, partitions } = self;
         if partitions.is_empty() {
             return Started::Ready(Ok(Vec::new()));
@@ -73,15 +64,13 @@ impl Call for AddPartitions {
 
 impl Call for AddGroup {
     type Response = ();
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<()> {
         guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
-        guard.require(Operation::Read, Resource::Group(&self.group))?;
-        Ok(Permit::whole())
+        guard.whole(Operation::Read, Resource::Group(&self.group))
     }
 
-    fn begin(self, services: Arc<Services>, context: Context, _: Checked<Self>) -> Started<()> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<()> {
         let Self { transactional_id, pair, group } = self;
         // Waits only if `__consumer_offsets` has to be created.
         Started::Blocking(Box::pin(async move {

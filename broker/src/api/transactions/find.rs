@@ -1,11 +1,7 @@
 //! Finds the coordinator of a transactional id: the leader of the id's shard.
 
-use std::sync::Arc;
-
 use crate::api::groups::CoordinatorAt;
-use crate::api::{
-    Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Context, Failure, Guard, Operation, Services, Started, Verdict};
 
 /// Finds the coordinators of these transactional ids.
 #[derive(Debug)]
@@ -14,19 +10,13 @@ pub(crate) struct Find(pub(crate) Vec<String>);
 impl Call for Find {
     /// One result for each id, in the order of the request.
     type Response = Vec<(String, Result<CoordinatorAt, Failure>)>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         Ok(guard.transactional_ids(Operation::Describe, &mut self.0))
     }
 
     /// Creates `__consumer_offsets` if it does not exist yet.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::pending(async move {
             let mut found = Vec::with_capacity(self.0.len());
             for id in self.0 {

@@ -1,13 +1,9 @@
 //! Commits the offsets of a group in a transaction. They stay pending until the transaction's marker reaches the group's shard.
 
-use std::sync::Arc;
-
 use thalweg_protocol::{ProducerPair, TransactionNumber};
 
 use crate::api::groups::{EachPartition, ask, done};
-use crate::api::{
-    Call, Checked, Context, Guard, Operation, Resource, Services, Started, Verdict, Wait,
-};
+use crate::api::{Call, Checked, Context, Guard, Operation, Resource, Services, Started, Verdict};
 use crate::coordinator::{Commit, CoordinatorError, Request, TransactionalCommit};
 
 /// A request for the coordinator of the group.
@@ -22,7 +18,6 @@ pub(crate) struct CommitOffsets {
 
 impl Call for CommitOffsets {
     type Response = EachPartition<()>;
-    const WAIT: Wait<Self> = Wait::Ordinary;
 
     fn rule(&mut self, guard: &Guard<'_>) -> Verdict<Self::Response> {
         guard.require(Operation::Write, Resource::TransactionalId(&self.transactional_id))?;
@@ -30,12 +25,7 @@ impl Call for CommitOffsets {
     }
 
     /// Blocks the connection until the permit has arrived. Otherwise a later commit could overtake this commit.
-    fn begin(
-        self,
-        services: Arc<Services>,
-        context: Context,
-        _: Checked<Self>,
-    ) -> Started<Self::Response> {
+    fn begin(self, Checked { services, context, .. }: Checked<Self>) -> Started<Self::Response> {
         Started::Blocking(Box::pin(async move {
             let permit = match self.permit(&services, &context).await {
                 Ok(permit) => permit,

@@ -18,8 +18,7 @@ impl Translate for ApiVersionsRequest {
             return context.respond(Reply::new(vec![InvalidRequest], response));
         }
         let response = ApiVersionsResponse { api_keys: served(), ..Default::default() };
-        let request =
-            context.respond(Reply::new(Vec::new(), with_features(response, &context.view)));
+        let request = context.respond(Reply::plain(with_features(response, &context.view)));
         if context.version < 3 { request } else { request.by_software(self.client_software_name) }
     }
 }

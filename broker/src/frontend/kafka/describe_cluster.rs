@@ -52,6 +52,6 @@ impl Translate for DescribeClusterRequest {
             ),
             ..Default::default()
         };
-        context.respond(Reply::new(Vec::new(), response))
+        context.respond(Reply::plain(response))
     }
 }

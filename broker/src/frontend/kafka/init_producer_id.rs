@@ -27,7 +27,7 @@ impl Translate for InitProducerIdRequest {
                     producer_epoch: epoch,
                     ..Default::default()
                 };
-                Reply::new(Vec::new(), response)
+                Reply::plain(response)
             }
             Err(failure) => {
                 let error_code = known_in(api, version, kafka_error(api, &failure));

@@ -58,7 +58,7 @@ impl Translate for ListConfigResourcesRequest {
                     .extend(view.topics().map(|it| resource(TOPIC, it.name.to_string())));
             }
             let response = ListConfigResourcesResponse { config_resources, ..Default::default() };
-            Reply::new(Vec::new(), response)
+            Reply::plain(response)
         })
     }
 }

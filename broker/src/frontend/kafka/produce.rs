@@ -12,10 +12,9 @@ use thalweg_protocol::{ErrorCode, LeaderEpoch, Offset};
 use super::asked::{AskedTopic, Entries, Refused, RequestedPartitions, Results};
 use super::cluster::Leaders;
 use super::request::{RequestContext, Translate};
-use crate::api::produce::{Acks, Idempotence, Item, Request, Response, Transaction};
+use crate::api::produce::{Acks, Idempotence, Item, Request, Response, Stored, Transaction};
 use crate::api::{Failure, Operation};
 use crate::frontend::{IncomingRequest, Reply};
-use crate::partition::Accepted;
 
 /// From this version on, the first batch adds its partition to the transaction (KIP-890).
 const FIRST_THAT_ENLISTS: i16 = 12;
@@ -90,15 +89,15 @@ impl Translate for ProduceRequest {
 /// Makes the entries of the response.
 fn entries(
     asked: RequestedPartitions,
-    results: Results<Accepted>,
+    results: Results<Stored>,
     leaders: &mut Leaders,
 ) -> Entries<ProducedTopic> {
-    let partition = |index, result: Result<Accepted, Refused>| match result {
-        Ok(accepted) => ProducedPartition {
+    let partition = |index, result: Result<Stored, Refused>| match result {
+        Ok(stored) => ProducedPartition {
             index,
-            base_offset: accepted.base_offset,
-            log_append_time_ms: accepted.log_append_time,
-            log_start_offset: accepted.log_start,
+            base_offset: stored.base_offset,
+            log_append_time_ms: stored.log_append_time,
+            log_start_offset: stored.log_start,
             ..Default::default()
         },
         Err(Refused { code, failure }) => ProducedPartition {

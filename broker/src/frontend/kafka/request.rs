@@ -4,7 +4,7 @@ use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use thalweg_protocol::kafka::{Request, Wire, response_frame};
+use thalweg_protocol::kafka::{ApiKey, Request, Wire, response_frame};
 
 use super::damage_log::DamageLog;
 use super::error::report_internal;
@@ -65,19 +65,19 @@ impl<R: Request> RequestContext<'_, R> {
             let reply = respond(result.map_err(report_internal));
             encode::<R>(version, correlation_id, throttle(reply.record_bytes()), reply)
         };
-        incoming::<R>(version, Work::Begin(Exchange::new(call, encode), None))
+        incoming(R::API, version, Work::Begin(Exchange::new(call, encode), None))
     }
 
     /// Responds without a handler, and so without a rule. The response must have no effect, and show no more than the view.
     pub(super) fn respond(&self, reply: Reply<R::Response>) -> IncomingRequest {
         let response = encode::<R>(self.version, self.correlation_id, 0, reply);
-        incoming::<R>(self.version, Work::Respond(response))
+        incoming(R::API, self.version, Work::Respond(response))
     }
 }
 
-fn incoming<R: Request>(version: i16, work: Work) -> IncomingRequest {
+fn incoming(api: ApiKey, version: i16, work: Work) -> IncomingRequest {
     IncomingRequest {
-        kind: Some(RequestKind::Kafka(R::API)),
+        kind: Some(RequestKind::Kafka(api)),
         version: Some(version),
         software: None,
         timeout: None,

@@ -6,7 +6,7 @@ use thalweg_protocol::native::{self, AccessChange};
 
 use super::request::{Decoded, RequestContext, Translate};
 use crate::api::access::alter::{self, Change};
-use crate::api::access::{describe, explain, export, status};
+use crate::api::access::{describe, status};
 use crate::auth::{ClientKey, DenialKey, Sightings};
 use crate::cluster::AccessEdit;
 use crate::config::{Listener, TlsMode};
@@ -18,7 +18,7 @@ impl Translate for native::DescribeAccessRequest {
         context.read(describe::Request { users, acls, quotas }, |response| {
             let describe::Response { users, acls, quotas } = response;
             let users = users.into_iter().map(described_user).collect();
-            Reply::new(Vec::new(), native::DescribeAccessResponse { users, acls, quotas })
+            Reply::plain(native::DescribeAccessResponse { users, acls, quotas })
         })
     }
 }
@@ -40,7 +40,7 @@ impl Translate for native::AlterAccessRequest {
         };
         context.change(request, |alter::Response { lists, metadata_index }| {
             let removed_acls = lists.into_iter().flatten().flatten().collect();
-            Reply::new(Vec::new(), native::AlterAccessResponse { removed_acls, metadata_index })
+            Reply::plain(native::AlterAccessResponse { removed_acls, metadata_index })
         })
     }
 }
@@ -63,20 +63,13 @@ fn change(change: AccessChange) -> Change {
 
 impl Translate for native::ExplainAccessRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let Self { user, host, operation, resource, name } = self;
-        context.read(explain::Request { user, host, operation, resource, name }, |response| {
-            let explain::Response { is_allowed: allowed, is_super_user: super_user, acl } =
-                response;
-            Reply::new(Vec::new(), native::ExplainAccessResponse { allowed, super_user, acl })
-        })
+        context.read(self, Reply::plain)
     }
 }
 
 impl Translate for native::ExportAccessRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.read(export::Request, |records| {
-            Reply::new(Vec::new(), native::ExportAccessResponse { records })
-        })
+        context.read(self, Reply::plain)
     }
 }
 
@@ -102,7 +95,7 @@ fn security_status(status: &status::Response) -> Reply<native::SecurityStatusRes
         denials: seen_denials(&status.report.denials),
         is_incomplete: status.report.omitted > 0,
     };
-    Reply::new(Vec::new(), message)
+    Reply::plain(message)
 }
 
 fn listener_security(

@@ -1,18 +1,14 @@
 //! Translates requests about brokers and replicas.
 
 use thalweg_protocol::native;
-use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, TopicPartition};
 
 use super::request::{Decoded, RequestContext, Translate};
-use crate::api::cluster::{
-    check_cluster, describe_cluster, remove_broker, upgrade_cluster, voters,
-};
+use crate::api::cluster::{check_cluster, describe_cluster, remove_broker, upgrade_cluster};
 use crate::api::native_fields::{count, endpoint, millis, split};
-use crate::api::replicas::describe_replicas::{self, LedPartition};
-use crate::api::replicas::{elect_leaders, rebuild_replicas, stray_replicas};
+use crate::api::replicas::elect_leaders;
 use crate::cluster::{CheckResult, Finding, METADATA_VERSION};
 use crate::frontend::{Reply, error_codes};
-use crate::partition::FollowerStatus;
 
 impl Translate for native::DescribeClusterRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
@@ -68,7 +64,7 @@ fn cluster(response: describe_cluster::Response) -> Reply<native::DescribeCluste
         time_ms: Some(response.time.get()),
         brokers: response.brokers.into_iter().map(broker).collect(),
     };
-    Reply::new(Vec::new(), message)
+    Reply::plain(message)
 }
 
 impl Translate for native::CheckClusterRequest {
@@ -82,7 +78,7 @@ fn checked(result: CheckResult) -> Reply<native::CheckClusterResponse> {
         problems: result.problems.into_iter().map(finding).collect(),
         warnings: result.warnings.into_iter().map(finding).collect(),
     };
-    Reply::new(Vec::new(), message)
+    Reply::plain(message)
 }
 
 fn finding(finding: Finding) -> native::Finding {
@@ -91,67 +87,19 @@ fn finding(finding: Finding) -> native::Finding {
 
 impl Translate for native::DescribeReplicasRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let Self { names, behind_only } = self;
-        context.read(describe_replicas::Request { names, behind_only }, replicas)
-    }
-}
-
-fn replicas(response: describe_replicas::Response) -> Reply<native::DescribeReplicasResponse> {
-    let topics = response.topics.into_iter().map(|(topic, partitions)| native::ReplicatedTopic {
-        topic: topic.id,
-        name: topic.name.to_string(),
-        partitions: partitions.iter().map(led_partition).collect(),
-    });
-    Reply::new(Vec::new(), native::DescribeReplicasResponse { topics: topics.collect() })
-}
-
-fn led_partition(led: &LedPartition) -> native::ReplicatedPartition {
-    let follower = |follower: &FollowerStatus| native::FollowerProgress {
-        broker: follower.broker,
-        in_sync: follower.is_in_sync(&led.entry.isr),
-        log_end: follower.log_end.unwrap_or(Offset::NONE),
-        behind_ms: millis(follower.lag),
-    };
-    native::ReplicatedPartition {
-        partition: led.entry.index,
-        leader_epoch: led.entry.leader_epoch,
-        log_end: led.log_end,
-        followers: led.followers.iter().map(follower).collect(),
+        context.read(self, Reply::plain)
     }
 }
 
 impl Translate for native::StrayReplicasRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let remove = self.remove.iter().map(|it| TopicPartition::new(it.topic, it.partition));
-        context.change(stray_replicas::Request { remove: remove.collect() }, strays)
+        context.change(self, Reply::plain)
     }
-}
-
-fn strays(response: stray_replicas::Response) -> Reply<native::StrayReplicasResponse> {
-    let replica = |stray: stray_replicas::Stray| {
-        let (removed, failed) = split(stray.removed);
-        native::StrayReplica {
-            topic: stray.at.topic,
-            partition: stray.at.partition,
-            name: stray.name,
-            path: stray.path.display().to_string(),
-            bytes: stray.bytes,
-            removed: removed.unwrap_or(false),
-            error: failed,
-        }
-    };
-    let message = native::StrayReplicasResponse {
-        replicas: response.replicas.into_iter().map(replica).collect(),
-    };
-    Reply::new(Vec::new(), message)
 }
 
 impl Translate for native::RebuildReplicasRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context.change(rebuild_replicas::Request { broker: self.broker }, |response| {
-            let (replicas, without_copy) = (count(response.replicas), count(response.without_copy));
-            Reply::new(Vec::new(), native::RebuildReplicasResponse { replicas, without_copy })
-        })
+        context.change(self, Reply::plain)
     }
 }
 
@@ -174,7 +122,7 @@ fn removal(response: remove_broker::Removal) -> Reply<native::RemoveBrokerRespon
         not_replaced: response.removal.not_replaced,
         last_copies: response.last_copies.into_iter().map(last_copy).collect(),
     };
-    Reply::new(Vec::new(), message)
+    Reply::plain(message)
 }
 
 impl Translate for native::UpgradeClusterRequest {
@@ -182,27 +130,15 @@ impl Translate for native::UpgradeClusterRequest {
         let (version, validate_only) = (METADATA_VERSION, self.validate_only);
         context.change(upgrade_cluster::Request { version, validate_only }, |done| {
             let upgrade_cluster::Upgrade { former_version, version } = done;
-            Reply::new(Vec::new(), native::UpgradeClusterResponse { former_version, version })
+            Reply::plain(native::UpgradeClusterResponse { former_version, version })
         })
     }
 }
 
 impl Translate for native::VotersRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        let Self { choose, accept_single } = self;
-        context.change(voters::Request { choose, accept_single }, voters)
+        context.change(self, Reply::plain)
     }
-}
-
-fn voters(response: voters::Voters) -> Reply<native::VotersResponse> {
-    let voter = |it: voters::Voter| {
-        let address = it.broker.as_deref().map(|broker| endpoint(broker, &response.listener));
-        let (host, port) = address.unwrap_or_default();
-        let (role, state) = (it.role.to_owned(), it.state.to_owned());
-        native::DescribedVoter { broker: it.id, role, host, port, state }
-    };
-    let voters = response.brokers.into_iter().map(voter).collect();
-    Reply::new(Vec::new(), native::VotersResponse { chosen: response.chosen, voters })
 }
 
 impl Translate for native::ElectLeadersRequest {

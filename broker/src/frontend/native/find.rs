@@ -35,5 +35,5 @@ fn found(result: SearchResult) -> Reply<FindRecordsResponse> {
         hits: result.hits,
     };
     let searched_bytes = usize::try_from(result.bytes_read).unwrap_or(usize::MAX);
-    Reply::new(Vec::new(), response).with_searched_bytes(searched_bytes)
+    Reply::plain(response).with_searched_bytes(searched_bytes)
 }

@@ -58,7 +58,7 @@ impl Translate for native::GroupHeartbeatRequest {
                 heartbeat_interval_ms: answer.heartbeat_interval_ms,
                 target: answer.target.map(topics),
             };
-            Reply::new(Vec::new(), response)
+            Reply::plain(response)
         })
     }
 }

@@ -11,7 +11,7 @@ use crate::frontend::{LogSlices, Reply};
 impl Translate for native::ClusterCallRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.change(EncodedCall(self.body), |body| {
-            Reply::new(Vec::new(), native::ClusterCallResponse { body })
+            Reply::plain(native::ClusterCallResponse { body })
         })
     }
 }
@@ -19,7 +19,7 @@ impl Translate for native::ClusterCallRequest {
 impl Translate for native::ShardCallRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.change(EncodedShardCall(self.body), |body| {
-            Reply::new(Vec::new(), native::ShardCallResponse { body })
+            Reply::plain(native::ShardCallResponse { body })
         })
     }
 }
@@ -28,7 +28,7 @@ impl Translate for native::ReplicaFetchRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.change(to_fetch(self), |fetched| {
             let mut slices = LogSlices::default();
-            Reply::new(Vec::new(), from_fetched(fetched, &mut slices)).with_slices(slices)
+            Reply::plain(from_fetched(fetched, &mut slices)).with_slices(slices)
         })
     }
 }
@@ -37,14 +37,13 @@ impl Translate for native::ReplicaReadRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
         context.change(to_read(self), |read| {
             let records = read.map(Read::into_bytes);
-            Reply::new(Vec::new(), native::ReplicaReadResponse { records })
+            Reply::plain(native::ReplicaReadResponse { records })
         })
     }
 }
 
 impl Translate for native::ReplicaSyncedRequest {
     fn translate(self, context: &RequestContext<'_, Self>) -> Decoded {
-        context
-            .change(to_synced(self), |()| Reply::new(Vec::new(), native::ReplicaSyncedResponse {}))
+        context.change(to_synced(self), |()| Reply::plain(native::ReplicaSyncedResponse {}))
     }
 }

@@ -120,7 +120,7 @@ fn from_metadata(response: metadata::Response) -> Reply<native::MetadataResponse
         brokers: brokers.collect(),
         topics: response.topics.into_iter().map(topic).collect(),
     };
-    Reply::new(Vec::new(), message)
+    Reply::plain(message)
 }
 
 fn partition(partition: &Partition) -> native::PartitionMetadata {
@@ -166,7 +166,7 @@ fn described(response: describe_topics::Response) -> Reply<native::DescribeTopic
     };
     let message =
         native::DescribeTopicsResponse { topics: response.topics.into_iter().map(topic).collect() };
-    Reply::new(Vec::new(), message)
+    Reply::plain(message)
 }
 
 fn described_partition(

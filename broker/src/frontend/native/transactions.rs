@@ -17,7 +17,7 @@ impl Translate for native::InitProducerRequest {
         let call =
             init_producer::Request { transactional_id, transaction_timeout_ms, producer, epoch };
         context.change(call, |init_producer::Response { producer, epoch }| {
-            Reply::new(Vec::new(), native::InitProducerResponse { producer, epoch })
+            Reply::plain(native::InitProducerResponse { producer, epoch })
         })
     }
 }
@@ -29,7 +29,7 @@ impl Translate for native::EndTransactionRequest {
         let transactional_id = writer.transactional_id;
         let call = transactions::End { transactional_id, pair, commit, raises_epoch: true };
         context.change(call, |ProducerPair { id, epoch }| {
-            Reply::new(Vec::new(), native::EndTransactionResponse { producer: id, epoch })
+            Reply::plain(native::EndTransactionResponse { producer: id, epoch })
         })
     }
 }
@@ -61,7 +61,7 @@ impl Translate for native::DescribeTransactionRequest {
             let topic = |(name, partitions)| native::TransactionTopic { name, partitions };
             let topics = found.topics.into_iter().map(topic).collect();
             let transaction = described(found.transaction, topics);
-            Reply::new(Vec::new(), native::DescribeTransactionResponse { transaction })
+            Reply::plain(native::DescribeTransactionResponse { transaction })
         });
         // The request names one id, whose failure is that of the whole request.
         let encode = move |ids: Result<Vec<(String, _)>, Failure>, throttle: ThrottleTime<'_>| {

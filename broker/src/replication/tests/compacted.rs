@@ -283,7 +283,7 @@ fn append(leader: &Broker, written: &Written) -> Offset {
     let header = replica.check(&bytes, now, &mut Scratch::new()).unwrap();
     let batch = CheckedBatch::new(header, bytes);
     let accepted = replica.append(&batch, LeaderEpoch::UNCHECKED, false, now);
-    accepted.unwrap_or_else(|error| panic!("{written:?}: {error}")).base_offset
+    accepted.unwrap_or_else(|error| panic!("{written:?}: {error}")).base_offset.unwrap()
 }
 
 /// A request to compact all committed records of the broker.

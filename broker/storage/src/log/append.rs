@@ -109,6 +109,7 @@ impl Log {
         let stamped = self.options.timestamp_type == TimestampType::LogAppendTime;
         Ok(Some(match self.producers.check(&sequences, &self.producer_limits(), now)? {
             SequenceCheck::New => return Ok(None),
+            SequenceCheck::NeedsConfirmation => AppendOutcome::NeedsConfirmation(sequences),
             SequenceCheck::NeedsPermit => AppendOutcome::NeedsPermit,
             SequenceCheck::NeedsAbort(orphan) => AppendOutcome::NeedsAbort(orphan),
             SequenceCheck::Duplicate(original) => match self.check_repeated(batch, &original)? {
@@ -120,12 +121,7 @@ impl Log {
                     duplicate: true,
                 }),
             },
-            SequenceCheck::Forgotten { below } => AppendOutcome::Appended(Appended {
-                base_offset: Offset::NONE,
-                last_offset: below.plus(-1),
-                log_append_time: None,
-                duplicate: true,
-            }),
+            SequenceCheck::Forgotten { below } => AppendOutcome::Forgotten { below },
         }))
     }
 

@@ -3,14 +3,20 @@
 use thalweg_protocol::{Offset, ProducerEpoch, TimestampMs, TransactionNumber};
 
 use super::repetition::Repetition;
-use crate::producer::OpenTransaction;
+use crate::producer::{OpenTransaction, ProducerBatch};
 
-/// The result of an append. Except for the first variant nothing was written: the caller takes the step that the
-/// variant names, and appends the batch again.
+/// The result of an append. If the batch needs a step, nothing was written: the caller takes that
+/// step, and appends the batch again.
 #[derive(Debug)]
 pub enum AppendOutcome {
     /// The batch is in the log, perhaps since an earlier append.
     Appended(Appended),
+    /// The batch is a duplicate whose offsets are no longer known. Its original is committed once
+    /// the high watermark has reached `below`.
+    Forgotten { below: Offset },
+    /// An unknown producer seems to continue an older sequence, so the batch has to be marked as
+    /// [resuming](super::CheckedBatch::resuming).
+    NeedsConfirmation(ProducerBatch),
     /// A stored batch has the same sequences and another checksum, so the records have to be compared, without the lock
     /// of the log.
     NeedsComparison(Box<Repetition>),
@@ -22,7 +28,7 @@ pub enum AppendOutcome {
 }
 
 impl AppendOutcome {
-    /// The offsets of the batch, if it is in the log.
+    /// The offsets of the batch, if it is in the log and they are known.
     pub fn appended(self) -> Option<Appended> {
         if let Self::Appended(appended) = self { Some(appended) } else { None }
     }
@@ -31,9 +37,9 @@ impl AppendOutcome {
 /// The offsets and the time that a batch got.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Appended {
-    /// The offset of the first record; [`Offset::NONE`] for a duplicate whose original offset is no longer known.
+    /// The offset of the first record.
     pub base_offset: Offset,
-    /// The offset of the last record. For a duplicate whose original offset is no longer known, an upper bound.
+    /// The offset of the last record.
     pub last_offset: Offset,
     /// The timestamp given to the records in a topic with `LogAppendTime`.
     pub log_append_time: Option<TimestampMs>,

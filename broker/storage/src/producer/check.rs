@@ -19,6 +19,9 @@ pub enum SequenceCheck {
         /// An upper bound of its offset: the start of the oldest batch that is still known.
         below: Offset,
     },
+    /// An unknown producer seems to continue an older sequence.
+    /// [`ResumedSequences`](super::ResumedSequences) decides whether the producer may do so.
+    NeedsConfirmation,
     /// The batch would begin a transaction, and has no permit.
     NeedsPermit,
     /// The batch has a permit, so the coordinator no longer knows this transaction of an earlier epoch.

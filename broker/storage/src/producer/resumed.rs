@@ -39,7 +39,7 @@ struct Observed {
 }
 
 impl ResumedSequences {
-    /// Checks a batch that was refused because its producer is unknown. It may be appended if this succeeds.
+    /// Checks a batch whose producer is unknown. It may be appended if this succeeds.
     ///
     /// Observes as many producers as the partition may have, `producers_max`: they arrive together when a topic was created
     /// again, and each needs several attempts.
@@ -111,26 +111,26 @@ mod tests {
     #[test]
     fn repeated_batch_continues() {
         let mut resumed = ResumedSequences::default();
-        assert_eq!(accepted(&mut resumed, &[37, 37]), []);
+        assert_eq!(accepted(&mut resumed, &[37, 37]), [0; 0]);
         assert_eq!(accepted(&mut resumed, &[37]), [37]);
-        assert_eq!(accepted(&mut resumed, &[37]), [], "it begins anew");
+        assert_eq!(accepted(&mut resumed, &[37]), [0; 0], "it begins anew");
     }
 
     /// Clients have up to five batches in flight, and repeat all of them.
     #[test]
     fn earliest_batch_in_flight_continues() {
         let mut resumed = ResumedSequences::default();
-        assert_eq!(accepted(&mut resumed, &[37, 38, 39, 37, 38, 39, 38, 38]), []);
+        assert_eq!(accepted(&mut resumed, &[37, 38, 39, 37, 38, 39, 38, 38]), [0; 0]);
         assert_eq!(accepted(&mut resumed, &[37]), [37]);
     }
 
     #[test]
     fn earlier_batch_begins_anew() {
         let mut resumed = ResumedSequences::default();
-        assert_eq!(accepted(&mut resumed, &[38, 38, 37, 38, 37]), []);
+        assert_eq!(accepted(&mut resumed, &[38, 38, 37, 38, 37]), [0; 0]);
         // An earlier one fails again, for lack of in-sync replicas.
         resumed.failed(ProducerId::new(7), Sequence::new(36));
-        assert_eq!(accepted(&mut resumed, &[37, 37]), []);
+        assert_eq!(accepted(&mut resumed, &[37, 37]), [0; 0]);
         resumed.failed(ProducerId::new(7), Sequence::new(38));
         resumed.failed(ProducerId::new(6), Sequence::FIRST);
         assert_eq!(accepted(&mut resumed, &[37]), [37]);
@@ -139,7 +139,7 @@ mod tests {
     #[test]
     fn new_leader_begins_anew() {
         let mut resumed = ResumedSequences::default();
-        assert_eq!(accepted(&mut resumed, &[37, 37]), []);
+        assert_eq!(accepted(&mut resumed, &[37, 37]), [0; 0]);
         assert!(!check(&mut resumed, &batch(7, 37), 2));
         let restarted = ProducerBatch { epoch: ProducerEpoch::new(1), ..batch(7, 37) };
         assert!(!check(&mut resumed, &restarted, 2));

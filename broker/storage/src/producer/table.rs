@@ -190,7 +190,13 @@ impl ProducerTable {
             // The coordinator tells a fenced producer more than an unknown sequence would.
             return Ok(permitted);
         }
-        self.check_first_sequence(batch)?;
+        if !self.may_begin_with(batch) {
+            let ProducerBatch { producer, epoch, first: found, continuation, .. } = *batch;
+            if continuation == Continuation::Never {
+                return Err(SequenceError::UnknownProducer { producer, epoch, found });
+            }
+            return Ok(SequenceCheck::NeedsConfirmation);
+        }
         let producers_max = limits.producers_max;
         if found.is_none() && self.unfinished() >= producers_max && !self.can_make_room(now) {
             return Err(SequenceError::TooMany { producer: batch.producer, producers_max });
@@ -199,8 +205,8 @@ impl ProducerTable {
     }
 
     /// Checks the sequence of a producer of which no batch is known.
-    fn check_first_sequence(&self, batch: &ProducerBatch) -> Result<(), SequenceError> {
-        let ProducerBatch { producer, epoch, first: found, continuation, .. } = *batch;
+    fn may_begin_with(&self, batch: &ProducerBatch) -> bool {
+        let ProducerBatch { producer, first, continuation, .. } = *batch;
         let mut may_continue = match continuation {
             Continuation::Never => false,
             Continuation::AfterDiscard => self.discarded_end.is_some_and(|end| producer < end),
@@ -209,10 +215,7 @@ impl ProducerTable {
         if defects::planted(Defect::ForgetProducerState) {
             may_continue = true;
         }
-        if found != Sequence::FIRST && !may_continue {
-            return Err(SequenceError::UnknownProducer { producer, epoch, found });
-        }
-        Ok(())
+        first == Sequence::FIRST || may_continue
     }
 
     /// Applies a batch that was appended or found in the log; `marker` is its content if it is a marker. `appended` is

@@ -143,7 +143,8 @@ pub(super) fn producer_answers(node: &Node) -> Vec<Answer> {
         let appended = node.partition.append(&batch, LeaderEpoch::UNCHECKED, true, NOW);
         let known = node.partition.last_sequence(ProducerId::new(producer));
         let known = known.map_or(-1, |sequence| sequence.get().into());
-        let offsets = appended.map(|accepted| vec![accepted.base_offset.get(), known]);
+        let offsets =
+            appended.map(|accepted| vec![accepted.base_offset.map_or(-1, Offset::get), known]);
         Answer::new(format!("producer {producer}, sequence {sequence}"), offsets)
     };
     let producers = PRODUCERS.into_iter().zip(NEXT_SEQUENCES);

@@ -91,5 +91,5 @@ fn late_repair_holds_back_only_the_affected_producer() {
     other().unwrap();
     assert_eq!(leader.append(2).unwrap_err().code(), ErrorCode::LeaderNotAvailable);
     repair_second_batch(&leader, &follower, 2);
-    assert_eq!(leader.append(2).unwrap().base_offset, Offset::new(3));
+    assert_eq!(leader.append(2).unwrap().base_offset, Some(Offset::new(3)));
 }

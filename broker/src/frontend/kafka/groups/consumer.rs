@@ -74,7 +74,7 @@ impl Translate for ConsumerGroupHeartbeatRequest {
                     assignment: answer.target.map(assignment),
                     ..Default::default()
                 };
-                Reply::new(Vec::new(), response)
+                Reply::plain(response)
             }
             Err(failure) => {
                 let error_code = kafka_error(ApiKey::ConsumerGroupHeartbeat, &failure);

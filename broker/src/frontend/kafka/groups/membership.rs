@@ -51,11 +51,11 @@ impl Translate for JoinGroupRequest {
             client: ClientInfo::default(),
         };
         context.begin(join, move |result| match result {
-            Ok(JoinResponse::Joined(joined)) => Reply::new(Vec::new(), respond_to_join(joined)),
+            Ok(JoinResponse::Joined(joined)) => Reply::plain(respond_to_join(joined)),
             Ok(JoinResponse::MemberId(member_id)) => {
                 let error_code = kafka::ErrorCode::MEMBER_ID_REQUIRED;
                 let response = JoinGroupResponse { error_code, member_id, ..Default::default() };
-                Reply::new(Vec::new(), response)
+                Reply::plain(response)
             }
             Err(failure) => {
                 let error_code = kafka_error(ApiKey::JoinGroup, &failure);
@@ -105,7 +105,7 @@ impl Translate for SyncGroupRequest {
                     assignment: synced.assignment,
                     ..Default::default()
                 };
-                Reply::new(Vec::new(), response)
+                Reply::plain(response)
             }
             Err(failure) => {
                 let error_code = kafka_error(ApiKey::SyncGroup, &failure);
@@ -127,7 +127,7 @@ impl Translate for HeartbeatRequest {
             instance: self.group_instance_id,
         };
         context.begin(heartbeat, |result| match result {
-            Ok(()) => Reply::new(Vec::new(), HeartbeatResponse::default()),
+            Ok(()) => Reply::plain(HeartbeatResponse::default()),
             // Clients expect no error while the group loads, and some stop consuming if they get one.
             Err(failure) if failure.code == ErrorCode::CoordinatorLoading => {
                 Reply::new(vec![failure.code], HeartbeatResponse::default())

@@ -33,7 +33,7 @@ impl Translate for ListTransactionsRequest {
         let unknown_state_filters = names.into_iter().filter(|name| !is_state(name)).collect();
         let mut response = ListTransactionsResponse { unknown_state_filters, ..Default::default() };
         if excludes_all {
-            return context.respond(Reply::new(Vec::new(), response));
+            return context.respond(Reply::plain(response));
         }
         let list = List {
             states,

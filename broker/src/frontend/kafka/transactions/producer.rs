@@ -87,7 +87,7 @@ impl Translate for EndTxnRequest {
         context.begin(end, move |result| match result {
             Ok(ProducerPair { id: producer_id, epoch: producer_epoch }) => {
                 let response = EndTxnResponse { producer_id, producer_epoch, ..Default::default() };
-                Reply::new(Vec::new(), response)
+                Reply::plain(response)
             }
             Err(failure) => {
                 let error_code = end_error(version, commit, &failure);

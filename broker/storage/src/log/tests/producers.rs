@@ -20,7 +20,7 @@ impl Fixture {
     fn may_continue(&mut self, producer: i64) -> bool {
         let (producer, epoch) = (ProducerId::new(producer), ProducerEpoch::new(0));
         let batch = sequenced(1, 10, producer, epoch, Sequence::new(30)).continuing();
-        self.log().append(&batch, LeaderEpoch::new(4), NOW).is_ok()
+        self.log().append(&batch, LeaderEpoch::new(4), NOW).unwrap().appended().is_some()
     }
 
     /// Replaces all snapshots by those that an earlier release would have written.

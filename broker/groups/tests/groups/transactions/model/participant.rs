@@ -156,6 +156,7 @@ impl Participant {
                 index + 1
             }
             Ok(SequenceCheck::Forgotten { below }) => index_of(below),
+            Ok(SequenceCheck::NeedsConfirmation) => unreachable!("the model confirms at once"),
             Err(error) => {
                 let code = error.code();
                 network.totals.outdated_permits +=

@@ -91,7 +91,7 @@ impl Translate for ListPartitionReassignmentsRequest {
             match result {
                 Ok(moving) => {
                     response.topics = list(moving);
-                    Reply::new(Vec::new(), response)
+                    Reply::plain(response)
                 }
                 Err(failure) => {
                     response.error_code = kafka_error(ApiKey::ListPartitionReassignments, &failure);

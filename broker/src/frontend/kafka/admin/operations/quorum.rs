@@ -26,7 +26,7 @@ impl Translate for DescribeQuorumRequest {
             return context.respond(refuse(Failure::new(ErrorCode::UnknownPartition, message)));
         }
         context.begin(Request, |result| match result {
-            Ok(quorum) => Reply::new(Vec::new(), describe(&quorum)),
+            Ok(quorum) => Reply::plain(describe(&quorum)),
             Err(failure) => refuse(failure),
         })
     }

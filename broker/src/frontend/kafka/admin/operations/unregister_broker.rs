@@ -18,7 +18,7 @@ impl Translate for UnregisterBrokerRequest {
         let is_unknown = context.view.broker(broker).is_none();
         let respond = move |result: Result<Removal, Failure>| {
             let Err(failure) = result.and_then(|removal| check_done(broker, &removal)) else {
-                return Reply::new(Vec::new(), UnregisterBrokerResponse::default());
+                return Reply::plain(UnregisterBrokerResponse::default());
             };
             let error_code = if is_unknown && failure.code == ErrorCode::InvalidRequest {
                 kafka::ErrorCode::BROKER_ID_NOT_REGISTERED
