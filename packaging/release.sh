@@ -25,6 +25,7 @@ case $newest in
     *) refuse "CHANGELOG.md must begin with '## Unreleased' or '## $version', not with '$newest'" ;;
 esac
 
+python3 -B scripts/client-api/check.py --release
 packaging/version.sh "$version"
 sed -i "s/^## Unreleased$/## $version/" CHANGELOG.md
 git diff --quiet || git commit --quiet --all --message "release: make the workspace $version"

@@ -46,8 +46,8 @@
 //!
 //! [`ClientBuilder::tls`] shows how to connect to a secured cluster.
 //!
-//! Descriptions such as [`DescribedTopic`] and [`ClusterDescription`] are the protocol's messages, which gain fields
-//! with new versions of the protocol. End a pattern for a description with `..`.
+//! Later releases keep this API working, including the re-exported types. Only types that are
+//! marked `non_exhaustive` gain fields or variants.
 //!
 //! More in the crate's `examples`: `worker_pool` (several processes, each record at least once),
 //! `exactly_once` (stores the offset with the result in an `SQLite` table), `copy_exactly_once`
