@@ -96,7 +96,7 @@ impl OpenFetch {
             }
         }
         while !self.needs_disk && self.budget(true).0 > 0 {
-            let Some(candidate) = self.session.state.locked().logs.take_behind() else { break };
+            let Some(candidate) = self.take_behind() else { break };
             self.read(&candidate, reads, now);
         }
         if self.answers.is_empty() || self.waits_for_disk() {
@@ -104,6 +104,13 @@ impl OpenFetch {
         }
         self.add_offsets(now, now);
         Some(self.take(now))
+    }
+
+    /// The next log that is catching up, unless a later fetch has begun during the reads. That
+    /// fetch may have named the log, and the follower would ignore its records in this response.
+    fn take_behind(&self) -> Option<Candidate> {
+        let mut state = self.session.state.locked();
+        if state.is_current(self.sequence) { state.logs.take_behind() } else { None }
     }
 
     /// Whether to wait for the disk before responding. Every other response omits records that must be read from disk:

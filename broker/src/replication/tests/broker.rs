@@ -36,6 +36,7 @@ pub(in crate::replication) struct Broker {
     pub(in crate::replication) sessions: LeaderSessions,
     /// The partitions that it follows on the other broker.
     pub(in crate::replication) fetches: FetchState,
+    pub(in crate::replication) disk: SimDisk,
     clock: Arc<ManualClock>,
     background: SteppedDirectory,
     reports: Arc<Reports>,
@@ -104,7 +105,8 @@ impl Broker {
         let owner = Owner { node: broker, cluster: None };
         let options =
             LogDirOptions { free_bytes_min: 0, reserve_bytes: 0, open_files: OpenFiles::new(64) };
-        let fs: Arc<dyn FileSystem> = Arc::new(SimDisk::new(1));
+        let disk = SimDisk::new(1);
+        let fs: Arc<dyn FileSystem> = Arc::new(disk.clone());
         let dir = LogDir::open(fs, Path::new("/data"), &owner, options).unwrap();
         let figures = metrics.directory(dir.path());
         let ticks: Arc<dyn Clock> = Arc::clone(clock) as _;
@@ -139,7 +141,7 @@ impl Broker {
         }
         let fetches = FetchState::new(me, 1, FetchOptions::default());
         let (sessions, clock) = (LeaderSessions::new(Arc::clone(&table)), Arc::clone(clock));
-        Self { me, table, sessions, fetches, clock, background, reports, proposals }
+        Self { me, table, sessions, fetches, disk, clock, background, reports, proposals }
     }
 
     pub(in crate::replication) fn now(&self) -> Monotonic {

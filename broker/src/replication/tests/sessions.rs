@@ -1,6 +1,6 @@
 //! The cost of a leader's sessions, and the fetches that they refuse.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use thalweg_protocol::{BrokerEpoch, LeaderEpoch, TimestampMs, TopicPartition};
@@ -8,7 +8,7 @@ use thalweg_protocol::{BrokerEpoch, LeaderEpoch, TimestampMs, TopicPartition};
 use super::broker::{Broker, both_in_sync, partition};
 use crate::base::ManualClock;
 use crate::partition::{Durability, Leadership};
-use crate::replication::leader_sessions::{Reads, Started};
+use crate::replication::leader_sessions::{LeaderSessions, Reads, Started};
 use crate::replication::{ReplicaAnswer, ReplicaFetch, ReplicaFetched};
 
 /// Lets broker 2 follow `partitions` partitions on broker 1.
@@ -233,4 +233,39 @@ fn followers_confirm_leadership() {
     assert!(!may_be_superseded(), "this fetch was sent after the first answer");
     clock.advance(Duration::from_millis(500));
     assert!(may_be_superseded(), "a second has passed since");
+}
+
+/// A broker gets a second new replica while the leader reads the first replica from its disk.
+#[test]
+fn replaced_fetch_leaves_new_replica_to_its_successor() {
+    let (leader, mut follower, _) = pair(2);
+    let isr = vec![leader.me.broker];
+    let alone = Leadership { partition_epoch: 2, isr, ..both_in_sync(LeaderEpoch::new(1)) };
+    leader.disk.set_cold(true);
+    for at in [partition(0), partition(1)] {
+        leader.replica(at).lead(&alone, leader.now()).unwrap();
+        leader.append(at, b"a record");
+    }
+    let sessions = Arc::new(LeaderSessions::new(Arc::clone(&leader.table)));
+    let (added, now) = (partition(1), leader.now());
+    follower.fetches.forget(added);
+    let first = follower.fetches.next(follower.now()).unwrap();
+    follower.follow(added, leader.me.broker, 1);
+    let second = follower.fetches.due(1, follower.now()).unwrap();
+    let (second_id, (sender, begun)) = (second.id(), mpsc::channel());
+    let arriving = Mutex::new(Some((Arc::clone(&sessions), second)));
+    leader.disk.during_cold_read(move || {
+        let Some((sessions, second)) = arriving.lock().unwrap().take() else { return };
+        sender.send(sessions.begin(&second, Reads::Cached, now)).unwrap();
+    });
+    let Ok(Started::Ready(fetched)) = sessions.begin(&first, Reads::Blocking, now) else {
+        panic!("the first replica gets no records")
+    };
+    follower.take(first.id(), fetched);
+    let Ok(Ok(Started::Pending(mut open))) = begun.try_recv() else {
+        panic!("vacuous: the second fetch does not wait for the disk")
+    };
+    let fetched = open.answer(Reads::Blocking, leader.now());
+    follower.take(second_id, fetched.expect("the follower would wait for ever"));
+    assert_eq!(follower.log(added), leader.log(added));
 }
