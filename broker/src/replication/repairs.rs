@@ -1,14 +1,18 @@
 //! Repairs a follower whose leader has a damaged log: copies the records from another follower, or marks them as lost
 //! if no replica has them.
 //!
-//! If a replica that may have them does not respond, the repair waits and asks again.
+//! If a replica that may have them does not respond, the repair waits and asks again. It also waits
+//! if compaction may have left other records there than the leader had. The leader then repairs its
+//! own log, or hands over.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
+use thalweg_protocol::batch::BatchReader;
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId};
 
 use super::fetch_state::FollowerStep;
@@ -28,7 +32,8 @@ pub(super) struct Repair {
     pub(super) range: DamagedRange,
 }
 
-/// The result of a repair; `None` if a replica that may have the records does not respond.
+/// The result of a repair; `None` if a replica that may have the records does not respond, or has
+/// no usable batch.
 pub(super) type Repaired = (Arc<Partition>, Option<Result<ReplicaPosition, PartitionError>>);
 
 /// The repairs of partitions that follow one leader broker.
@@ -70,6 +75,11 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
     let sources = Sources { at: partition.at(), epoch, brokers, absent: None };
     let step = match sources.read(from, &options).await {
         Search::Found { broker, records } => {
+            let records = uncompacted(&records, partition.reader().removed_tombstones_end());
+            if records.is_empty() {
+                tracing::warn!(%partition, %from, %broker, "the leader's log is damaged, and this replica may be compacted differently; waiting for the leader's repair");
+                return (partition, None);
+            }
             tracing::info!(%partition, %from, %broker, "the leader's log is damaged: copied from another replica");
             let records = ReplicaRecords {
                 records: records.into(),
@@ -94,4 +104,37 @@ async fn run(repair: Repair, options: FetcherOptions) -> Repaired {
     let replica = Arc::clone(&partition);
     let done = run_blocking(move || step.execute(&replica, now)).await;
     (partition, Some(done))
+}
+
+/// The first batches of another follower, as far as they can stand between those of the leader.
+///
+/// A batch that has lost records may lack the tombstone of a record from the leader.
+/// Below `removed_tombstones_end` a batch may have a record whose tombstone the leader has removed.
+pub fn uncompacted(records: &Bytes, removed_tombstones_end: Offset) -> Bytes {
+    let headers = BatchReader::new(records.clone()).map_while(Result::ok).map(|batch| batch.header);
+    let usable = headers.take_while(|header| {
+        header.base_offset >= removed_tombstones_end
+            && header.record_count > header.last_offset_delta
+    });
+    records.slice(..usable.map(|header| header.total_bytes()).sum::<usize>())
+}
+
+#[cfg(test)]
+mod tests {
+    use thalweg_protocol::TimestampMs;
+    use thalweg_protocol::batch::{Attributes, BatchBuilder, Compression, offsets_only};
+
+    use super::*;
+
+    #[test]
+    fn nothing_is_copied_where_either_log_may_lack_tombstones() {
+        let mut builder = BatchBuilder::new(Compression::None, 1024);
+        builder.try_append(TimestampMs::new(1), Some(b"key"), Some(b"value"), &[]).unwrap();
+        let whole = builder.build_unsequenced();
+        let (_, emptied) =
+            offsets_only(Offset::new(1), 0, LeaderEpoch::FIRST, Attributes::default());
+        let records = Bytes::from([&whole[..], &emptied].concat());
+        assert_eq!(uncompacted(&records, Offset::ZERO), whole);
+        assert_eq!(uncompacted(&records, Offset::new(1)), Bytes::new());
+    }
 }
