@@ -8,6 +8,9 @@
 //!
 //! A damaged member of the ISR stays in it: all its other records remain a copy, also for the repair of other replicas.
 //! A replica that a bug has taken offline is not repaired, but its leadership is handed over.
+//!
+//! Invariant: a replica has at most one running job, an attempt or an election, and keeps its case
+//! until that job ends. Two repairs of one log would write the same file.
 
 mod attempt;
 
@@ -105,6 +108,8 @@ impl Healer {
             }
         }
         options.metrics.damaged_replicas.set(amount(damaged));
+        let running_cases = self.cases.values().filter(|case| case.is_running).count();
+        assert_eq!(running_cases, self.running.len(), "each running case has one job");
     }
 
     /// Has another in-sync replica elected. Tries them in turn, because the same bug may stop the first one.
@@ -116,17 +121,28 @@ impl Healer {
         let successors = self.repairer.successors(&partition);
         let turn = (case.attempts as usize).checked_rem(successors.len());
         let Some(&successor) = turn.and_then(|turn| successors.get(turn)) else { return };
-        case.is_running = true;
+        assert_ne!(successor, self.repairer.options.me.broker, "a successor is another broker");
         self.elect(partition, successor);
     }
 
-    fn elect(&self, partition: Arc<Partition>, leader: BrokerId) {
-        let repairer = Arc::clone(&self.repairer);
-        let election = async move {
-            repairer.elect(&partition, leader).await;
-            (partition, Attempted::default())
-        };
-        self.running.push(election.boxed());
+    fn elect(&mut self, partition: Arc<Partition>, leader: BrokerId) {
+        let (repairer, replica) = (Arc::clone(&self.repairer), Arc::clone(&partition));
+        self.start(partition, async move {
+            repairer.elect(&replica, leader).await;
+            Attempted::default()
+        });
+    }
+
+    fn start(
+        &mut self,
+        partition: Arc<Partition>,
+        job: impl Future<Output = Attempted> + Send + 'static,
+    ) {
+        let case = self.cases.get_mut(&partition.at()).expect("a job belongs to a case");
+        assert!(!case.is_running, "{partition} has one job at a time");
+        assert!(self.running.len() < RUNNING_MAX, "the number of jobs is bounded");
+        case.is_running = true;
+        self.running.push(async move { (partition, job.await) }.boxed());
     }
 
     fn look_at_damaged(&mut self, partition: Arc<Partition>, ranges: usize, now: Monotonic) {
@@ -141,10 +157,9 @@ impl Healer {
         } else if now < case.next_attempt {
             return;
         }
-        case.is_running = true;
         let attempt =
             Attempt::new(Arc::clone(&self.repairer), Arc::clone(&partition), case.attempts);
-        self.running.push(async move { (partition, attempt.run().await) }.boxed());
+        self.start(partition, attempt.run());
     }
 
     /// Does not wait for an attempt to end: repairs rewrite one segment at a time, so that may take hours.
@@ -168,14 +183,14 @@ impl Healer {
         if !case.has_handed_over {
             self.cases.remove(&at);
         } else if intact_for >= HAND_BACK_AFTER && self.running.len() < RUNNING_MAX {
-            case.is_running = true;
             case.has_handed_over = false;
             self.elect(partition, BrokerId::NONE);
         }
     }
 
     fn ended(&mut self, partition: &Partition, attempted: Attempted) {
-        let Some(case) = self.cases.get_mut(&partition.at()) else { return };
+        let case = self.cases.get_mut(&partition.at()).expect("a case outlives its job");
+        assert!(case.is_running, "only a running job of {partition} ends");
         let pause = LOOK.saturating_mul(1 << case.attempts.min(16)).min(PAUSE_MAX);
         case.next_attempt = self.repairer.options.clock.now().plus(pause);
         case.is_running = false;

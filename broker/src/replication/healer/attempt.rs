@@ -113,22 +113,29 @@ pub(super) struct Attempted {
 pub(super) struct Attempt {
     repairer: Arc<Repairer>,
     partition: Arc<Partition>,
-    /// Whether to log the first range that is not repaired. Attempts are repeated for as long as there is damage.
-    logs_failure: bool,
-    /// Whether to wait for a running replica that cannot tell yet which epoch a batch has.
-    is_patient: bool,
+    /// The number of attempts that have failed for the same damage.
+    earlier: u32,
     attempted: Attempted,
 }
 
 impl Attempt {
-    /// `earlier` is the number of attempts that have failed for the same damage.
     pub(super) fn new(repairer: Arc<Repairer>, partition: Arc<Partition>, earlier: u32) -> Self {
-        let (logs_failure, is_patient) = (earlier == PATIENT_ATTEMPTS, earlier < PATIENT_ATTEMPTS);
-        Self { repairer, partition, logs_failure, is_patient, attempted: Attempted::default() }
+        Self { repairer, partition, earlier, attempted: Attempted::default() }
     }
 
     pub(super) async fn run(mut self) -> Attempted {
-        let mut ranges = self.partition.damage().into_iter();
+        let failure = self.repair_ranges().await;
+        // Attempts are repeated for as long as there is damage, so only one attempt logs.
+        if let Some((range, reason)) = failure.filter(|_| self.earlier == PATIENT_ATTEMPTS) {
+            let (partition, BadRange { from, next_good }) = (&self.partition, range);
+            tracing::error!(%partition, %from, %next_good, reason, "damaged records are not repaired; trying again");
+        }
+        self.attempted
+    }
+
+    /// Returns the first range whose repair has failed, and the reason.
+    async fn repair_ranges(&mut self) -> Option<(BadRange, String)> {
+        let (mut ranges, mut first_failure) = (self.partition.damage().into_iter(), None);
         while let Some(range) = ranges.next() {
             let Some(search) = self.repairer.search(&self.partition, range).await else { break };
             let is_alone = match search {
@@ -138,7 +145,8 @@ impl Attempt {
                 // either decision.
                 Search::Unknown { .. } => {
                     let sources = self.repairer.sources(&self.partition);
-                    !self.is_patient && sources.is_some_and(|it| it.absent.is_none())
+                    self.earlier >= PATIENT_ATTEMPTS
+                        && sources.is_some_and(|it| it.absent.is_none())
                 }
             };
             if is_alone && self.decide_epochs().await {
@@ -149,7 +157,10 @@ impl Attempt {
             let failure = match search {
                 Search::Found { broker, .. } => {
                     self.hand_over(Some(broker)).await;
-                    if self.partition.wants_copy() || !self.repair(range, broker).await {
+                    if let Err(error) = self.repair(range, broker).await {
+                        return first_failure.or_else(|| Some((range, error.to_string())));
+                    }
+                    if self.partition.wants_copy() {
                         break;
                     }
                     let mut left = self.partition.damage();
@@ -165,9 +176,9 @@ impl Attempt {
             if !is_committed {
                 self.hand_over_uncommitted(range).await;
             }
-            self.log_failure(range, &failure);
+            first_failure.get_or_insert((range, failure));
         }
-        self.attempted
+        first_failure
     }
 
     /// Returns whether this replica leads and has decided a disputed epoch.
@@ -206,8 +217,11 @@ impl Attempt {
         repairer.request_election(partition, broker, true).await;
     }
 
-    /// Repairs the segment that contains `range`, whose records `source` has. Returns false if that has failed.
-    async fn repair(&mut self, range: BadRange, source: BrokerId) -> bool {
+    /// Repairs the segment that contains `range`, whose records `source` has, or asks for a copy.
+    async fn repair(&mut self, range: BadRange, source: BrokerId) -> Result<(), RepairError> {
+        if self.partition.wants_copy() {
+            return Ok(());
+        }
         let (repairer, partition) = (Arc::clone(&self.repairer), Arc::clone(&self.partition));
         let rewrite = async move {
             let shared = Arc::clone(&repairer);
@@ -225,24 +239,16 @@ impl Attempt {
         };
         let partition = &self.partition;
         match repaired {
-            Ok(0) => return true,
+            Ok(0) => {}
             Ok(offsets) => {
                 tracing::info!(%partition, from = %range.from, offsets, "repaired damaged records with those of another replica");
-                return true;
             }
             Err(error @ RepairError::Misfit { .. }) => {
                 tracing::warn!(%partition, %error, "the damage cannot be repaired in place; asking the leader for a new copy");
                 partition.request_copy();
             }
-            Err(error) => self.log_failure(range, &error.to_string()),
+            Err(error) => return Err(error),
         }
-        false
-    }
-
-    fn log_failure(&mut self, range: BadRange, reason: &str) {
-        if std::mem::take(&mut self.logs_failure) {
-            let (partition, BadRange { from, next_good }) = (&self.partition, range);
-            tracing::error!(%partition, %from, %next_good, reason, "damaged records are not repaired; trying again");
-        }
+        Ok(())
     }
 }
