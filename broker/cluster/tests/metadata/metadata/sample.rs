@@ -303,7 +303,7 @@ pub(crate) fn operations_kinds() -> Vec<Vec<Record>> {
     ]
 }
 
-/// Entries to follow [`operations_kinds`], with the settings that metadata version 5 adds.
+/// Entries to follow [`operations_kinds`], with the settings and the sickness of version 5.
 pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
     let set = |broker, name: &str, value: &str| SettingEdit {
         broker,
@@ -315,7 +315,14 @@ pub(crate) fn defaults_kinds() -> Vec<Vec<Record>> {
         set(BROKER, "topic_defaults.retention.ms", "2000"),
         set(BrokerId::NONE, "topic_defaults.retention.ms", "-1"),
     ];
-    vec![vec![MetadataVersionRaised { version: 5 }.into()], vec![SettingsChanged { edits }.into()]]
+    let sickness = Some(Sickness::PacketLoss);
+    vec![
+        vec![MetadataVersionRaised { version: 5 }.into()],
+        vec![
+            SettingsChanged { edits }.into(),
+            SicknessChanged { broker: BROKER, epoch: BrokerEpoch::new(2), sickness }.into(),
+        ],
+    ]
 }
 
 /// Gives a move of `partition` each reason in turn, and changes a factor, a drain and settings.
