@@ -17,7 +17,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use fastrand::Rng;
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught_by_any;
 use thalweg_protocol::batch::{BatchHeader, HEADER_BYTES};
 use thalweg_protocol::{BrokerId, LeaderEpoch};
 use thalweg_storage::{BadRange, METADATA_FILE, Read, RepairError};
@@ -31,6 +32,9 @@ use crate::{HistoryCheck, Leadership};
 /// synced or deleted.
 const ESSENTIAL: [&str; 4] =
     [METADATA_FILE, "meta.properties", "recovery-point.checkpoint", "log-start.checkpoint"];
+
+/// The number of flips between two lines of progress.
+const PROGRESS_EVERY: usize = 2_000;
 
 #[derive(Clone, Debug)]
 struct Flip {
@@ -95,6 +99,19 @@ impl Trials {
             }
         }
         flips
+    }
+
+    /// Returns the failures. Prints them at once, too, and the progress.
+    fn run_all(&mut self, flips: &[Flip]) -> Vec<String> {
+        let (stop, mut failures) = (self.history.stop, Vec::new());
+        for (done, flip) in (1..).zip(flips) {
+            self.count("flip");
+            failures.extend(self.run(flip).inspect_err(|failure| eprintln!("{failure}")).err());
+            if done % PROGRESS_EVERY == 0 || done == flips.len() {
+                eprintln!("{stop:?}: {done} of {} flips, {} failed", flips.len(), failures.len());
+            }
+        }
+        failures
     }
 
     /// Returns a description of the first wrong answer or panic.
@@ -219,20 +236,23 @@ fn start(files: &Files, broker: i32) -> Node {
     Node::start(files.disk(), broker, &settings()).unwrap()
 }
 
-/// Runs the flips that `picks` selects, after each kind of stop. Fails with the first failures.
+/// Runs the flips that `picks` selects, on one thread for each kind of stop. Fails with a list of
+/// all failures.
 fn check_flips(mut picks: impl FnMut(Vec<Flip>) -> Vec<Flip>) -> Seen {
-    let (mut seen, mut failures) = (Seen::new(), Vec::new());
-    for stop in Stop::ALL {
+    let threads = Stop::ALL.map(|stop| {
         let mut trials = Trials::new(stop);
-        trials.seen = seen;
-        for flip in picks(trials.flips()) {
-            trials.count("flip");
-            failures.extend(trials.run(&flip).err());
+        let flips = picks(trials.flips());
+        std::thread::spawn(move || (trials.run_all(&flips), trials.seen))
+    });
+    let (mut seen, mut failures) = (Seen::new(), Vec::new());
+    for thread in threads {
+        let (failed, remedies) = thread.join().unwrap();
+        failures.extend(failed);
+        for (remedy, count) in remedies {
+            *seen.entry(remedy).or_default() += count;
         }
-        seen = trials.seen;
     }
-    let first = &failures[..failures.len().min(30)];
-    assert!(failures.is_empty(), "{} flips fail:\n{}", failures.len(), first.join("\n"));
+    assert!(failures.is_empty(), "{} flips fail:\n{}", failures.len(), failures.join("\n"));
     seen
 }
 
@@ -309,10 +329,7 @@ fn planted_defects_change_an_answer() {
         (Defect::KeepStateAfterRepair, &control_flags),
         (Defect::TrustEpochFile, &epoch_file),
     ] {
-        let planted = plant(defect);
-        let changes_answer = |wrong: String| wrong.contains("expected Answer");
-        let caught = flips.iter().rfind(|flip| trials.run(flip).is_err_and(changes_answer));
-        drop(planted);
-        trials.run(caught.unwrap_or_else(|| panic!("{defect} changes no answer"))).unwrap();
+        let defects = [(defect, "expected Answer")];
+        assert_caught_by_any(&defects, flips.iter().rev(), |flip, _| trials.run(flip));
     }
 }

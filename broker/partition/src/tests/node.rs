@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock, Mutex};
 
 use bytes::Bytes;
 use thalweg_base::config::BrokerConfig;
-use thalweg_base::metrics::Metrics;
+use thalweg_base::metrics::{DirectoryMetrics, Metrics};
 use thalweg_base::{Clock, ManualClock, Monotonic};
 use thalweg_protocol::batch::{BatchBuilder, Compression, Scratch};
 use thalweg_protocol::{
@@ -71,14 +71,19 @@ impl Node {
     /// An empty replica without a role.
     pub(super) fn new(broker: i32, durability: Durability) -> Self {
         let create = |me, directory: &_, told: &_| Ok(replica(me, 0, durability, directory, told));
-        Self::on(SimDisk::new(1), broker, &metrics(), create).unwrap()
+        Self::on(SimDisk::new(1), broker, directory_metrics(), create).unwrap()
     }
 
     /// Starts a broker on a disk that has the replica. The replica has no role.
     pub(super) fn start(disk: SimDisk, broker: i32, settings: &Settings) -> Result<Self, String> {
         // Registering the metrics would take longer than all the rest of a start.
-        static SHARED: LazyLock<Arc<Metrics>> = LazyLock::new(metrics);
-        Self::on(disk, broker, &SHARED, |me, directory, told| {
+        static SHARED: LazyLock<Arc<Metrics>> = LazyLock::new(|| {
+            let mut config = BrokerConfig::default();
+            (config.metrics.topic_series_max, config.metrics.partition_series_max) = (0, 0);
+            Metrics::new(&config)
+        });
+        static OF_DIRECTORY: LazyLock<Arc<DirectoryMetrics>> = LazyLock::new(directory_metrics);
+        Self::on(disk, broker, Arc::clone(&OF_DIRECTORY), |me, directory, told| {
             let (dir, at) = (directory.dir(), partition(0));
             let opened = Log::open(dir, at, settings.log.clone(), NOW);
             let (log, _) = opened.map_err(|error| error.to_string())?;
@@ -90,7 +95,7 @@ impl Node {
     fn on(
         disk: SimDisk,
         broker: i32,
-        metrics: &Metrics,
+        figures: Arc<DirectoryMetrics>,
         open: impl FnOnce(Follower, &Arc<Directory>, &Arc<Told>) -> Result<Arc<Partition>, String>,
     ) -> Result<Self, String> {
         let broker = BrokerId::new(broker);
@@ -101,7 +106,6 @@ impl Node {
         let fs: Arc<dyn FileSystem> = Arc::new(disk.clone());
         let dir = LogDir::open(fs, Path::new("/data"), &owner, options);
         let dir = dir.map_err(|error| error.to_string())?;
-        let figures = metrics.directory(dir.path());
         let ticks: Arc<dyn Clock> = Arc::clone(&clock) as _;
         let (directory, background) = Directory::stepped(dir, ticks, figures);
         let me = Follower { broker, epoch: BrokerEpoch::new(1) };
@@ -263,6 +267,10 @@ pub(super) fn leadership(epoch: i32, partition_epoch: i32, isr: &[i32]) -> Leade
 
 fn metrics() -> Arc<Metrics> {
     Metrics::new(&BrokerConfig::default())
+}
+
+fn directory_metrics() -> Arc<DirectoryMetrics> {
+    metrics().directory(Path::new("/data"))
 }
 
 fn partition(index: i32) -> TopicPartition {

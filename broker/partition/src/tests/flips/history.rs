@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use thalweg_base::config::BrokerConfig;
 use thalweg_protocol::batch::control::Marker;
@@ -83,11 +84,14 @@ pub(super) struct History {
 
 /// A compacted topic with an index entry for every second batch.
 pub(super) fn settings() -> Settings {
-    let own = [("cleanup.policy", "compact"), ("index.interval.bytes", "100")];
-    let own = own.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let mut settings = Settings::of_topic(&BrokerConfig::default(), &own.into());
-    settings.log.preallocate = false;
-    settings
+    static SETTINGS: LazyLock<Settings> = LazyLock::new(|| {
+        let own = [("cleanup.policy", "compact"), ("index.interval.bytes", "100")];
+        let own = own.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let mut settings = Settings::of_topic(&BrokerConfig::default(), &own.into());
+        settings.log.preallocate = false;
+        settings
+    });
+    SETTINGS.clone()
 }
 
 pub(super) fn pair(producer: i64) -> ProducerPair {

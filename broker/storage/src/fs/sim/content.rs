@@ -191,8 +191,9 @@ fn sector_of(bytes: &[u8], sector: usize) -> &[u8] {
 fn lay(target: &mut [u8], at: usize, bytes: usize, source: &[u8]) {
     let start = at.min(target.len());
     let end = (at + bytes).min(target.len());
-    let mut new = source.iter().copied().chain(std::iter::repeat(0));
-    target[start..end].fill_with(|| new.next().unwrap_or(0));
+    let (copied, zeros) = target[start..end].split_at_mut(source.len().min(end - start));
+    copied.copy_from_slice(&source[..copied.len()]);
+    zeros.fill(0);
 }
 
 pub(super) fn count(items: usize) -> u64 {

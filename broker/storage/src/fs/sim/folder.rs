@@ -55,8 +55,9 @@ impl Folder {
     }
 
     pub(super) fn sync(&mut self) {
-        self.durable.clone_from(&self.live);
-        self.pending.clear();
+        for change in self.pending.drain(..) {
+            apply(&mut self.durable, &change);
+        }
     }
 
     /// Keeps any subset of the pending changes. A change is kept only with all earlier changes of the same name.
