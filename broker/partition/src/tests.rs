@@ -1,6 +1,5 @@
 //! Tests two replicas of one partition step by step: the parts that locks and the log add to the pure replica.
 
-pub(crate) mod caught;
 mod find;
 mod flips;
 mod follower_reads;
@@ -13,13 +12,13 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use thalweg_foundation::defects::{Defect, plant};
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{
     BrokerId, ErrorCode, Isolation, LeaderEpoch, Offset, PartitionIndex, ProducerId, TopicId,
     TopicPartition,
 };
 use thalweg_storage::EpochEnd;
 
-use self::caught::assert_caught;
 use self::node::{NOW, Node, leadership};
 use crate::state::effect::Effect;
 use crate::{
@@ -146,7 +145,11 @@ fn published_high_watermark_falls_with_the_log() {
     assert_eq!(follower.high_watermark(), 3);
     let end = EpochEnd { epoch: LeaderEpoch::new(1), end: Offset::new(1) };
     assert_eq!(follower.fetch(&leader), HistoryCheck::Diverges(end));
-    assert_eq!((follower.log_end(), follower.high_watermark()), (1, 1));
+    assert_eq!(
+        (follower.log_end(), follower.high_watermark()),
+        (1, 1),
+        "the high watermark falls with the log"
+    );
     follower.lead(3, &[1, 2]);
     assert!(follower.append(1).unwrap().commit.is_some(), "acknowledged without the other replica");
     assert_eq!(follower.high_watermark(), 1);
@@ -283,7 +286,7 @@ fn readers_above_the_high_watermark_wait() {
     leader.lead(2, &[1, 2]);
     assert_eq!((leader.high_watermark(), leader.log_end()), (0, 1), "vacuous");
     // The former leader had committed the record, and consumers have read it.
-    assert_eq!(read(&leader, 1).unwrap(), 0);
+    assert_eq!(read(&leader, 1).expect("a reader below the log end waits"), 0);
     let above = read(&leader, 2).map_err(|error| error.code());
     assert_eq!(above, Err(ErrorCode::OffsetOutOfRange));
 }
@@ -478,7 +481,7 @@ fn former_leader_forgets_uncommitted_records_below_log_start() {
     assert_eq!((position.log_start, position.log_end), (log_start, Offset::new(3)), "{checks:?}");
     former.lead(3, &[1]);
     let retried = former.append(0).unwrap();
-    assert_eq!(retried.base_offset, Offset::new(3), "the only copy of the record");
+    assert_eq!(retried.base_offset, Some(Offset::new(3)), "the only copy of the record");
     former.append_by(other, 3, b"another").expect("it knows the leader's producers");
 }
 
@@ -520,7 +523,7 @@ fn leader_that_resigns_acknowledges_nothing() {
     let (leader, other) = pair(Durability::Synced);
     let mut commit = leader.append(0).unwrap().commit.expect("it is not synced");
     leader.follow(&other, 2);
-    assert_eq!(commit.try_recv(), Ok(Outcome::Unknown));
+    assert_eq!(commit.try_recv(), Ok(Outcome::Unknown), "resigning commits nothing");
 }
 
 /// Checks that the replica refuses requests and roles, names the invariant, and tells no leader what it has.
@@ -537,7 +540,7 @@ fn assert_offline(node: &Node, invariant: &str) {
 }
 
 #[test]
-fn replica_that_violates_an_invariant_goes_offline() {
+fn defective_replica_goes_offline() {
     let leader = Node::new(1, Durability::Synced);
     let with_isr = |epoch, isr| Leadership { insync_replicas_min: 2, ..leadership(1, epoch, isr) };
     leader.lead_by(&with_isr(0, &[1, 2]));
@@ -550,7 +553,7 @@ fn replica_that_violates_an_invariant_goes_offline() {
 }
 
 #[test]
-fn log_that_violates_an_invariant_goes_offline() {
+fn defective_log_goes_offline() {
     let (_, follower) = diverged(Durability::Synced);
     follower.sync();
     let _planted = plant(Defect::KeepSyncedEnd);
@@ -566,19 +569,45 @@ fn log_that_violates_an_invariant_goes_offline() {
 }
 
 #[test]
-fn planted_defects_are_caught() {
-    assert_caught(&[
-        (Defect::AckBeforeFollowers, records_are_committed_once_the_follower_has_synced),
-        (Defect::KeepHighWatermark, published_high_watermark_falls_with_the_log),
-        (
-            Defect::KeepUncomparedProducers,
-            former_leader_forgets_uncommitted_records_below_log_start,
-        ),
-        (Defect::CountOldSync, sync_that_ended_before_a_truncation_counts_for_nothing),
-        (Defect::AckByOldHighWatermark, late_wakeup_answers_by_the_present_high_watermark),
-        (Defect::RefuseAboveHighWatermark, readers_above_the_high_watermark_wait),
-        (Defect::AckOnResigning, leader_that_resigns_acknowledges_nothing),
-    ]);
+fn defect_ack_before_followers() {
+    let defects = [(Defect::AckBeforeFollowers, "the follower has not synced it")];
+    assert_caught(&defects, |_| records_are_committed_once_the_follower_has_synced());
+}
+
+#[test]
+fn defect_keep_high_watermark() {
+    let defects = [(Defect::KeepHighWatermark, "the high watermark falls with the log")];
+    assert_caught(&defects, |_| published_high_watermark_falls_with_the_log());
+}
+
+#[test]
+fn defect_keep_uncompared_producers() {
+    let defects = [(Defect::KeepUncomparedProducers, "the only copy of the record")];
+    assert_caught(&defects, |_| former_leader_forgets_uncommitted_records_below_log_start());
+}
+
+#[test]
+fn defect_count_old_sync() {
+    let defects = [(Defect::CountOldSync, "acknowledged before its sync")];
+    assert_caught(&defects, |_| sync_that_ended_before_a_truncation_counts_for_nothing());
+}
+
+#[test]
+fn defect_ack_by_old_high_watermark() {
+    let defects = [(Defect::AckByOldHighWatermark, "acknowledged by an old high watermark")];
+    assert_caught(&defects, |_| late_wakeup_answers_by_the_present_high_watermark());
+}
+
+#[test]
+fn defect_refuse_above_high_watermark() {
+    let defects = [(Defect::RefuseAboveHighWatermark, "a reader below the log end waits")];
+    assert_caught(&defects, |_| readers_above_the_high_watermark_wait());
+}
+
+#[test]
+fn defect_ack_on_resigning() {
+    let defects = [(Defect::AckOnResigning, "resigning commits nothing")];
+    assert_caught(&defects, |_| leader_that_resigns_acknowledges_nothing());
 }
 
 #[tokio::test]

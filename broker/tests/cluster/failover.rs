@@ -123,10 +123,9 @@ async fn producers_start_without_the_controller() {
 }
 
 #[tokio::test]
-async fn leader_that_violates_an_invariant_is_replaced() {
+async fn defective_leader_is_replaced() {
     if !has_defect() {
-        let test = "failover::leader_that_violates_an_invariant_is_replaced";
-        return assert_passes_with(Defect::CommitBelowMinimum, test);
+        return assert_passes_with(Defect::CommitBelowMinimum);
     }
     let mut cluster = Cluster::start_with_sole_controller(0);
     for broker in 1..=3 {

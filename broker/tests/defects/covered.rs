@@ -10,13 +10,13 @@ use std::thread::current;
 use bytes::Bytes;
 use thalweg_broker::partition::{Commit, Outcome, Partition};
 use thalweg_foundation::defects::Defect;
-use thalweg_harness::until_blocking;
+use thalweg_harness::{assert_caught, assert_caught_in_child, until_blocking};
 use thalweg_protocol::batch::{Batch, BatchReader};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
 
 use crate::flushed::{EPOCH, Flushed, append};
-use crate::verdict::{Verdict, assert_caught, assert_caught_in_process, demand};
+use crate::verdict::{Verdict, demand};
 
 const PARTITIONS: i32 = 8;
 const THREADS: usize = 4;
@@ -73,9 +73,10 @@ impl Book {
         };
         let covered = BatchReader::new(durable).take_while(is_whole).count();
         let (at, acknowledged) = (self.partition.at(), self.acknowledged);
+        let counts = format!("{acknowledged} acknowledged, {readable} readable, {covered} synced");
         demand(
             acknowledged.max(readable) <= covered,
-            format!("{at}: {acknowledged} acknowledged, {readable} readable, {covered} synced"),
+            format!("{at} is ahead of the syncs: {counts}"),
         )
     }
 }
@@ -127,12 +128,13 @@ fn scenario() -> Verdict {
 }
 
 #[test]
-fn only_synced_records_are_acknowledged() {
-    assert_caught(Defect::AckBeforeSync, scenario);
+fn only_synced_records_are_acknowledged_unless_defective() {
+    let defects = [(Defect::AckBeforeSync, "ahead of the syncs")];
+    assert_caught(&defects, |_| scenario());
 }
 
 #[test]
-fn appends_during_a_sync_need_the_next_one() {
-    let test = "covered::appends_during_a_sync_need_the_next_one";
-    assert_caught_in_process(Defect::PublishEndAfterSync, test, scenario);
+fn appends_during_a_sync_need_the_next_one_unless_defective() {
+    let defects = [(Defect::PublishEndAfterSync, "ahead of the syncs")];
+    assert_caught_in_child(&defects, scenario);
 }

@@ -10,14 +10,14 @@ use thalweg_broker::metrics::Metrics;
 use thalweg_broker::partition::{NoPeers, Table};
 use thalweg_client::CommitOffset;
 use thalweg_foundation::defects::Defect;
-use thalweg_harness::until_blocking;
+use thalweg_harness::{assert_caught, assert_caught_in_child, until_blocking};
 use thalweg_protocol::{ErrorCode, MemberEpoch, Offset};
 use thalweg_storage::fs::sim::{Crash, Survivors};
 use tokio::time::timeout;
 
 use crate::machine::{Machine, TOPIC, answered_after};
 use crate::metadata::metadata;
-use crate::verdict::{Verdict, assert_caught, assert_caught_in_process, demand};
+use crate::verdict::{Verdict, demand};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(20);
 /// "loading".
 #[test]
 #[ignore = "slow: takes seconds"]
-fn loading_shard_never_reports_no_offset() {
+fn loading_shard_never_reports_no_offset_unless_defective() {
     fn scenario() -> Verdict {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
@@ -62,11 +62,12 @@ fn loading_shard_never_reports_no_offset() {
             demand(is_loading, format!("a loading shard responded {answer:?}"))
         })
     }
-    assert_caught(Defect::AnswerWhileLoading, scenario);
+    let defects = [(Defect::AnswerWhileLoading, "a loading shard responded Ok")];
+    assert_caught(&defects, |_| scenario());
 }
 
 #[test]
-fn acknowledged_commit_survives_a_power_cut() {
+fn acknowledged_commit_survives_a_power_cut_unless_defective() {
     fn scenario() -> Verdict {
         let mut machine = Machine::start();
         machine.create_topic(1, &[]);
@@ -96,6 +97,6 @@ fn acknowledged_commit_survives_a_power_cut() {
         demand(offset >= 1, format!("the first commit was lost: {offset}"))?;
         demand(!answered || offset == 2, format!("2 was answered, {offset} is there"))
     }
-    let test = "groups::acknowledged_commit_survives_a_power_cut";
-    assert_caught_in_process(Defect::AckCommitEarly, test, scenario);
+    let defects = [(Defect::AckCommitEarly, "2 was answered, 1 is there")];
+    assert_caught_in_child(&defects, scenario);
 }

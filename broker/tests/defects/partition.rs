@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use thalweg_broker::partition::{Outcome, PartitionError, Table};
 use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 
 use crate::one_partition::{EPOCH, OnePartition};
-use crate::verdict::{Verdict, assert_caught, demand};
+use crate::verdict::{Verdict, demand};
 
 #[test]
-fn acks_all_waits_for_the_sync() {
+fn acks_all_waits_for_the_sync_unless_defective() {
     fn scenario() -> Verdict {
         let one = OnePartition::unsynced();
         let commit = one.append(0, EPOCH).unwrap().commit;
@@ -18,11 +19,12 @@ fn acks_all_waits_for_the_sync() {
         one.let_sync();
         demand(commit.unwrap().blocking_recv().is_ok(), "a synced batch was never acknowledged")
     }
-    assert_caught(Defect::AckBeforeSync, scenario);
+    let defects = [(Defect::AckBeforeSync, "acknowledged before its sync")];
+    assert_caught(&defects, |_| scenario());
 }
 
 #[test]
-fn duplicate_waits_for_the_sync() {
+fn duplicate_waits_for_the_sync_unless_defective() {
     fn scenario() -> Verdict {
         let one = OnePartition::unsynced();
         let original = one.append(0, EPOCH).unwrap();
@@ -35,30 +37,32 @@ fn duplicate_waits_for_the_sync() {
         }
         Ok(())
     }
-    assert_caught(Defect::AckDuplicateEarly, scenario);
+    let defects = [(Defect::AckDuplicateEarly, "acknowledged before its original")];
+    assert_caught(&defects, |_| scenario());
 }
 
 /// Such a duplicate must not be refused immediately with the code that tells the producer that it is stored, because
 /// the original may still be lost.
 #[test]
-fn evicted_duplicate_waits_for_the_sync() {
+fn evicted_duplicate_waits_for_the_sync_unless_defective() {
     fn scenario() -> Verdict {
         let one = OnePartition::unsynced();
         for sequence in 0..7 {
             one.append(sequence, EPOCH).unwrap();
         }
         let duplicate = one.append(0, EPOCH).unwrap();
-        demand(duplicate.base_offset == Offset::NONE, "only the last batches are remembered")?;
+        demand(duplicate.base_offset.is_none(), "only the last batches are remembered")?;
         demand(duplicate.commit.is_some(), "a duplicate was acknowledged before its original")?;
         one.let_sync();
         let committed = duplicate.commit.unwrap().blocking_recv();
         demand(committed.is_ok(), "a synced batch was never acknowledged")
     }
-    assert_caught(Defect::AckDuplicateEarly, scenario);
+    let defects = [(Defect::AckDuplicateEarly, "acknowledged before its original")];
+    assert_caught(&defects, |_| scenario());
 }
 
 #[test]
-fn only_synced_records_are_readable() {
+fn only_synced_records_are_readable_unless_defective() {
     fn scenario() -> Verdict {
         let one = OnePartition::unsynced();
         let commit = one.append(0, EPOCH).unwrap().commit;
@@ -68,11 +72,12 @@ fn only_synced_records_are_readable() {
         commit.unwrap().blocking_recv().unwrap();
         demand(one.fetch(EPOCH).unwrap().bytes() > 0, "a synced batch could not be read")
     }
-    assert_caught(Defect::ReadAboveHighWatermark, scenario);
+    let defects = [(Defect::ReadAboveHighWatermark, "read before their sync")];
+    assert_caught(&defects, |_| scenario());
 }
 
 #[test]
-fn nothing_above_the_high_watermark_is_deleted() {
+fn nothing_above_the_high_watermark_is_deleted_unless_defective() {
     fn scenario() -> Verdict {
         let one = OnePartition::unsynced();
         let commit = one.append(0, EPOCH).unwrap().commit;
@@ -87,11 +92,12 @@ fn nothing_above_the_high_watermark_is_deleted() {
         let is_refused = matches!(deleted, Err(PartitionError::OutOfRange { .. }));
         demand(is_refused, format!("deleted records above the high watermark: {deleted:?}"))
     }
-    assert_caught(Defect::DeleteAboveHighWatermark, scenario);
+    let defects = [(Defect::DeleteAboveHighWatermark, "log start <= high watermark")];
+    assert_caught(&defects, |_| scenario());
 }
 
 #[test]
-fn old_leader_epoch_is_fenced() {
+fn old_leader_epoch_is_fenced_unless_defective() {
     fn scenario() -> Verdict {
         let one = OnePartition::unsynced();
         let old = LeaderEpoch::new(EPOCH.get() - 1);
@@ -105,7 +111,8 @@ fn old_leader_epoch_is_fenced() {
         let is_unknown = matches!(newer, Err(PartitionError::UnknownEpoch { .. }));
         demand(is_unknown, format!("a fetch of a later epoch: {newer:?}"))
     }
-    assert_caught(Defect::IgnoreLeaderEpoch, scenario);
+    let defects = [(Defect::IgnoreLeaderEpoch, "an append of an old epoch: Ok")];
+    assert_caught(&defects, |_| scenario());
 }
 
 /// The failed write may have been on the same disk, so the result of a later sync is not reliable.

@@ -1,14 +1,18 @@
 //! Power failures and restarts of a whole broker, compared with its acknowledgements.
 
 use thalweg_foundation::defects::Defect;
+use thalweg_harness::kafka::Connection;
+use thalweg_harness::{assert_caught_in_child, until_async};
+use thalweg_protocol::ProducerId;
+use thalweg_protocol::kafka::init_producer_id::InitProducerIdRequest;
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{Crash, SimDisk, Survivors};
 
 use crate::machine::Machine;
-use crate::verdict::{Verdict, assert_caught_in_process, demand};
+use crate::verdict::{Verdict, demand};
 
 #[test]
-fn acknowledged_records_survive_a_power_cut() {
+fn acknowledged_records_survive_a_power_cut_unless_defective() {
     fn scenario() -> Verdict {
         let mut machine = Machine::start();
         machine.create_topic(1, &[]);
@@ -21,12 +25,12 @@ fn acknowledged_records_survive_a_power_cut() {
         machine.start_broker();
         machine.check_acknowledged()
     }
-    let test = "whole::acknowledged_records_survive_a_power_cut";
-    assert_caught_in_process(Defect::AckBeforeSync, test, scenario);
+    let defects = [(Defect::AckBeforeSync, "\"at the cut\" was acknowledged")];
+    assert_caught_in_child(&defects, scenario);
 }
 
 #[test]
-fn failed_sync_is_never_acknowledged_later() {
+fn failed_sync_is_never_acknowledged_later_unless_defective() {
     fn scenario() -> Verdict {
         let mut machine = Machine::start();
         machine.create_topic(1, &[]);
@@ -38,29 +42,43 @@ fn failed_sync_is_never_acknowledged_later() {
         machine.start_broker();
         machine.check_acknowledged()
     }
-    let test = "whole::failed_sync_is_never_acknowledged_later";
-    assert_caught_in_process(Defect::RetryFailedSync, test, scenario);
+    let defects = [(Defect::RetryFailedSync, "\"at the failure\" was acknowledged")];
+    assert_caught_in_child(&defects, scenario);
+}
+
+fn new_producer_id(machine: &Machine) -> ProducerId {
+    let address = machine.broker().addresses()[0].to_string();
+    machine.run(until_async("a producer id is assigned", async || {
+        let mut connection = Connection::open(&address).await.unwrap();
+        let given = connection.call(4, &InitProducerIdRequest::default()).await.unwrap();
+        (given.producer_id.get() >= 0).then_some(given.producer_id)
+    }))
 }
 
 #[test]
-#[ignore = "slow: takes seconds"]
-fn producer_ids_stay_unique_after_a_restart() {
+fn producer_ids_stay_unique_after_a_restart_unless_defective() {
     fn scenario() -> Verdict {
         let mut machine = Machine::start();
         machine.create_topic(1, &[]);
+        // Compare the ids first: a producer whose id was never stored would only time out.
+        let before = new_producer_id(&machine);
+        machine.lose_power(Crash::seeded(1).leaving(Survivors::Nothing));
+        machine.start_broker();
+        let after = new_producer_id(&machine);
+        demand(after > before, format!("producer ids begin again: {after} follows {before}"))?;
         machine.publish(0, "first life");
         machine.lose_power(Crash::seeded(1).leaving(Survivors::Nothing));
         machine.start_broker();
-        // If it got the id of the previous producer, its first batch would be dropped as a duplicate.
+        // With the id of the previous producer, this batch would be taken for a duplicate.
         machine.publish(0, "second life");
         machine.check_acknowledged()
     }
-    let test = "whole::producer_ids_stay_unique_after_a_restart";
-    assert_caught_in_process(Defect::ProducerIdTwice, test, scenario);
+    let defects = [(Defect::ProducerIdTwice, "producer ids begin again")];
+    assert_caught_in_child(&defects, scenario);
 }
 
 #[test]
-fn partition_without_its_folder_is_offline() {
+fn partition_without_its_folder_is_offline_unless_defective() {
     fn scenario() -> Verdict {
         let mut machine = Machine::start();
         machine.create_topic(2, &[]);
@@ -75,6 +93,6 @@ fn partition_without_its_folder_is_offline() {
         demand(!machine.disk.exists(&folder), "the folder was created again")?;
         demand(machine.try_publish(0, "into the void").is_err(), "a lost partition accepts records")
     }
-    let test = "whole::partition_without_its_folder_is_offline";
-    assert_caught_in_process(Defect::RecreateMissingFolder, test, scenario);
+    let defects = [(Defect::RecreateMissingFolder, "the folder was created again")];
+    assert_caught_in_child(&defects, scenario);
 }

@@ -135,7 +135,7 @@ async fn read_committed_consumer_reads_to_the_end() {
 
 /// Case 16: a response to a request with `acks` 0 was taken for that to the next request.
 #[tokio::test]
-async fn metadata_follows_a_request_without_response() {
+pub async fn metadata_follows_a_request_without_response() {
     let (_fixture, mut client) = start_with_events().await;
     for _ in 0..3 {
         client.send(7, &produce(0, &[("events", batch(&["a"]))])).await;

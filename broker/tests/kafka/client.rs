@@ -46,9 +46,14 @@ impl KafkaClient {
     /// Sends a request and receives its response.
     pub async fn call<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
         let id = self.send(version, request).await;
-        let (correlation_id, response) = self.receive::<R>(version).await;
-        assert_eq!(correlation_id, id, "responses come in the order of the requests");
-        response
+        self.response_to::<R>(id, version).await
+    }
+
+    /// Receives the next response, which must have this correlation id.
+    pub async fn response_to<R: Request>(&mut self, id: i32, version: i16) -> R::Response {
+        let frame = within(self.frame()).await.expect("the broker has closed the connection");
+        assert_eq!(frame[..4], id.to_be_bytes(), "the response belongs to another request");
+        decode_response::<R>(version, frame).expect("the response has the expected version").1
     }
 
     /// Sends a request and returns its correlation id.
@@ -68,7 +73,7 @@ impl KafkaClient {
     /// Receives the next response, which is one to `R`, with its correlation id.
     pub async fn receive<R: Request>(&mut self, version: i16) -> (i32, R::Response) {
         let frame = within(self.frame()).await.expect("the broker has closed the connection");
-        decode_response::<R>(version, frame).unwrap()
+        decode_response::<R>(version, frame).expect("the response has the expected version")
     }
 
     /// Waits until the broker closes the connection, without a response.

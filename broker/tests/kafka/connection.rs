@@ -24,7 +24,7 @@ fn patched(api: u8, version: u8) -> Vec<Bytes> {
 }
 
 #[tokio::test]
-async fn newer_client_falls_back_to_known_versions() {
+pub async fn newer_client_falls_back_to_known_versions() {
     let (_fixture, mut client) = start_connected().await;
     for unknown in [5, 99] {
         client.send_bytes(&patched(18, unknown)).await;

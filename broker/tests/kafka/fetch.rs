@@ -80,7 +80,7 @@ async fn segments_that_compaction_emptied_are_skipped() {
 
 /// librdkafka pauses after null, and other clients fail.
 #[tokio::test]
-async fn entries_without_records_are_empty() {
+pub async fn entries_without_records_are_empty() {
     let (_fixture, mut client) = start_with_events().await;
     client.produce(7, "events", batch(&["a"])).await;
     for (topic, offset, expected) in [
@@ -89,13 +89,14 @@ async fn entries_without_records_are_empty() {
         ("missing", 0, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
     ] {
         let fetched = client.fetch(11, topic, offset).await;
-        assert_eq!((fetched.error_code, fetched.records.as_deref()), (expected, Some(&b""[..])));
+        assert_eq!(fetched.error_code, expected);
+        assert_eq!(fetched.records.as_deref(), Some(&b""[..]), "records are empty, not null");
     }
 }
 
 /// Clients that use one connection for everything, such as sarama, send a produce request behind a waiting fetch.
 #[tokio::test]
-async fn produce_behind_a_long_poll_is_not_delayed() {
+pub async fn produce_behind_a_long_poll_is_not_delayed() {
     let fixture = Fixture::start();
     for topic in ["read", "written"] {
         create(&fixture.client(), topic, 1, &[]).await;
@@ -103,13 +104,10 @@ async fn produce_behind_a_long_poll_is_not_delayed() {
     let mut client = KafkaClient::connect(&fixture).await;
     let fetching = client.send(11, &fetch("read", 0, LONG_MS)).await;
     let producing = client.send(7, &produce(-1, &[("written", batch(&["a"]))])).await;
-    let (first, fetched) = client.receive::<FetchRequest>(11).await;
-    assert_eq!((first, fetched_values(&fetched.responses[0].partitions[0]).len()), (fetching, 0));
-    let (second, produced) = client.receive::<ProduceRequest>(7).await;
-    assert_eq!(
-        (second, produced.responses[0].partition_responses[0].error_code),
-        (producing, ErrorCode::NONE)
-    );
+    let fetched = client.response_to::<FetchRequest>(fetching, 11).await;
+    assert_eq!(fetched_values(&fetched.responses[0].partitions[0]).len(), 0);
+    let produced = client.response_to::<ProduceRequest>(producing, 7).await;
+    assert_eq!(produced.responses[0].partition_responses[0].error_code, ErrorCode::NONE);
 }
 
 #[tokio::test]

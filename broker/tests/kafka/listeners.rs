@@ -9,7 +9,7 @@ use crate::client::KafkaClient;
 use crate::support::Fixture;
 
 #[tokio::test]
-async fn client_behind_a_proxy_stays_behind_it() {
+pub async fn client_behind_a_proxy_stays_behind_it() {
     let listener = || Listener::at(Address::new("127.0.0.1", 0));
     let proxy = Address::new("proxy.example", 19_092);
     let fixture = Fixture::start_with(|config| {
@@ -25,7 +25,11 @@ async fn client_behind_a_proxy_stays_behind_it() {
         let request = FindCoordinatorRequest { key: "g".to_owned(), ..Default::default() };
         let coordinator = client.call(2, &request).await;
         let expected = (expected.host.clone(), i32::from(expected.port));
-        assert_eq!((brokers[0].host.clone(), brokers[0].port), expected);
+        assert_eq!(
+            (brokers[0].host.clone(), brokers[0].port),
+            expected,
+            "the address of the client's listener"
+        );
         assert_eq!((cluster[0].host.clone(), cluster[0].port), expected);
         assert_eq!((coordinator.host, coordinator.port), expected);
     }

@@ -148,7 +148,7 @@ async fn producer_repeats_a_recompressed_batch() {
 
 /// The records get the time of the second attempt.
 #[tokio::test]
-async fn kafkajs_encodes_a_repeated_batch_anew() {
+pub async fn kafkajs_encodes_a_repeated_batch_anew() {
     let (_fixture, mut client) = start_with_events().await;
     let given = client.call(4, &InitProducerIdRequest::default()).await;
     let encode = |time, value: &str| {
@@ -163,7 +163,7 @@ async fn kafkajs_encodes_a_repeated_batch_anew() {
     }
     // After a failed request kafkajs uses its sequence numbers again. Other records must not be taken for a duplicate.
     let produced = client.produce(7, "events", encode(2, "else")).await;
-    assert_eq!(produced.error_code, ErrorCode::INVALID_REQUEST);
+    assert_eq!(produced.error_code, ErrorCode::INVALID_REQUEST, "other records are no duplicate");
 }
 
 /// Sends one record of a producer, and returns the error.

@@ -41,7 +41,7 @@ fn old_message(magic: u8) -> Bytes {
 }
 
 #[tokio::test]
-async fn each_invalid_batch_has_its_error() {
+pub async fn each_invalid_batch_has_its_error() {
     let fixture = Fixture::start();
     create(&fixture.client(), "events", 1, &[("max.message.bytes", "2000")]).await;
     let mut client = KafkaClient::connect(&fixture).await;
@@ -62,7 +62,7 @@ async fn each_invalid_batch_has_its_error() {
         ("truncated", batch(&["v"]).slice(..LENGTH), ErrorCode::INVALID_RECORD),
     ] {
         let produced = client.produce(8, "events", records).await;
-        assert_eq!(produced.error_code, expected, "{what}: {produced:?}");
+        assert_eq!(produced.error_code, expected, "the error for {what}: {produced:?}");
         assert!(produced.error_message.is_some(), "{what}");
     }
     client.produce(8, "events", batch(&["valid"])).await;

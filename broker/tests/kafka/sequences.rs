@@ -21,7 +21,7 @@ async fn send(
 
 /// Clients have up to five requests in flight, and repeat all of them after a lost connection.
 #[tokio::test]
-async fn client_repeats_its_last_five_batches() {
+pub async fn client_repeats_its_last_five_batches() {
     let (_fixture, mut client) = start_with_events().await;
     let given = client.call(4, &InitProducerIdRequest::default()).await;
     for sequence in (0..7).chain(2..7) {
@@ -35,13 +35,13 @@ async fn client_repeats_its_last_five_batches() {
     assert_eq!(old.error_code, ErrorCode::DUPLICATE_SEQUENCE_NUMBER);
     // The batches before this one are missing: the client sends them first.
     let early = send(&mut client, &given, 9).await;
-    assert_eq!(early.error_code, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER);
+    assert_eq!(early.error_code, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER, "a gap is refused");
     assert_eq!(send(&mut client, &given, 7).await.base_offset.get(), 7);
 }
 
 /// After a batch that failed for good, clients raise their epoch and begin at sequence 0 again.
 #[tokio::test]
-async fn batch_of_an_earlier_epoch_is_refused() {
+pub async fn batch_of_an_earlier_epoch_is_refused() {
     let (_fixture, mut client) = start_with_events().await;
     let old = client.call(4, &InitProducerIdRequest::default()).await;
     assert_eq!(send(&mut client, &old, 0).await.error_code, ErrorCode::NONE);
@@ -49,7 +49,7 @@ async fn batch_of_an_earlier_epoch_is_refused() {
     let new = InitProducerIdResponse { producer_epoch, ..old.clone() };
     assert_eq!(send(&mut client, &new, 0).await.base_offset.get(), 1);
     let refused = send(&mut client, &old, 1).await;
-    assert_eq!(refused.error_code, ErrorCode::INVALID_PRODUCER_EPOCH);
+    assert_eq!(refused.error_code, ErrorCode::INVALID_PRODUCER_EPOCH, "an old epoch is refused");
 }
 
 /// The broker appends such batches with one write, where it can.

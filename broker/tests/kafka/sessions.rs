@@ -42,29 +42,33 @@ fn all_values(response: &FetchResponse) -> Vec<String> {
 }
 
 #[tokio::test]
-async fn large_backlog_does_not_starve_other_partitions() {
+pub async fn large_backlog_does_not_starve_other_partitions() {
     let (_fixture, mut client) = filled().await;
     let first = client.call(12, &open()).await;
     assert_eq!(all_values(&first), ["of 0"]);
     let second = client.call(12, &next(first.session_id, 1)).await;
-    assert_eq!(all_values(&second), ["of 1"]);
+    assert_eq!(all_values(&second), ["of 1"], "partitions take turns");
 }
 
 /// The high watermark is the same in both responses, but the client needs the records.
 #[tokio::test]
-async fn consumer_catches_up_within_its_session() {
+pub async fn consumer_catches_up_within_its_session() {
     let (_fixture, mut client) = filled().await;
     let mut request = open();
     request.topics[0].partitions.pop();
     let session_id = client.call(12, &request).await.session_id;
     request.topics[0].partitions[0].fetch_offset = thalweg_protocol::Offset::new(1);
     let request = FetchRequest { session_id, session_epoch: 1, ..request };
-    assert_eq!(all_values(&client.call(12, &request).await), ["of 0"]);
+    assert_eq!(
+        all_values(&client.call(12, &request).await),
+        ["of 0"],
+        "a session returns its backlog"
+    );
 }
 
 /// The client then opens a new session.
 #[tokio::test]
-async fn client_out_of_step_learns_why() {
+pub async fn client_out_of_step_learns_why() {
     let (fixture, mut client) = filled().await;
     let session_id = client.call(12, &open()).await.session_id;
     for (request, version, expected) in [
@@ -74,7 +78,7 @@ async fn client_out_of_step_learns_why() {
         (next(session_id, 1), 12, ErrorCode::NONE),
     ] {
         let response = client.call(version, &request).await;
-        assert_eq!(response.error_code, expected);
+        assert_eq!(response.error_code, expected, "the error in epoch {}", request.session_epoch);
         assert!(expected == ErrorCode::NONE || response.responses.is_empty());
     }
     assert_eq!(values(&crate::support::read(&fixture.client(), "events", 4).await).len(), 4);

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use metrics::Counter;
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{BrokerId, ClusterId, TimestampMs, TopicId, TopicName};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
@@ -147,14 +148,11 @@ fn are_many_entries_kept() -> bool {
 }
 
 #[test]
-fn planted_mistakes_with_committed_entries_are_caught() {
-    let checks: [(Defect, fn() -> bool); 2] = [
-        (Defect::ApplySuperseded, is_superseded_entry_skipped),
-        (Defect::SnapshotWithoutLastEntry, are_many_entries_kept),
-    ];
-    for (defect, check) in checks {
-        assert!(check(), "{defect} is not planted yet");
-        let _guard = plant(defect);
-        assert!(!check(), "{defect} was not caught");
-    }
+fn defects_of_committed_entries() {
+    assert_caught(&[(Defect::ApplySuperseded, "a superseded entry is applied")], |_| {
+        assert!(is_superseded_entry_skipped(), "a superseded entry is applied");
+    });
+    assert_caught(&[(Defect::SnapshotWithoutLastEntry, "a restart loses an entry")], |_| {
+        assert!(are_many_entries_kept(), "a restart loses an entry");
+    });
 }

@@ -2,6 +2,7 @@
 
 use futures_util::FutureExt;
 use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{BatchBuilder, BatchReader, Compression, Scratch};
 use thalweg_protocol::{
@@ -10,7 +11,6 @@ use thalweg_protocol::{
 };
 use thalweg_storage::CheckedBatch;
 
-use super::caught::assert_caught;
 use super::node::{NOW, Node};
 use super::pair;
 use crate::{
@@ -180,7 +180,11 @@ fn readers_stop_at_the_oldest_open_transaction() {
             .offset
             .get()
     };
-    assert_eq!([Isolation::ReadCommitted, Isolation::ReadUncommitted].map(latest), [1, 4]);
+    assert_eq!(
+        [Isolation::ReadCommitted, Isolation::ReadUncommitted].map(latest),
+        [1, 4],
+        "readers end at the last stable offset"
+    );
     assert_eq!([0, 1, 3].map(|offset| read(&node, offset).0), [1, 0, 0], "readers above it wait");
     let uncommitted = fetch(&node, Isolation::ReadUncommitted, 1);
     assert_eq!((uncommitted.bytes() > 0, uncommitted.last_stable_offset.get()), (true, 1));
@@ -196,7 +200,7 @@ fn fetch_lists_aborted_transactions_by_first_offset() {
     end(&node, TWO, 1, Marker::Abort);
     end(&node, ONE, 1, Marker::Abort);
     node.append(0).unwrap();
-    assert_eq!(read(&node, 0), (5, vec![(1, 0), (2, 1)]));
+    assert_eq!(read(&node, 0), (5, vec![(1, 0), (2, 1)]), "a fetch lists its aborts");
     assert_eq!(read(&node, 3), (2, vec![(1, 0)]));
     assert_eq!(read(&node, 4), (1, vec![]));
     assert_eq!(fetch(&node, Isolation::ReadUncommitted, 0).aborted, []);
@@ -292,7 +296,7 @@ fn orphan_is_aborted_only_while_it_is_open() {
 fn permit_of_a_higher_epoch_aborts_the_open_transaction() {
     let node = sole_leader();
     write(&node, ONE, 1, 0).unwrap();
-    assert_eq!(write(&node, NEXT, 2, 0).unwrap().base_offset.get(), 2);
+    assert_eq!(write(&node, NEXT, 2, 0).unwrap().base_offset.unwrap().get(), 2);
     end(&node, NEXT, 2, Marker::Commit);
     assert_eq!(read(&node, 0), (4, vec![(1, 0)]));
 }
@@ -329,15 +333,28 @@ fn trailing_markers_and_aborted_records_are_no_lag() {
 }
 
 #[test]
-fn planted_defects_are_caught() {
-    assert_caught(&[
-        (Defect::AckTransactionalEarly, batch_is_acknowledged_once_committed),
-        (Defect::ConfirmMarkerEarly, marker_and_its_repetition_are_confirmed_once_committed),
-        (
-            Defect::ConfirmRepeatedMarkerEarly,
-            marker_and_its_repetition_are_confirmed_once_committed,
-        ),
-        (Defect::ReadAboveLastStable, readers_stop_at_the_oldest_open_transaction),
-        (Defect::FetchOmitsAborts, fetch_lists_aborted_transactions_by_first_offset),
-    ]);
+fn defect_ack_transactional_early() {
+    let defects = [(Defect::AckTransactionalEarly, "the follower lacks it")];
+    assert_caught(&defects, |_| batch_is_acknowledged_once_committed());
+}
+
+#[test]
+fn defect_read_above_last_stable() {
+    let defects = [(Defect::ReadAboveLastStable, "readers end at the last stable offset")];
+    assert_caught(&defects, |_| readers_stop_at_the_oldest_open_transaction());
+}
+
+#[test]
+fn defect_fetch_omits_aborts() {
+    let defects = [(Defect::FetchOmitsAborts, "a fetch lists its aborts")];
+    assert_caught(&defects, |_| fetch_lists_aborted_transactions_by_first_offset());
+}
+
+#[test]
+fn defects_of_confirmations() {
+    let defects = [
+        (Defect::ConfirmMarkerEarly, "the follower lacks the marker"),
+        (Defect::ConfirmRepeatedMarkerEarly, "the follower lacks the marker"),
+    ];
+    assert_caught(&defects, |_| marker_and_its_repetition_are_confirmed_once_committed());
 }

@@ -1,7 +1,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{
     BrokerId, ClusterId, Offset, PartitionIndex, TimestampMs, TopicId, TopicPartition,
 };
@@ -230,13 +231,14 @@ fn deletion_removes_clean_mark() {
 }
 
 #[test]
-fn planted_keep_clean_mark_is_detected() {
-    let disk = SimDisk::new(1);
-    open(&disk).unwrap().close_clean().unwrap();
-    let _planted = plant(Defect::KeepCleanMark);
-    open(&disk).unwrap().before_write().unwrap();
-    fail_power(&disk);
-    assert!(open(&disk).unwrap().was_clean(), "the defect did nothing");
+fn defect_keep_clean_mark() {
+    assert_caught(&[(Defect::KeepCleanMark, "a write removes the clean mark")], |_| {
+        let disk = SimDisk::new(1);
+        open(&disk).unwrap().close_clean().unwrap();
+        open(&disk).unwrap().before_write().unwrap();
+        fail_power(&disk);
+        assert!(!open(&disk).unwrap().was_clean(), "a write removes the clean mark");
+    });
 }
 
 #[test]
@@ -377,15 +379,16 @@ fn unchanged_checkpoint_is_not_written() {
 
 #[test]
 fn recovery_point_never_exceeds_synced_end() {
-    let disk = SimDisk::new(1);
-    let written = |dir: &LogDir| {
-        dir.write_recovery_points(|| [mark(0, 7)]).unwrap();
-        dir.recovery_point(partition(0)).unwrap().get()
-    };
-    let dir = open(&disk).unwrap();
-    assert_eq!(written(&dir), 7);
-    let _planted = plant(Defect::CheckpointBeforeSync);
-    assert_eq!(written(&dir), 17, "the defect did nothing");
+    let dir = open(&SimDisk::new(1)).unwrap();
+    dir.write_recovery_points(|| [mark(0, 7)]).unwrap();
+    let written = dir.recovery_point(partition(0)).unwrap().get();
+    assert_eq!(written, 7, "the recovery point is the synced end");
+}
+
+#[test]
+fn defect_checkpoint_before_sync() {
+    let defects = [(Defect::CheckpointBeforeSync, "the recovery point is the synced end")];
+    assert_caught(&defects, |_| recovery_point_never_exceeds_synced_end());
 }
 
 #[test]
@@ -566,13 +569,16 @@ fn full_disk_can_be_opened() {
 fn missing_partition_is_never_recreated() {
     let disk = SimDisk::new(1);
     let dir = open(&disk).unwrap();
-    let error = dir.existing_folder(partition(0)).unwrap_err();
+    let error = dir.existing_folder(partition(0)).expect_err("a missing folder is an error");
     assert!(matches!(error, FolderError::Missing { .. }));
     assert!(error.to_string().contains("mount its disk"), "{error}");
     assert!(dir.folders().unwrap().partitions.is_empty());
-    let _planted = plant(Defect::RecreateMissingFolder);
-    let made = dir.existing_folder(partition(0)).expect("the defect did nothing");
-    assert!(disk.exists(&made));
+}
+
+#[test]
+fn defect_recreate_missing_folder() {
+    let defects = [(Defect::RecreateMissingFolder, "a missing folder is an error")];
+    assert_caught(&defects, |_| missing_partition_is_never_recreated());
 }
 
 #[test]

@@ -1,6 +1,7 @@
 use std::collections::HashMap;
 
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{Offset, ProducerEpoch, ProducerId, Sequence, TimestampMs};
 
 use super::batch::{before, distance};
@@ -136,7 +137,9 @@ fn kafkas_producers_continue_after_their_state_was_discarded() {
     let table = discarded();
     for (producer, may_continue) in [(6, true), (7, true), (8, false)] {
         let found = table.check(&continuing(producer, 5, 6), &LIMITS, NOW);
-        assert_eq!(found.is_ok(), may_continue, "{producer}: {found:?}");
+        let expected =
+            if may_continue { SequenceCheck::New } else { SequenceCheck::NeedsConfirmation };
+        assert_eq!(found, Ok(expected), "{producer}");
     }
     assert!(check(&table, 0, 5, 6).unwrap_err().contains("unknown producer"), "gets a new id");
 }
@@ -330,11 +333,11 @@ fn distance_wraps_around() {
 #[test]
 fn planted_defects_are_detected() {
     let table = table(&[(0, 0, 4)]);
-    {
-        let _planted = plant(Defect::IgnoreSequenceGap);
-        assert_eq!(check(&table, 0, 9, 9), Ok(SequenceCheck::New));
-    }
-    let _planted = plant(Defect::ForgetProducerState);
-    let reloaded = ProducerTable::decode_snapshot(&table.encode_snapshot()).unwrap();
-    assert_eq!(check(&reloaded, 0, 0, 4), Ok(SequenceCheck::New), "stored twice");
+    assert_caught(&[(Defect::IgnoreSequenceGap, "a gap is accepted")], |_| {
+        assert_ne!(check(&table, 0, 9, 9), Ok(SequenceCheck::New), "a gap is accepted");
+    });
+    assert_caught(&[(Defect::ForgetProducerState, "stored twice")], |_| {
+        let reloaded = ProducerTable::decode_snapshot(&table.encode_snapshot()).unwrap();
+        assert_ne!(check(&reloaded, 0, 0, 4), Ok(SequenceCheck::New), "stored twice");
+    });
 }

@@ -1,29 +1,30 @@
-//! Planted defects outside the pure core. Each must make a test of `shards` or `transactions` fail, in its own process.
+//! Planted defects outside the pure core, each with the test that catches it.
 
 use thalweg_foundation::defects::Defect;
-use thalweg_harness::assert_fails_with;
+use thalweg_harness::assert_caught_in_child;
+
+use super::{shards, transactions};
 
 #[test]
-fn expiry_before_queued_heartbeats_is_caught() {
-    let test = "coordinator::shards::suspended_broker_fences_no_member";
-    assert_fails_with(Defect::ExpireDespiteQueuedHeartbeat, test);
+fn expire_despite_queued_heartbeat() {
+    let defects = [(Defect::ExpireDespiteQueuedHeartbeat, "its heartbeat was in the queue")];
+    assert_caught_in_child(&defects, shards::suspended_broker_fences_no_member);
 }
 
 #[test]
-fn load_during_a_write_is_caught() {
-    let test = "coordinator::shards::reload_waits_for_the_previous_writer";
-    let reason = assert_fails_with(Defect::ReadBesideWriter, test);
-    assert!(reason.contains("the previous writer could still append"), "{reason}");
+fn read_beside_writer() {
+    let defects = [(Defect::ReadBesideWriter, "the previous writer could still append")];
+    assert_caught_in_child(&defects, shards::reload_waits_for_the_previous_writer);
 }
 
 #[test]
-fn marker_before_its_transaction_is_decided_is_caught() {
-    let test = "coordinator::transactions::lost_decision_releases_no_marker";
-    assert_fails_with(Defect::MarkBeforeDecision, test);
+fn mark_before_decision() {
+    let defects = [(Defect::MarkBeforeDecision, "a lost decision has no marker")];
+    assert_caught_in_child(&defects, transactions::lost_decision_releases_no_marker);
 }
 
 #[test]
-fn marker_of_a_deposed_transaction_coordinator_is_caught() {
-    let test = "coordinator::transactions::markers_of_an_earlier_epoch_are_refused";
-    assert_fails_with(Defect::AcceptDeposedMarkers, test);
+fn accept_deposed_markers() {
+    let defects = [(Defect::AcceptDeposedMarkers, "a deposed sender is refused")];
+    assert_caught_in_child(&defects, transactions::markers_of_an_earlier_epoch_are_refused);
 }

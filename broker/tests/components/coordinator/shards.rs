@@ -57,7 +57,7 @@ fn unconfirmed_appends_survive_a_reload() {
 
 /// Otherwise a writer from before the reload could append records that are in the log, but not in the loaded state.
 #[test]
-fn reload_waits_for_the_previous_writer() {
+pub fn reload_waits_for_the_previous_writer() {
     let shard = OneShard::start();
     shard.commit(1).unwrap();
     shard.hold_syncs();
@@ -114,10 +114,9 @@ fn panicked_worker_reloads_the_log() {
 }
 
 #[test]
-fn round_that_violates_an_invariant_has_no_effect() {
+fn defective_round_has_no_effect() {
     if !has_defect() {
-        let test = "coordinator::shards::round_that_violates_an_invariant_has_no_effect";
-        return assert_passes_with(Defect::AssignBeforeRelease, test);
+        return assert_passes_with(Defect::AssignBeforeRelease);
     }
     let shard = OneShard::start();
     shard.commit(1).unwrap();
@@ -175,7 +174,7 @@ fn list_names_the_missing_shard() {
 /// After a broker was suspended for longer than a session, its first check must not fence every member: their
 /// heartbeats are still in its queue.
 #[test]
-fn suspended_broker_fences_no_member() {
+pub fn suspended_broker_fences_no_member() {
     let shard = OneShard::start();
     let epoch = shard.beat(MemberEpoch::JOIN).unwrap().epoch;
     shard.clock.hold_control();

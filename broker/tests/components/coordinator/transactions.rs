@@ -100,7 +100,7 @@ fn commit_reaches_partition_and_group() {
 }
 
 #[test]
-fn lost_decision_releases_no_marker() {
+pub fn lost_decision_releases_no_marker() {
     let shard = OneShard::start();
     let (lost, later) = (Producer::start(&shard, 1), Producer::start(&shard, 2));
     lost.enlist(shard.output.at());
@@ -112,7 +112,7 @@ fn lost_decision_releases_no_marker() {
     later.enlist(shard.output.at());
     later.commit().unwrap();
     later.wait_for(TransactionState::CompleteCommit);
-    assert_eq!(markers(&shard), 1);
+    assert_eq!(markers(&shard), 1, "a lost decision has no marker");
 }
 
 #[test]
@@ -195,7 +195,7 @@ fn reloaded_shard_repeats_its_markers() {
 }
 
 #[test]
-fn markers_of_an_earlier_epoch_are_refused() {
+pub fn markers_of_an_earlier_epoch_are_refused() {
     let shard = OneShard::start();
     let pair = ProducerPair { id: ProducerId::new(1), epoch: ProducerEpoch::new(0) };
     let send = |shard_epoch| {
@@ -208,7 +208,8 @@ fn markers_of_an_earlier_epoch_are_refused() {
         shard.block_on(shard.coordinator.answer_peer(call, PATIENCE))
     };
     let current = shard.leadership.epoch;
-    let refused = send(LeaderEpoch::new(current.get() - 1)).unwrap_err();
+    let refused =
+        send(LeaderEpoch::new(current.get() - 1)).expect_err("a deposed sender is refused");
     assert_eq!((refused.code(), markers(&shard)), (ErrorCode::FencedLeaderEpoch, 0));
     assert!(matches!(send(current), Ok(ShardReply::Marked(marked)) if marked.len() == 1));
     assert_eq!(markers(&shard), 1);

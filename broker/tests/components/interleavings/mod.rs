@@ -13,6 +13,14 @@
 mod relaxed;
 mod strong;
 
+use thalweg_harness::{Plant, assert_caught};
+
+/// The planted defect.
+#[derive(Clone, Copy, Debug)]
+struct RelaxedOrderings;
+
+impl Plant for RelaxedOrderings {}
+
 /// Runs a scenario in all interleavings with at most three preemptions.
 fn in_every_order(scenario: impl Fn() + Send + Sync + 'static) {
     let mut model = loom::model::Builder::new();
@@ -21,14 +29,11 @@ fn in_every_order(scenario: impl Fn() + Send + Sync + 'static) {
 }
 
 #[test]
-fn appends_count_only_after_a_sync() {
-    in_every_order(strong::scenarios::appends_while_syncing);
-}
-
-#[test]
-#[should_panic(expected = "an append was lost")]
-fn missing_memory_ordering_is_caught() {
-    in_every_order(relaxed::scenarios::appends_while_syncing);
+fn appends_count_only_after_a_sync_unless_defective() {
+    assert_caught(&[(RelaxedOrderings, "an append was lost")], |defect| match defect {
+        None => in_every_order(strong::scenarios::appends_while_syncing),
+        Some(RelaxedOrderings) => in_every_order(relaxed::scenarios::appends_while_syncing),
+    });
 }
 
 #[test]

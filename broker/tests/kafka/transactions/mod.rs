@@ -6,6 +6,6 @@ mod offsets;
 mod permits;
 mod producer;
 mod reader;
-mod records;
+pub mod records;
 mod short_lived;
 mod tools;

@@ -71,7 +71,7 @@ async fn open_transaction_holds_back_later_records() {
 
 /// KAFKA-5376.
 #[tokio::test]
-async fn waiting_fetch_learns_of_the_abort() {
+pub async fn waiting_fetch_learns_of_the_abort() {
     let fixture = start().await;
     let mut client = KafkaClient::connect(&fixture).await;
     let mut producer = Producer::start(&fixture, "p", TV2).await;
@@ -80,7 +80,11 @@ async fn waiting_fetch_learns_of_the_abort() {
     KafkaClient::connect(&fixture).await.produce(7, "t", batch(&["plain"])).await;
     assert_eq!(producer.abort().await, OK);
     let (_, response) = client.receive::<FetchRequest>(12).await;
-    assert_eq!(committed_values(&response.responses[0].partitions[0]), ["plain"]);
+    assert_eq!(
+        committed_values(&response.responses[0].partitions[0]),
+        ["plain"],
+        "aborted records are skipped"
+    );
 }
 
 /// The second request names no partition: the session has the position.

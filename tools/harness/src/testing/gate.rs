@@ -4,7 +4,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use thalweg_storage::fs::sim::SimDisk;
 
-use super::wait::deadline;
+use super::wait::DEADLINE;
 
 /// Blocks a thread in the middle of a sync, or before a write or read, while it is closed. Opens when it is dropped, so that a
 /// failing test leaves no blocked thread.
@@ -112,7 +112,7 @@ impl Shared {
         waits: impl Fn(&State) -> bool,
     ) -> MutexGuard<'a, State> {
         // Longer than the waits of the tests, so that a test reports its own timeout first.
-        self.changed.wait_timeout_while(state, 2 * deadline(), |state| waits(state)).unwrap().0
+        self.changed.wait_timeout_while(state, 2 * DEADLINE, |state| waits(state)).unwrap().0
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

@@ -1,11 +1,6 @@
-//! Runs random histories from seeds, and searches for those that show a planted defect.
+//! Runs random histories from seeds, and counts their events.
 
 use std::fmt::Debug;
-use std::ops::Range;
-use std::panic::{self, AssertUnwindSafe};
-
-use thalweg_foundation::defects::{Defect, plant};
-use thalweg_foundation::invariants::panic_on_this_thread;
 
 use super::environment::number;
 
@@ -72,28 +67,4 @@ pub fn run_all<T: Totals>(count: u64, run: Run<T>) {
     if count >= 100 {
         all.assert_not_vacuous();
     }
-}
-
-/// Checks that the rule passes, and fails with the defect.
-pub fn assert_caught_by_rule(defect: Defect, rule: fn()) {
-    rule();
-    let _planted = plant(defect);
-    assert!(panic::catch_unwind(rule).is_err(), "{defect} was not caught");
-}
-
-/// Checks that at least one history fails with the defect.
-pub fn assert_caught<T: Totals>(defect: Defect, seeds: Range<u64>, run: Run<T>) {
-    panic_on_this_thread();
-    let _planted = plant(defect);
-    let wrong = seeds.clone().find_map(|seed| {
-        let run = || run(seed, &mut T::default());
-        match panic::catch_unwind(AssertUnwindSafe(run)) {
-            Ok(Ok(())) => None,
-            Ok(Err(wrong)) => Some((seed, wrong)),
-            Err(_) => Some((seed, "an assertion".to_owned())),
-        }
-    });
-    let (seed, wrong) = wrong.unwrap_or_else(|| panic!("{defect} was not caught in {seeds:?}"));
-    let wrong: String = wrong.chars().take(150).collect();
-    eprintln!("{defect}: caught with seed {seed}: {wrong}");
 }

@@ -30,7 +30,10 @@ mod wait;
 
 pub use broker::{Broker, closed_ports};
 pub use command::{Ran, built, program, run, thalweg, wait};
-pub use defect::{assert_fails_with, assert_passes_with, has_defect};
+pub use defect::{
+    IntoVerdict, Plant, assert_caught, assert_caught_by_any, assert_caught_in_child,
+    assert_passes_with, has_defect,
+};
 pub use environment::{Turn, ignores_hangup, number, runtime, say};
 pub use files::copy_folder;
 #[cfg(feature = "defects")]

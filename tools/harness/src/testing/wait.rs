@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::defect::has_defect;
 use super::environment::runtime;
 use crate::http;
 use crate::poll::{pause_after, poll};
@@ -67,7 +66,7 @@ pub async fn until_async<O: Observation>(
     mut check: impl AsyncFnMut() -> O,
 ) -> O::Found {
     let mut last = String::new();
-    let found = poll(deadline(), async || check().await.found().map_err(|seen| last = seen).ok());
+    let found = poll(DEADLINE, async || check().await.found().map_err(|seen| last = seen).ok());
     found.await.unwrap_or_else(|| time_out(what, &last))
 }
 
@@ -85,16 +84,11 @@ pub fn until_blocking<O: Observation>(what: &str, mut check: impl FnMut() -> O) 
 
 /// The pause after a failed check. Panics at the deadline.
 fn next_pause(what: &str, began: Instant, last: &str) -> Duration {
-    if began.elapsed() < deadline() { pause_after(began.elapsed()) } else { time_out(what, last) }
+    if began.elapsed() < DEADLINE { pause_after(began.elapsed()) } else { time_out(what, last) }
 }
 
-fn time_out(what: &str, last: &str) -> ! {
-    panic!("waited {:?} in vain for: {what}{last}", deadline())
-}
-
-/// A test with a planted defect has to fail, often by a timeout. A long deadline would only delay that.
-pub(super) fn deadline() -> Duration {
-    if has_defect() { PATIENCE } else { DEADLINE }
+pub(super) fn time_out(what: &str, last: &str) -> ! {
+    panic!("waited {DEADLINE:?} in vain for: {what}{last}")
 }
 
 /// Limits the time of one step.
@@ -104,7 +98,7 @@ pub async fn within<F: IntoFuture>(future: F) -> F::Output {
 
 /// An HTTP request; returns the status and the body.
 pub async fn get(address: impl Display, path: &str) -> (u16, String) {
-    let response = tokio::time::timeout(deadline(), http::get(&address.to_string(), path)).await;
+    let response = tokio::time::timeout(DEADLINE, http::get(&address.to_string(), path)).await;
     response.expect("no response in time").unwrap_or_else(|error| panic!("GET {path}: {error}"))
 }
 

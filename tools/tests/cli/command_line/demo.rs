@@ -76,12 +76,18 @@ fn demo_of_a_cluster_loses_nothing_when_leaders_fail() {
 #[cfg(feature = "defects")]
 #[test]
 #[ignore = "slow: runs real processes"]
-fn demo_of_a_cluster_fails_when_acknowledged_events_are_lost() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut demo = cluster_demo(folder.path());
-    let ran = run(demo.env("THALWEG_DEFECT", "ack-before-followers"), b"");
-    let summary = ran.failed(1, &["error: "]).json();
-    assert!(!summary["complaints"].as_array().unwrap().is_empty(), "{summary}");
+fn demo_of_a_cluster_reports_the_losses_of_a_defect() {
+    let defects = [("ack-before-followers", "was acknowledged and is LOST")];
+    thalweg_harness::assert_caught(&defects, |defect| {
+        let folder = tempfile::tempdir().unwrap();
+        let mut demo = cluster_demo(folder.path());
+        let ran = run(demo.envs(defect.map(|defect| ("THALWEG_DEFECT", defect))), b"");
+        match ran.code {
+            0 => Ok(()),
+            1 if ran.stderr.contains("error: ") => Err(format!("{}{}", ran.stdout, ran.stderr)),
+            code => Err(format!("the demo has ended with {code}: {}", ran.stderr)),
+        }
+    });
 }
 
 #[test]

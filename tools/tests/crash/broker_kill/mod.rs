@@ -65,13 +65,11 @@ async fn kills_lose_and_duplicate_nothing() {
 }
 
 #[cfg(feature = "defects")]
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test]
 #[ignore = "slow: runs real processes"]
-async fn forgotten_producers_are_detected() {
+fn defect_forget_producer_state() {
     let _turn = Turn::take();
-    assert_none(&resent::kill_before_answer(None).await);
-    let found = resent::kill_before_answer(Some("forget-producer-state")).await;
-    let twice = found.iter().map(ToString::to_string).find(|it| it.contains("is stored twice"));
-    eprintln!("forget-producer-state is caught by: {twice:?}");
-    assert!(twice.is_some(), "vacuous: no record was duplicated: {found:?}");
+    thalweg_harness::assert_caught(&[("forget-producer-state", "is stored twice")], |defect| {
+        assert_none(&thalweg_harness::runtime().block_on(resent::kill_before_answer(defect)));
+    });
 }

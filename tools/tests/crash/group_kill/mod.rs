@@ -270,12 +270,20 @@ async fn killed_and_paused_members_miss_nothing() {
 }
 
 #[cfg(feature = "defects")]
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test]
 #[ignore = "slow: runs real processes"]
-async fn assignment_before_release_is_detected() {
+fn defect_assign_before_release() {
     let _turn = Turn::take();
+    let defects = [("assign-before-release,ignore-second-owner", "read twice without a kill")];
+    thalweg_harness::assert_caught(&defects, |defect| {
+        thalweg_harness::runtime().block_on(join_busy_members(defect));
+    });
+}
+
+#[cfg(feature = "defects")]
+async fn join_busy_members(defect: Option<&str>) {
     let folder = tempfile::tempdir().unwrap();
-    let broker = broker(&folder, Some("assign-before-release,ignore-second-owner"));
+    let broker = broker(&folder, defect);
     let mut group = Group::new(&broker);
     // More records than the members can read, so that new members always join busy ones.
     let publishing = Publishing::start(&broker.address, 20 * RECORDS).await;
@@ -293,7 +301,5 @@ async fn assignment_before_release_is_detected() {
     publishing.end().await;
     tokio::task::block_in_place(|| group.leave());
     let overlaps = coverage(&group.journal.finish(), GROUP).overlaps;
-    let shown = group.forbidden(&overlaps);
-    eprintln!("assign-before-release is caught by: {shown:?}");
-    assert!(shown.is_some(), "no record was read by two undisturbed members: {overlaps:?}");
+    assert_eq!(group.forbidden(&overlaps), None, "read twice without a kill or a pause");
 }

@@ -58,14 +58,17 @@ async fn run_cycles(cycles: u64, partitions: i32) {
 }
 
 #[cfg(feature = "defects")]
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[test]
 #[ignore = "needs root"]
-async fn acknowledging_before_the_sync_loses_records() {
+fn defect_ack_before_sync() {
+    use thalweg_harness::shim::Shim;
+    use thalweg_harness::{assert_caught, runtime};
+
     let _turn = Turn::take();
-    let image = Image::create().unwrap();
-    let planted =
-        server::Planted { defect: "ack-before-sync", shim: thalweg_harness::shim::Shim::build() };
-    let tally = cycle::run(image, 1, PARTITIONS, Some(&planted)).await;
-    assert!(tally.lost > 0, "vacuous: acknowledging before the sync lost nothing: {tally}");
-    say(&format!("POWER CUT: ack-before-sync is caught: {tally}"));
+    assert_caught(&[("ack-before-sync", "acknowledged records are lost")], |defect| {
+        let planted = defect.map(|defect| server::Planted { defect, shim: Shim::build() });
+        let image = Image::create().unwrap();
+        let tally = runtime().block_on(cycle::run(image, 1, PARTITIONS, planted.as_ref()));
+        assert_eq!(tally.lost, 0, "acknowledged records are lost: {tally}");
+    });
 }

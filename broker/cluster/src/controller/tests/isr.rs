@@ -1,6 +1,7 @@
 //! Changes of the ISR: valid proposals, and the result of each.
 
 use thalweg_foundation::defects::{Defect, plant};
+use thalweg_harness::assert_caught;
 
 use super::*;
 
@@ -76,19 +77,16 @@ fn rejection_raises_the_partition_epoch() {
 }
 
 #[test]
-fn planted_acceptance_of_an_old_incarnation_is_caught() {
-    let is_accepted = || {
+fn defect_accept_old_incarnation() {
+    assert_caught(&[(Defect::AcceptOldIncarnation, "a restarted broker has joined")], |_| {
         let mut cluster = Cluster::with_partition(&[]);
         cluster.propose(&[1, 2], &[]).unwrap();
         let mut restarted = cluster.proposal(&[1, 2, 3]);
         cluster.register(registration(3));
         cluster.unfence(3, &[]);
         restarted.partition_epoch = cluster.partition(0).partition_epoch;
-        cluster.change_isr(id(2), restarted).is_ok()
-    };
-    assert!(!is_accepted());
-    let _planted = plant(Defect::AcceptOldIncarnation);
-    assert!(is_accepted());
+        assert!(cluster.change_isr(id(2), restarted).is_err(), "a restarted broker has joined");
+    });
 }
 
 #[test]
@@ -141,7 +139,7 @@ fn troubled_replica_is_in_the_isr_only_while_needed() {
 }
 
 #[test]
-fn change_that_violates_an_invariant_is_refused() {
+fn defective_change_is_refused() {
     let mut cluster = Cluster::with_partition(&[]);
     let _planted = plant(Defect::KeepEligible);
     let refusal = cluster.propose(&[1, 2], &[]).unwrap_err().to_string();

@@ -6,6 +6,7 @@ use std::collections::HashSet;
 use std::hash::{BuildHasher, RandomState};
 
 use fastrand::Rng;
+use thalweg_harness::{Plant, assert_caught};
 
 use super::super::*;
 
@@ -78,6 +79,8 @@ enum Defect {
     /// A broker ignores addresses at which nobody answers.
     IgnoresAbsent,
 }
+
+impl Plant for Defect {}
 
 impl Group {
     fn new(machines: usize, starts_left: u64, losses_left: u64) -> Self {
@@ -290,15 +293,11 @@ fn visit_all(group: Group) -> (usize, bool) {
 }
 
 #[test]
-fn every_order_of_two_brokers_that_restart() {
-    let (states, has_formed) = visit_all(Group::new(2, 3, 0));
-    assert!(has_formed && states > 1_000, "{states} states");
-}
-
-#[test]
-#[should_panic(expected = "two clusters")]
-fn assumed_agreement_is_noticed() {
-    visit_all(Group { defect: Some(Defect::AssumesAgreement), ..Group::new(2, 3, 0) });
+fn two_restarting_brokers_form_one_cluster_unless_defective() {
+    assert_caught(&[(Defect::AssumesAgreement, "two clusters")], |defect| {
+        let (states, has_formed) = visit_all(Group { defect, ..Group::new(2, 3, 0) });
+        assert!(has_formed && states > 1_000, "{states} states");
+    });
 }
 
 #[test]
@@ -317,14 +316,8 @@ fn two_of_three(defect: Option<Defect>) {
 }
 
 #[test]
-fn two_of_three_never_form_a_cluster() {
-    two_of_three(None);
-}
-
-#[test]
-#[should_panic(expected = "without the third")]
-fn ignored_absence_is_noticed() {
-    two_of_three(Some(Defect::IgnoresAbsent));
+fn two_of_three_never_form_a_cluster_unless_defective() {
+    assert_caught(&[(Defect::IgnoresAbsent, "formed without the third")], two_of_three);
 }
 
 #[test]

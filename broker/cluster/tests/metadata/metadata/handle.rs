@@ -16,7 +16,8 @@ use thalweg_cluster::{
     Proposal, Publisher, Refusal, RegisteredDirectory, Registration, RequestId, Rules, Subscriber,
     TopicChange, TopicSelector,
 };
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{
     ClusterId, ErrorCode, LeaderEpoch, PartitionIndex, ProducerId, TimestampMs, TopicId,
 };
@@ -217,9 +218,10 @@ fn producer_id_is_assigned_by_its_response() {
 }
 
 #[test]
-fn planted_duplicate_producer_id_is_caught() {
-    let _guard = plant(Defect::ProducerIdTwice);
-    assert!(!are_unique(&ids(2)), "the planted defect was not caught");
+fn defect_producer_id_twice() {
+    assert_caught(&[(Defect::ProducerIdTwice, "an id is assigned twice")], |_| {
+        assert!(are_unique(&ids(2)), "an id is assigned twice");
+    });
 }
 
 #[test]

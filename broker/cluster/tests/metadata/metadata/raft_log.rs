@@ -14,7 +14,8 @@ use openraft::{CommittedLeaderId, Entry, EntryPayload, LogId, Membership, RaftLo
 use thalweg_cluster::{
     Change, EntryId, MetadataIndex, MetadataLogError, RaftLog, Term, Types, VoterId,
 };
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::BrokerId;
 use thalweg_storage::fs::sim::{Crash, SimDisk, SimStats};
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
@@ -230,10 +231,10 @@ fn is_vote_kept() -> bool {
 }
 
 #[test]
-fn planted_vote_without_sync_is_caught() {
-    assert!(is_vote_kept());
-    let _guard = plant(Defect::AckVoteBeforeSync);
-    assert!(!is_vote_kept(), "the planted defect was not caught");
+fn defect_ack_vote_before_sync() {
+    assert_caught(&[(Defect::AckVoteBeforeSync, "a stored vote is lost")], |_| {
+        assert!(is_vote_kept(), "a stored vote is lost");
+    });
 }
 
 #[test]

@@ -7,6 +7,7 @@ use thalweg_cluster::{
     MetadataLogError, Quorum, RequestId,
 };
 use thalweg_foundation::defects::{Defect, plant};
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{BrokerEpoch, BrokerId, Retry};
 
 use super::process::{blank_disk, open_copy, registration};
@@ -19,9 +20,8 @@ const A_WHILE: Duration = Duration::from_secs(8);
 /// Gets three voters, the controller, and the two others.
 type Scenario = fn(&mut World, BrokerId, [BrokerId; 2]) -> Verdict;
 
-fn check(scenario: Scenario, defect: Defect, symptom: &str) {
-    let run = |defect: Option<Defect>| {
-        let _planted = defect.map(plant);
+fn check(scenario: Scenario, defect: Defect, guarantee: &str) {
+    assert_caught(&[(defect, guarantee)], |defect| {
         let mut world = World::with_defect(1, defect);
         world.converge()?;
         let controller = world.image().controller();
@@ -31,14 +31,11 @@ fn check(scenario: Scenario, defect: Defect, symptom: &str) {
             world.until("an invariant is broken", |_| false)?;
         }
         world.converge()
-    };
-    run(None).unwrap();
-    let wrong = run(Some(defect)).expect_err("the planted defect was not caught");
-    assert!(wrong.contains(symptom), "{wrong}");
+    });
 }
 
 #[test]
-fn voter_that_lacks_entries_gets_no_support() {
+fn voter_that_lacks_entries_gets_no_support_unless_defective() {
     let scenario: Scenario = |world, controller, [complete, behind]| {
         world.cut_power(behind);
         world.pass(Duration::from_secs(1))?;
@@ -62,7 +59,7 @@ fn voter_that_lacks_entries_gets_no_support() {
 }
 
 #[test]
-fn voter_that_was_cut_off_raises_no_term() {
+fn voter_that_was_cut_off_raises_no_term_unless_defective() {
     let scenario: Scenario = |world, _, [away, _]| {
         let term = world.term_of_vote(away);
         world.isolate(away);
@@ -77,7 +74,7 @@ fn voter_that_was_cut_off_raises_no_term() {
 }
 
 #[test]
-fn controller_that_is_cut_off_fences_nobody() {
+fn controller_that_is_cut_off_fences_nobody_unless_defective() {
     let scenario: Scenario = |world, controller, others| {
         world.isolate(controller);
         world.until_served(&others)?;
@@ -94,7 +91,7 @@ fn controller_that_is_cut_off_fences_nobody() {
 }
 
 #[test]
-fn replaced_controller_answers_no_heartbeat() {
+fn replaced_controller_answers_no_heartbeat_unless_defective() {
     let scenario: Scenario = |world, controller, others| {
         world.isolate(controller);
         world.until("another controller", |world| world.image().controller() != controller)?;
@@ -109,7 +106,7 @@ fn replaced_controller_answers_no_heartbeat() {
 
 /// Two voters commit changes. Then one of them is down, and the other one has lost its log and knows as little as the third.
 #[test]
-fn voter_without_its_log_does_not_vote() {
+fn voter_without_its_log_does_not_vote_unless_defective() {
     let scenario: Scenario = |world, controller, [blank, behind]| {
         world.cut_power(behind);
         for _ in 0..3 {
@@ -159,7 +156,7 @@ fn controller_that_left_the_voters_changes_them_no_more() {
 }
 
 #[test]
-fn controller_whose_raft_has_panicked_is_replaced() {
+fn controller_whose_raft_panics_by_a_defect_is_replaced() {
     let _planted = plant(Defect::LeaverChangesVoters);
     let (mut world, controller) = leave_and_return("panicked");
     world.until_served(&others(controller)).unwrap();

@@ -372,7 +372,11 @@ pub fn heartbeats_commits_and_syncs_in_each_state() {
     let leader = tester.joined(first);
     assert_eq!(tester.beat(&follower), Ok(()));
     assert_eq!(tester.commit("b", generation + 1, 7), Err(rebalancing));
-    assert_eq!(tester.commit("b", generation, 7).unwrap_err().code(), ErrorCode::IllegalGeneration);
+    assert_eq!(
+        tester.commit("b", generation, 7).unwrap_err().code(),
+        ErrorCode::IllegalGeneration,
+        "an old generation cannot commit"
+    );
     tester.sync(&leader, Vec::new());
     assert_eq!(tester.commit("b", generation + 1, 7), Ok(()));
 }
@@ -734,7 +738,11 @@ pub fn half_of_an_assignment_is_replaced() {
     tester.log.records.pop();
     tester.reload();
     let waiting = tester.pending(sync(&follower, Vec::new()));
-    assert_eq!(decode(&tester.sync(&leader, parts(1, 0)).assignment).1, [1]);
+    assert_eq!(
+        decode(&tester.sync(&leader, parts(1, 0)).assignment).1,
+        [1],
+        "a torn assignment is replaced"
+    );
     let Ok(Answer::Synced(synced)) = tester.response(waiting) else { panic!() };
     assert_eq!(decode(&synced.assignment).1, [0]);
 }

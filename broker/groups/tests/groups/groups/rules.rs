@@ -229,7 +229,11 @@ pub fn lost_assignment_is_repeated_before_its_revocation() {
     // The partitions of `b` and `c` go to `a` and `b`.
     tester.beat(range("a")).unwrap();
     let repeated = tester.beat(owns("c", second.epoch.get(), &[])).unwrap();
-    assert_eq!((target(&repeated), repeated.epoch), (target(&lost), lost.epoch));
+    assert_eq!(
+        (target(&repeated), repeated.epoch),
+        (target(&lost), lost.epoch),
+        "a lost assignment is repeated"
+    );
     // A client that cannot use a partition never reports it, and loses it all the same.
     let revoked = tester.beat(owns("c", second.epoch.get(), &[])).unwrap();
     assert!(revoked.epoch > lost.epoch, "{revoked:?}");
@@ -293,7 +297,10 @@ pub fn drain_timeout_fences_the_member() {
     }
     tester.wait(1_100);
     let gone = tester.beat(heartbeat("a", answered));
-    assert!(matches!(gone, Err(GroupError::UnknownMember { .. })), "{gone:?}");
+    assert!(
+        matches!(gone, Err(GroupError::UnknownMember { .. })),
+        "the drain timeout fences: {gone:?}"
+    );
     let given = tester.beat(owns("b", b, &[])).unwrap();
     assert_eq!(target(&given), Some(vec![at(t, 0), at(t, 1)]));
 }
@@ -320,7 +327,10 @@ pub fn commit_in_an_old_epoch_can_be_retried() {
     tester.beat(join("b", &["t"])).unwrap();
     let answered = tester.beat(owns("a", a, &[at(t, 0), at(t, 1)])).unwrap().epoch.get();
     let stale = tester.commit("a", a, at(t, 0), 5);
-    assert!(matches!(stale, Err(GroupError::StaleMemberEpoch { .. })), "{stale:?}");
+    assert!(
+        matches!(stale, Err(GroupError::StaleMemberEpoch { .. })),
+        "an old epoch cannot commit: {stale:?}"
+    );
     let future = tester.commit("a", answered + 1, at(t, 0), 5);
     assert!(matches!(future, Err(GroupError::FencedMemberEpoch { .. })), "{future:?}");
     // The member still owns a revoked partition until it has released it.
@@ -381,7 +391,10 @@ pub fn member_commits_only_owned_partitions() {
     let a = tester.beat(join("a", &["t"])).unwrap().epoch.get();
     let b = tester.beat(join("b", &["t"])).unwrap().epoch.get();
     let refused = tester.commit("b", b, at(t, 1), 12);
-    assert!(matches!(refused, Err(GroupError::NotOwned { .. })), "{refused:?}");
+    assert!(
+        matches!(refused, Err(GroupError::NotOwned { .. })),
+        "only the owner commits: {refused:?}"
+    );
     assert_eq!(tester.commit("a", a, at(t, 1), 12), Ok(()));
 }
 
@@ -435,7 +448,10 @@ pub fn live_instance_cannot_be_taken_over() {
     tester.topic("t", 2);
     tester.beat(static_join("a1", "a")).unwrap();
     let second = tester.beat(static_join("a2", "a"));
-    assert!(matches!(second, Err(GroupError::InstanceInUse { .. })), "{second:?}");
+    assert!(
+        matches!(second, Err(GroupError::InstanceInUse { .. })),
+        "a live instance stays: {second:?}"
+    );
     tester.wait(10_001);
     tester.beat(static_join("a2", "a")).unwrap();
 }

@@ -2,11 +2,12 @@
 //!
 //! The rules of the state machines are left out by planted defects, and those of the drivers by the model's omissions.
 
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::{Plant, assert_caught, assert_caught_by_any};
 
 use super::model::{Omission, run_without};
 use super::{offsets, rules, schedules};
-use crate::histories::{Verdict, assert_caught_by_rule};
+use crate::histories::Verdict;
 
 /// A missing rule.
 #[derive(Clone, Copy, Debug)]
@@ -17,186 +18,183 @@ enum Gap {
 
 use Gap::{Omitted, Planted};
 
-impl Gap {
-    fn run(self, history: impl FnOnce(Option<Omission>) -> Verdict) -> Verdict {
+impl Plant for Gap {
+    fn while_planted<T>(self, history: impl FnOnce() -> T) -> T {
         match self {
-            Planted(defect) => {
-                let _planted = plant(defect);
-                history(None)
-            }
-            Omitted(omission) => history(Some(omission)),
+            Planted(defect) => defect.while_planted(history),
+            Omitted(_) => history(),
+        }
+    }
+}
+
+impl Gap {
+    fn omission(self) -> Option<Omission> {
+        match self {
+            Planted(_) => None,
+            Omitted(omission) => Some(omission),
         }
     }
 
-    /// Checks that a random history violates a guarantee without the rule, and keeps all guarantees with it.
-    fn is_found(self) {
-        // A needless new producer id harms nobody.
-        let is_harm = |verdict: Verdict| verdict.is_err_and(|it| !it.starts_with("false alarm"));
-        let seed = (0..3_000).find(|seed| is_harm(self.run(|it| run_without(*seed, it))));
-        let seed = seed.unwrap_or_else(|| panic!("{self:?} was not caught"));
-        assert_eq!(run_without(seed, None), Ok(()), "SEED={seed}");
+    /// Checks that a random history violates this guarantee, and only without the rule.
+    #[track_caller]
+    fn breaks_at_random(self, guarantee: &str) {
+        assert_caught_by_any(&[(self, guarantee)], 0..3_000, |seed, gap| {
+            run_without(seed, gap.and_then(Self::omission))
+        });
     }
 
-    /// Checks that the schedule violates this guarantee without the rule, and keeps all guarantees with it.
+    /// Checks that the schedule violates this guarantee, and only without the rule.
+    #[track_caller]
     fn breaks(self, guarantee: &str, schedule: fn(Option<Omission>) -> Verdict) {
-        assert_eq!(schedule(None), Ok(()));
-        let verdict = self.run(schedule);
-        assert!(
-            verdict.as_ref().is_err_and(|it| it.starts_with(guarantee)),
-            "{self:?}: {verdict:?}"
-        );
+        assert_caught(&[(self, guarantee)], |gap| schedule(gap.and_then(Self::omission)));
     }
 }
 
 #[test]
 fn batch_needs_a_permit_above_the_last_marker() {
-    Planted(Defect::IgnorePermitNumber).is_found();
+    Planted(Defect::IgnorePermitNumber).breaks_at_random("orphan:");
 }
 
 #[test]
 fn offset_needs_a_permit_above_the_last_marker() {
-    Planted(Defect::CommitAfterMarker).is_found();
+    Planted(Defect::CommitAfterMarker).breaks_at_random("hanging:");
 }
 
 #[test]
 fn partition_must_ignore_an_old_marker() {
-    Omitted(Omission::MarkerNumber).breaks("aborted read", schedules::late_marker_after_failover);
+    Omitted(Omission::MarkerNumber).breaks("aborted read:", schedules::late_marker_after_failover);
 }
 
 #[test]
 fn shard_must_ignore_an_old_marker() {
-    Planted(Defect::ApplyOldMarkerToOffsets).breaks("hanging", schedules::late_marker_for_offsets);
+    Planted(Defect::ApplyOldMarkerToOffsets).breaks("hanging:", schedules::late_marker_for_offsets);
 }
 
 #[test]
 fn repeated_marker_must_be_confirmed() {
-    Omitted(Omission::ConfirmRepeated).is_found();
+    Omitted(Omission::ConfirmRepeated).breaks_at_random("hanging:");
 }
 
 #[test]
 fn markers_must_wait_for_their_decision() {
-    Omitted(Omission::DecisionFirst).is_found();
+    Omitted(Omission::DecisionFirst).breaks_at_random("atomicity:");
 }
 
 #[test]
 fn load_must_wait_for_its_uncommitted_records() {
-    Omitted(Omission::LoadedTail).breaks("atomicity", schedules::lost_decision);
+    Omitted(Omission::LoadedTail).breaks("atomicity:", schedules::lost_decision);
 }
 
 #[test]
 fn permit_must_wait_for_the_previous_markers() {
-    Planted(Defect::PermitWhileEnding).is_found();
+    Planted(Defect::PermitWhileEnding).breaks_at_random("orphan:");
 }
 
 #[test]
 fn repeated_end_needs_a_barrier() {
-    Planted(Defect::SkipBarrier).breaks("finality", schedules::commit_at_deposed_coordinator);
+    Planted(Defect::SkipBarrier).breaks("finality:", schedules::commit_at_deposed_coordinator);
 }
 
 #[test]
 fn explicit_enlistment_needs_a_barrier() {
     Planted(Defect::SkipEnlistBarrier)
-        .breaks("aborted read", schedules::enlist_at_deposed_coordinator);
+        .breaks("aborted read:", schedules::enlist_at_deposed_coordinator);
 }
 
 #[test]
 fn orphan_check_needs_a_barrier() {
     Planted(Defect::SkipOrphanBarrier)
-        .breaks("orphan", schedules::orphan_check_at_deposed_coordinator);
+        .breaks("orphan:", schedules::orphan_check_at_deposed_coordinator);
 }
 
 #[test]
 fn partition_needs_the_marker_of_an_empty_transaction() {
-    Omitted(Omission::EmptyMarker).is_found();
+    Omitted(Omission::EmptyMarker).breaks_at_random("orphan:");
 }
 
 #[test]
 fn shard_needs_the_marker_of_an_empty_transaction() {
-    Planted(Defect::SkipMarkerWithoutOffsets).is_found();
+    Planted(Defect::SkipMarkerWithoutOffsets).breaks_at_random("hanging:");
 }
 
 #[test]
 fn confirmation_must_wait_for_the_commit() {
-    Omitted(Omission::ConfirmCommitted).is_found();
+    Omitted(Omission::ConfirmCommitted).breaks_at_random("fencing: an init has returned");
 }
 
 #[test]
 fn confirmation_must_count_only_for_its_number() {
-    Planted(Defect::ConfirmAnyNumber).is_found();
+    Planted(Defect::ConfirmAnyNumber).breaks_at_random("fencing: an init has returned");
 }
 
 #[test]
 fn timeout_must_raise_the_epoch() {
-    Planted(Defect::TimeoutKeepsEpoch).is_found();
+    Planted(Defect::TimeoutKeepsEpoch).breaks_at_random("atomicity:");
 }
 
 #[test]
 fn last_epoch_must_stay_for_markers() {
-    Planted(Defect::OverflowProducerEpoch).is_found();
+    Planted(Defect::OverflowProducerEpoch).breaks_at_random("fencing: no abort");
 }
 
 #[test]
 fn init_must_wait_for_the_previous_markers() {
-    Planted(Defect::InitWhileEnding).is_found();
+    Planted(Defect::InitWhileEnding).breaks_at_random("fencing: an init has returned");
 }
 
 #[test]
 fn waiting_init_must_keep_its_pair() {
-    Planted(Defect::InitReturnsNewestPair).breaks("fencing", schedules::two_waiting_inits);
+    Planted(Defect::InitReturnsNewestPair).breaks("fencing:", schedules::two_waiting_inits);
 }
 
 #[test]
 fn decision_must_survive_an_init() {
-    Planted(Defect::InitErasesDecision).is_found();
+    Planted(Defect::InitErasesDecision).breaks_at_random("finality:");
 }
 
 #[test]
 fn batch_must_be_committed_before_its_response() {
-    Omitted(Omission::AcksAll).is_found();
+    Omitted(Omission::AcksAll).breaks_at_random("atomicity:");
 }
 
 #[test]
 fn marker_of_a_deposed_coordinator_must_be_refused() {
-    Omitted(Omission::ShardEpoch).breaks("aborted read", schedules::marker_of_deposed_coordinator);
+    Omitted(Omission::ShardEpoch).breaks("aborted read:", schedules::marker_of_deposed_coordinator);
 }
 
 #[test]
 fn new_replica_needs_the_last_markers() {
-    Omitted(Omission::StartOver).breaks("aborted read", schedules::late_marker_after_failover);
+    Omitted(Omission::StartOver).breaks("aborted read:", schedules::late_marker_after_failover);
 }
 
 #[test]
 fn duplicate_below_the_last_marker_must_be_refused() {
-    Planted(Defect::AcceptEndedDuplicate).breaks("finality", schedules::reused_sequence);
+    Planted(Defect::AcceptEndedDuplicate).breaks("finality:", schedules::reused_sequence);
 }
 
 #[test]
 fn end_on_an_old_connection_must_be_dropped() {
-    Planted(Defect::AcceptOldConnection).breaks("aborted read", schedules::late_end);
+    Planted(Defect::AcceptOldConnection).breaks("aborted read:", schedules::late_end);
 }
 
 #[test]
 fn connections_must_be_compared_with_the_newest() {
-    Planted(Defect::KeepOpeningConnection).breaks("aborted read", schedules::late_enlist_and_end);
+    Planted(Defect::KeepOpeningConnection).breaks("aborted read:", schedules::late_enlist_and_end);
 }
 
 #[test]
 fn offset_on_an_old_connection_must_be_dropped() {
-    Planted(Defect::CommitOnOldConnection).breaks("finality", schedules::late_offset_commit);
+    Planted(Defect::CommitOnOldConnection).breaks("finality:", schedules::late_offset_commit);
 }
 
 #[test]
 fn group_with_pending_offsets_must_not_expire() {
-    assert_caught_by_rule(
-        Defect::ExpireWithPendingOffsets,
-        offsets::pending_offsets_keep_their_group,
-    );
+    let defects = [(Defect::ExpireWithPendingOffsets, "pending offsets keep their group")];
+    assert_caught(&defects, |_| offsets::pending_offsets_keep_their_group());
 }
 
 #[test]
 fn shard_that_has_lost_records_must_catch_up() {
-    assert_caught_by_rule(
-        Defect::StayBehindParticipants,
-        rules::coordinator_catches_up_after_a_loss,
-    );
+    let defects = [(Defect::StayBehindParticipants, "the permit is ahead of all participants")];
+    assert_caught(&defects, |_| rules::coordinator_catches_up_after_a_loss());
 }

@@ -175,7 +175,11 @@ pub fn pending_offsets_keep_their_group() {
     tester.ask(Request::Commit(commit(5))).unwrap();
     tester.commit_in(1, 1, commit(10)).unwrap();
     tester.clean_after(1_000 * DAY);
-    assert_eq!((tester.fetch(false), tester.fetch(true)), (Ok(5), UNSTABLE));
+    assert_eq!(
+        (tester.fetch(false), tester.fetch(true)),
+        (Ok(5), UNSTABLE),
+        "pending offsets keep their group"
+    );
     assert_eq!(tester.ask(Request::Delete(GROUP.to_owned())), Err(ErrorCode::GroupNotEmpty));
     tester.mark(1, 1, Marker::Commit);
     tester.clean_after(DAY);

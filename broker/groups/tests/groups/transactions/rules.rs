@@ -297,7 +297,11 @@ pub fn coordinator_catches_up_after_a_loss() {
         let (last_number, last_epoch) = (TransactionNumber::new(number), ProducerEpoch::new(epoch));
         let ahead = Confirmation { last_number, last_epoch, ..tester.confirmation(1) };
         assert_eq!(tester.ask(Request::Confirm(vec![ahead])), Ok(Answer::Noted));
-        assert_eq!(tester.completed[&write], Ok(permit((1 << 30) + 1)));
+        assert_eq!(
+            tester.completed[&write],
+            Ok(permit((1 << 30) + 1)),
+            "the permit is ahead of all participants"
+        );
         // A late retry must not take the pair from the running transaction.
         assert_eq!(tester.end(FIRST, Commit, RAISE), Ok(producer(1, 1)));
         assert_eq!(tester.end(SECOND, Abort, RAISE), Ok(producer(2, 0)));

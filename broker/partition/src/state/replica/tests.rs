@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use thalweg_base::Monotonic;
 use thalweg_foundation::defects::Defect;
+use thalweg_foundation::invariants::panic_on_this_thread;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 
 use super::super::following::LogState;
@@ -16,7 +18,6 @@ use super::super::isr::{IsrProposal, Member, RemovalReason};
 use super::super::leadership::Leadership;
 use super::{Effect, Input, Replica};
 use crate::state::leader::Progress;
-use crate::tests::caught::assert_caught;
 
 const ME: BrokerId = BrokerId::new(1);
 
@@ -100,11 +101,17 @@ fn propose(partition_epoch: i32, members: &[i32], removed: &[(i32, RemovalReason
 
 /// Feeds the inputs and compares all effects.
 fn check(replica: &mut Replica, inputs: &[Input<'_>], expected: &[Effect]) {
+    check_rule("the effects of the inputs", replica, inputs, expected);
+}
+
+/// Like [`check`], and names the rule that other effects would break.
+#[track_caller]
+fn check_rule(rule: &str, replica: &mut Replica, inputs: &[Input<'_>], expected: &[Effect]) {
     let mut effects = Vec::new();
     for input in inputs {
         replica.step(input, &mut effects);
     }
-    assert_eq!(effects, expected);
+    assert_eq!(effects, expected, "{rule}");
 }
 
 #[test]
@@ -169,7 +176,8 @@ fn lagging_follower_counts_until_an_image_removes_it() {
     let two = leadership(0, 4, &[1, 2], &[1, 2]);
     let shrunk = leadership(0, 5, &[1, 2], &[1]);
     let proposal = propose(4, &[1], &[(2, RemovalReason::Lag)]);
-    check(
+    check_rule(
+        "a proposal stays open and commits nothing",
         &mut replica,
         &[
             lead(&two, ends(0, 0), 0),
@@ -196,7 +204,7 @@ fn lagging_follower_stays_if_too_few_members_would_be_left() {
     let two = Leadership { insync_replicas_min: 2, ..leadership(0, 4, &[1, 2, 3], &[1, 2]) };
     let lags = |replica: &Replica| replica.leader().unwrap().followers(at(12_000))[0].is_lagging;
     let paused = [lead(&two, ends(0, 0), 0), appended(0, 5), Input::Tick { now: at(12_000) }];
-    check(&mut replica, &paused, &[]);
+    check_rule("the ISR keeps its minimum", &mut replica, &paused, &[]);
     assert!(replica.leader().unwrap().has_enough_in_sync() && lags(&replica));
     check(&mut replica, &[synced(5), fetched(2, 5, 5, 12_000)], &[advance(5)]);
     assert!(!lags(&replica));
@@ -260,8 +268,13 @@ fn follower_that_keeps_up_under_load_stays() {
     for second in 1..60 {
         let (now, end) = (second * 1_000, i64::try_from(second).unwrap() * 10);
         let inputs = [appended(0, end), synced(end), fetched(2, end - 5, end - 5, now)];
-        check(&mut replica, &inputs, &[advance(end - 5)]);
-        check(&mut replica, &[Input::Tick { now: at(now) }], &[]);
+        check_rule("the follower stays in the ISR", &mut replica, &inputs, &[advance(end - 5)]);
+        check_rule(
+            "the follower stays in the ISR",
+            &mut replica,
+            &[Input::Tick { now: at(now) }],
+            &[],
+        );
     }
 }
 
@@ -280,7 +293,12 @@ fn joining_replica_needs_its_synced_end() {
     for durability in [Durability::Synced, Durability::Replicated] {
         let mut replica = replica(durability);
         let shrunk = leadership(0, 0, &[1, 2], &[1]);
-        check(&mut replica, &[lead(&shrunk, ends(8, 8), 8), fetched(2, 8, 7, 1)], &[]);
+        check_rule(
+            "only a synced replica joins",
+            &mut replica,
+            &[lead(&shrunk, ends(8, 8), 8), fetched(2, 8, 7, 1)],
+            &[],
+        );
         check(&mut replica, &[fetched(2, 8, 8, 2)], &[propose(0, &[1, 2], &[])]);
         // From now on the proposed member counts, because it could be elected.
         check(&mut replica, &[appended(0, 9), synced(9)], &[]);
@@ -436,7 +454,7 @@ fn input_of_an_older_epoch_changes_nothing() {
         appended(4, 90),
         fetched(2, 3, 3, 1),
     ];
-    check(&mut replica, &inputs, &[]);
+    check_rule("an older epoch commits nothing", &mut replica, &inputs, &[]);
     assert_eq!(replica.leader().unwrap().epoch(), LeaderEpoch::new(5));
 }
 
@@ -453,15 +471,42 @@ fn waiting_requests_fail_when_the_leader_changes() {
 }
 
 #[test]
-fn planted_defects_are_caught() {
-    assert_caught(&[
-        (Defect::CommitBelowMinimum, high_watermark_stands_below_min_insync_replicas),
-        (Defect::CommitByProposedIsr, lagging_follower_counts_until_an_image_removes_it),
-        (Defect::ForgetProposalOnImage, lagging_follower_counts_until_an_image_removes_it),
-        (Defect::ForgetUnansweredProposal, lagging_follower_counts_until_an_image_removes_it),
-        (Defect::JoinUnsynced, joining_replica_needs_its_synced_end),
-        (Defect::LagByPresentEnd, follower_that_keeps_up_under_load_stays),
-        (Defect::CountOldFetch, input_of_an_older_epoch_changes_nothing),
-        (Defect::ShrinkBelowMinimum, lagging_follower_stays_if_too_few_members_would_be_left),
-    ]);
+fn defect_commit_below_minimum() {
+    panic_on_this_thread();
+    let defects = [(Defect::CommitBelowMinimum, "a commit needs min.insync.replicas")];
+    assert_caught(&defects, |_| high_watermark_stands_below_min_insync_replicas());
+}
+
+#[test]
+fn defects_of_proposals() {
+    let defects = [
+        (Defect::CommitByProposedIsr, "a proposal stays open and commits nothing"),
+        (Defect::ForgetProposalOnImage, "a proposal stays open and commits nothing"),
+        (Defect::ForgetUnansweredProposal, "a proposal stays open and commits nothing"),
+    ];
+    assert_caught(&defects, |_| lagging_follower_counts_until_an_image_removes_it());
+}
+
+#[test]
+fn defect_join_unsynced() {
+    let defects = [(Defect::JoinUnsynced, "only a synced replica joins")];
+    assert_caught(&defects, |_| joining_replica_needs_its_synced_end());
+}
+
+#[test]
+fn defect_lag_by_present_end() {
+    let defects = [(Defect::LagByPresentEnd, "the follower stays in the ISR")];
+    assert_caught(&defects, |_| follower_that_keeps_up_under_load_stays());
+}
+
+#[test]
+fn defect_count_old_fetch() {
+    let defects = [(Defect::CountOldFetch, "an older epoch commits nothing")];
+    assert_caught(&defects, |_| input_of_an_older_epoch_changes_nothing());
+}
+
+#[test]
+fn defect_shrink_below_minimum() {
+    let defects = [(Defect::ShrinkBelowMinimum, "the ISR keeps its minimum")];
+    assert_caught(&defects, |_| lagging_follower_stays_if_too_few_members_would_be_left());
 }

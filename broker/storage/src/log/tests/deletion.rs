@@ -16,7 +16,7 @@ impl Fixture {
 fn producer_of_deleted_segments_continues_after_a_power_loss() {
     let mut it = Fixture::of_three_segments();
     it.delete(18);
-    assert_eq!(it.bases(), [], "vacuous");
+    assert_eq!(it.bases(), [0_i64; 0], "vacuous");
     it.restart_by_checkpoints(power_cut);
     assert_eq!(it.produce(18).unwrap().base_offset, offset(18));
 }

@@ -1,8 +1,7 @@
 //! Starting over: nothing of the dropped log may reappear, not even after a restart.
 
-use std::panic::catch_unwind;
-
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 
 use super::*;
 
@@ -64,7 +63,7 @@ fn reset_ahead_forgets_producers_and_epochs() {
     it.log().reset(offset(100), NOW).unwrap();
     for life in ["this one", "after a kill", "after a power failure"] {
         assert_eq!(it.ends(), [100; 3], "{life}");
-        assert!(it.log().producers().is_empty(), "{life}");
+        assert!(it.log().producers().is_empty(), "a reset forgets all producers: {life}");
         assert_eq!(it.reader().epochs().entries(), [], "{life}");
         match life {
             "this one" => drop(it.restart_by_checkpoints(SimDisk::kill)),
@@ -76,10 +75,9 @@ fn reset_ahead_forgets_producers_and_epochs() {
 }
 
 #[test]
-fn planted_reset_keeps_producers_is_detected() {
-    let _planted = plant(Defect::ResetKeepsProducers);
-    let caught = catch_unwind(reset_ahead_forgets_producers_and_epochs);
-    assert!(caught.is_err(), "the defect did nothing");
+fn defect_reset_keeps_producers() {
+    let defects = [(Defect::ResetKeepsProducers, "a reset forgets all producers")];
+    assert_caught(&defects, |_| reset_ahead_forgets_producers_and_epochs());
 }
 
 /// The old segment had the same name as the new one. Deleting it deleted the new one, too.

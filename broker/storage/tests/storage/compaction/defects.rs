@@ -3,49 +3,52 @@
 use thalweg_foundation::defects::Defect;
 
 use super::world::World;
-use crate::lives::{assert_caught, lives};
+use crate::lives::{assert_breaks, lives};
+
+/// A crash has torn data that recovery takes for synced.
+const TORN: &str = "damage was found where there is none";
 
 #[test]
 fn drop_tombstone_early() {
-    assert_caught(Defect::DropTombstoneEarly, lives::<World>);
+    assert_breaks(Defect::DropTombstoneEarly, "is gone:", lives::<World>);
 }
 
 #[test]
 fn horizon_from_file_time() {
-    assert_caught(Defect::HorizonFromFileTime, lives::<World>);
+    assert_breaks(Defect::HorizonFromFileTime, "is gone:", lives::<World>);
 }
 
 #[test]
 fn swap_without_sync() {
-    assert_caught(Defect::SwapWithoutSync, lives::<World>);
+    assert_breaks(Defect::SwapWithoutSync, TORN, lives::<World>);
 }
 
 #[test]
 fn remove_before_swap() {
-    assert_caught(Defect::RemoveBeforeSwap, lives::<World>);
+    assert_breaks(Defect::RemoveBeforeSwap, TORN, lives::<World>);
 }
 
 #[test]
 fn lose_emptied_producers() {
-    assert_caught(Defect::LoseEmptiedProducers, lives::<World>);
+    assert_breaks(Defect::LoseEmptiedProducers, "is remembered by", lives::<World>);
 }
 
 #[test]
 fn compact_above_stable_end() {
-    assert_caught(Defect::CompactAboveStableEnd, lives::<World>);
+    assert_breaks(Defect::CompactAboveStableEnd, "is gone:", lives::<World>);
 }
 
 #[test]
 fn short_key_hash() {
-    assert_caught(Defect::ShortKeyHash, lives::<World>);
+    assert_breaks(Defect::ShortKeyHash, "is gone:", lives::<World>);
 }
 
 #[test]
 fn empty_batch_across_epochs() {
-    assert_caught(Defect::EmptyBatchAcrossEpochs, lives::<World>);
+    assert_breaks(Defect::EmptyBatchAcrossEpochs, "epoch at", lives::<World>);
 }
 
 #[test]
 fn keep_journal_entries() {
-    assert_caught(Defect::KeepJournalEntries, lives::<World>);
+    assert_breaks(Defect::KeepJournalEntries, "damaged from offset", lives::<World>);
 }

@@ -11,7 +11,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use fastrand::Rng;
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught_by_any;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression, NO_HEADERS};
 use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, TimestampMs};
 use thalweg_storage::fs::sim::SimDisk;
@@ -212,7 +213,7 @@ fn followers_have_the_same_keys_in_many_schedules() {
 
 #[test]
 #[ignore = "slow: takes seconds"]
-fn schedules_catch_a_trusted_copy_of_a_horizon() {
-    let _planted = plant(Defect::TrustCopiedHorizon);
-    assert!(lives(200).is_err());
+fn defect_trust_copied_horizon() {
+    let defects = [(Defect::TrustCopiedHorizon, "a run has changed the last value of a key")];
+    assert_caught_by_any(&defects, 1..200, |seed, _| life(seed, &mut Seen::default()));
 }

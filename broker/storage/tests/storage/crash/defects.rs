@@ -4,110 +4,120 @@ use thalweg_foundation::defects::Defect;
 
 use super::damage;
 use super::world::World;
-use crate::lives::{assert_caught, lives};
+use crate::lives::{assert_breaks, lives};
+
+/// The log ends below its synced end.
+const LOST: &str = "but everything below";
+
+/// A crash has torn data that recovery takes for synced.
+const TORN: &str = "damage was found where there is none";
 
 #[test]
 fn skip_sync() {
-    assert_caught(Defect::SkipSync, lives::<World>);
+    assert_breaks(Defect::SkipSync, TORN, lives::<World>);
 }
 
 #[test]
 fn publish_end_after_sync() {
-    assert_caught(Defect::PublishEndAfterSync, lives::<World>);
+    assert_breaks(Defect::PublishEndAfterSync, LOST, lives::<World>);
 }
 
 #[test]
 fn trust_cached_tail() {
-    assert_caught(Defect::TrustCachedTail, lives::<World>);
+    assert_breaks(Defect::TrustCachedTail, LOST, lives::<World>);
 }
 
 #[test]
 #[ignore = "slow: tries many cases"]
 fn ignore_crc_on_recovery() {
-    assert_caught(Defect::IgnoreCrcOnRecovery, lives::<World>);
+    assert_breaks(Defect::IgnoreCrcOnRecovery, "damaged from offset", lives::<World>);
 }
 
 #[test]
 fn retry_failed_sync() {
-    assert_caught(Defect::RetryFailedSync, lives::<World>);
+    assert_breaks(Defect::RetryFailedSync, LOST, lives::<World>);
 }
 
 #[test]
 fn skip_folder_sync() {
-    assert_caught(Defect::SkipFolderSync, lives::<World>);
+    assert_breaks(Defect::SkipFolderSync, LOST, lives::<World>);
 }
 
 #[test]
 fn roll_passes_synced_end_early() {
-    assert_caught(Defect::RollPassesSyncedEndEarly, lives::<World>);
+    assert_breaks(Defect::RollPassesSyncedEndEarly, LOST, lives::<World>);
 }
 
 #[test]
 fn checkpoint_before_sync() {
-    assert_caught(Defect::CheckpointBeforeSync, lives::<World>);
+    assert_breaks(Defect::CheckpointBeforeSync, TORN, lives::<World>);
 }
 
 #[test]
 fn keep_clean_mark() {
-    assert_caught(Defect::KeepCleanMark, lives::<World>);
+    assert_breaks(Defect::KeepCleanMark, TORN, lives::<World>);
 }
 
 #[test]
 fn forget_producer_state() {
-    assert_caught(Defect::ForgetProducerState, lives::<World>);
+    assert_breaks(Defect::ForgetProducerState, "is remembered by []", lives::<World>);
 }
 
 #[test]
 fn ignore_sequence_gap() {
-    assert_caught(Defect::IgnoreSequenceGap, lives::<World>);
+    assert_breaks(Defect::IgnoreSequenceGap, "a gap before sequence", lives::<World>);
 }
 
 #[test]
 fn cut_below_recovery_point() {
-    assert_caught(Defect::CutBelowRecoveryPoint, damage::flip_below_the_recovery_point);
+    assert_breaks(Defect::CutBelowRecoveryPoint, LOST, damage::flip_below_the_recovery_point);
 }
 
 #[test]
 fn recreate_missing_folder() {
-    assert_caught(Defect::RecreateMissingFolder, damage::lose_a_folder);
+    assert_breaks(
+        Defect::RecreateMissingFolder,
+        "the missing folder was made again",
+        damage::lose_a_folder,
+    );
 }
 
 #[test]
 fn skip_journal_sync() {
-    assert_caught(Defect::SkipJournalSync, lives::<World>);
+    assert_breaks(Defect::SkipJournalSync, LOST, lives::<World>);
 }
 
 #[test]
 fn reuse_journal_early() {
-    assert_caught(Defect::ReuseJournalEarly, lives::<World>);
+    assert_breaks(Defect::ReuseJournalEarly, LOST, lives::<World>);
 }
 
 #[test]
 fn journal_after_roll() {
-    assert_caught(Defect::JournalAfterRoll, lives::<World>);
+    assert_breaks(Defect::JournalAfterRoll, LOST, lives::<World>);
 }
 
 #[test]
 fn journal_raises_recovery_point() {
-    assert_caught(Defect::JournalRaisesRecoveryPoint, lives::<World>);
+    assert_breaks(Defect::JournalRaisesRecoveryPoint, TORN, lives::<World>);
 }
 
 #[test]
 fn withdraw_without_sync() {
-    assert_caught(Defect::WithdrawWithoutSync, lives::<World>);
+    assert_breaks(Defect::WithdrawWithoutSync, LOST, lives::<World>);
 }
 
 #[test]
 fn keep_journal_entries() {
-    assert_caught(Defect::KeepJournalEntries, lives::<World>);
+    assert_breaks(Defect::KeepJournalEntries, LOST, lives::<World>);
 }
 
 #[test]
 fn replay_old_frames() {
-    assert_caught(Defect::ReplayOldFrames, lives::<World>);
+    assert_breaks(Defect::ReplayOldFrames, "where no batch ends", lives::<World>);
 }
 
 #[test]
 fn skip_replay_sync() {
-    assert_caught(Defect::SkipReplaySync, lives::<World>);
+    assert_breaks(Defect::SkipReplaySync, LOST, lives::<World>);
 }

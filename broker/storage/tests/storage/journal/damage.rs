@@ -1,6 +1,7 @@
 //! Damage in the journal is reported, and costs only the records of its own frame.
 
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::{ErrorCode, Offset};
 use thalweg_storage::LastStop;
 use thalweg_storage::fs::FileSystem;
@@ -39,9 +40,11 @@ fn every_damaged_byte_before_the_last_frame_is_reported() {
 }
 
 #[test]
-fn ignored_damage_truncates_acknowledged_records() {
-    let _planted = plant(Defect::IgnoreJournalDamage);
-    assert_eq!(restart_with_flipped_bit(six_frames(), 2, 100).readable(0), [0, 1]);
+fn defect_ignore_journal_damage() {
+    assert_caught(&[(Defect::IgnoreJournalDamage, "later frames survive: [0, 1]")], |_| {
+        let readable = restart_with_flipped_bit(six_frames(), 2, 100).readable(0);
+        assert_eq!(readable, [0, 1, 3, 4, 5], "later frames survive: {readable:?}");
+    });
 }
 
 #[test]

@@ -7,11 +7,11 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::env;
-use std::panic::catch_unwind;
 use std::path::PathBuf;
 
 use fastrand::Rng;
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught_by_any;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::batch::{BatchBuilder, BatchHeader, BatchReader, Compression, NO_HEADERS};
 use thalweg_protocol::filter::RecordFilter;
@@ -320,12 +320,8 @@ fn searches_equal_plain_scans_in_many_histories() {
 fn planted_defects_change_the_hits() {
     // Begin with a seed that is known to reveal the defect. A changed model may need a later seed.
     for (defect, first) in [(Defect::TrustStaleKeyIndex, 16), (Defect::TrustKeyBucket, 1)] {
-        let _planted = plant(defect);
-        let changes_hits = |seed| {
-            let failure = catch_unwind(|| run_history(seed, &mut Seen::new())).err();
-            failure
-                .is_some_and(|it| it.downcast::<String>().is_ok_and(|it| it.contains(WRONG_HITS)))
-        };
-        assert!((first..first + 100).any(changes_hits), "{defect} was not caught");
+        assert_caught_by_any(&[(defect, WRONG_HITS)], first..first + 100, |seed, _| {
+            run_history(seed, &mut Seen::new());
+        });
     }
 }

@@ -1,21 +1,13 @@
 //! Runs many lives, according to `N` and `SEED`, and checks which events happened.
 
-use std::env;
-use std::panic::{self, AssertUnwindSafe};
-
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::{assert_caught_by_any, number};
 use thalweg_storage::fs::sim::SimStats;
 
 use super::life::Life;
 use super::schedule;
 use super::seen::Counts;
 use super::verdict::Verdict;
-
-/// Reads a number from the environment: `N`, `SEED`.
-pub(crate) fn number(name: &str) -> Option<u64> {
-    let text = env::var(name).ok().filter(|text| !text.is_empty())?;
-    Some(text.parse().unwrap_or_else(|_| panic!("{name}={text} is no number")))
-}
 
 /// Counts of all runs together.
 #[derive(Debug)]
@@ -101,24 +93,8 @@ pub(crate) fn a_crash_at_every_sync<W: Life>() -> Total<W::Seen> {
     }
 }
 
-/// The number of seeds that are tried to detect a defect. All of them pass without one.
-const SEEDS: u64 = 200;
-
-/// Fails unless one of the first seeds detects the defect. Prints which one.
-pub(crate) fn assert_caught<W: Life>(defect: Defect, run: impl Fn(&mut W) -> Verdict) {
-    let _planted = plant(defect);
-    for seed in 1..=SEEDS {
-        let mut world = W::new(seed);
-        let verdict = panic::catch_unwind(AssertUnwindSafe(|| run(&mut world)));
-        let verdict = verdict.unwrap_or_else(|panic| {
-            let text = panic.downcast_ref::<String>().map_or("an assertion", String::as_str);
-            Err(text.to_owned())
-        });
-        if let Err(why) = verdict {
-            let crashes = world.disk().stats().crashes;
-            eprintln!("{defect}: caught by seed {seed} after {crashes} crashes: {why}");
-            return;
-        }
-    }
-    panic!("{defect} was not caught by {SEEDS} seeds");
+/// Checks that the defect breaks the guarantee in the world of one of the first seeds.
+#[track_caller]
+pub(crate) fn assert_breaks<W: Life>(defect: Defect, guarantee: &str, run: fn(&mut W) -> Verdict) {
+    assert_caught_by_any(&[(defect, guarantee)], 1..=200, |seed, _| run(&mut W::new(seed)));
 }

@@ -105,7 +105,8 @@ impl Bench {
         marker: Marker,
     ) -> AppendedMarker {
         let number = TransactionNumber::new(number);
-        self.log().append_marker(pair, number, marker, LeaderEpoch::FIRST, NOW).unwrap()
+        let appended = self.log().append_marker(pair, number, marker, LeaderEpoch::FIRST, NOW);
+        appended.expect("the marker is accepted")
     }
 
     pub(crate) fn last_stable(&self, high_watermark: i64) -> i64 {

@@ -1,9 +1,8 @@
 //! One case for each rule about batches, markers and the last stable offset.
 
-use std::panic::catch_unwind;
-
 use thalweg_foundation::PRODUCER_KEPT_MS;
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
 use thalweg_protocol::{LeaderEpoch, Offset, ProducerId, TransactionNumber};
 use thalweg_storage::fs::FileSystem;
@@ -17,7 +16,7 @@ use super::bench::{Bench, NOW, pair, partition, permitted, plain, transactional}
 fn refusal(bench: &mut Bench, batch: &CheckedBatch) -> SequenceError {
     match bench.append(batch) {
         Err(AppendError::Sequence(error)) => error,
-        other => panic!("{other:?}"),
+        other => panic!("the batch is not refused: {other:?}"),
     }
 }
 
@@ -57,7 +56,8 @@ fn late_marker_does_not_end_the_next_transaction() {
         let late = bench.mark(one, number, Commit);
         assert_eq!(
             (late.duplicate, late.offset, late.number),
-            (true, original.offset, original.number)
+            (true, original.offset, original.number),
+            "a late marker is a duplicate"
         );
     }
     assert_eq!((bench.last_stable(3), bench.reader().log_end().get()), (2, 3));
@@ -84,7 +84,9 @@ fn duplicate_from_an_ended_transaction_is_refused() {
     let is_duplicate = |bench: &mut Bench, sequence| {
         bench.append(&transactional(one, sequence, 1)).unwrap().appended().unwrap().duplicate
     };
-    assert!(is_duplicate(&mut bench, 0) && is_duplicate(&mut bench, 6));
+    let oldest = bench.append(&transactional(one, 0, 1)).unwrap();
+    assert!(matches!(oldest, AppendOutcome::Forgotten { below } if below.get() == 2), "{oldest:?}");
+    assert!(is_duplicate(&mut bench, 6));
     bench.mark(one, 1, Abort);
     for sequence in [0, 6] {
         let error = refusal(&mut bench, &permitted(one, sequence, 2));
@@ -132,7 +134,11 @@ fn open_and_recently_marked_producers_do_not_expire() {
     let mut bench = Bench::with(LogOptions { producer_expiration_ms: 1, ..LogOptions::default() });
     bench.store(&permitted(pair(1, 0), 0, 1));
     bench.mark(pair(2, 0), 1, Abort);
-    assert_eq!(bench.log().expire_producers(NOW.plus(PRODUCER_KEPT_MS - 1)), 0);
+    assert_eq!(
+        bench.log().expire_producers(NOW.plus(PRODUCER_KEPT_MS - 1)),
+        0,
+        "a marked producer is kept"
+    );
     assert_eq!(bench.log().expire_producers(NOW.plus(PRODUCER_KEPT_MS)), 1);
     assert_eq!(bench.log().producers().ids().collect::<Vec<_>>(), [ProducerId::new(1)]);
 }
@@ -174,7 +180,11 @@ fn uncommitted_abort_holds_the_last_stable_offset() {
     bench.store(&plain(pair(2, 0), 1));
     bench.mark(pair(1, 0), 1, Abort);
     bench.log().roll().unwrap();
-    assert_eq!([0, 1, 3].map(|high_watermark| bench.last_stable(high_watermark)), [0, 1, 1]);
+    assert_eq!(
+        [0, 1, 3].map(|high_watermark| bench.last_stable(high_watermark)),
+        [0, 1, 1],
+        "only a committed marker ends a transaction"
+    );
     bench.dir.write_high_watermarks([(partition(), Offset::new(3))]).unwrap();
     bench.restart(SimDisk::kill);
     assert_eq!([3, 4].map(|high_watermark| bench.last_stable(high_watermark)), [1, 4]);
@@ -244,7 +254,7 @@ fn aborts_in_later_segments_are_listed_in_order() {
         bench.reader().read_committed(Offset::ZERO, usize::MAX, Offset::new(6), true).unwrap();
     let listed: Vec<_> =
         read.aborted().iter().map(|it| (it.producer.get(), it.first_offset.get())).collect();
-    assert_eq!(listed, [(1, 0), (3, 2)]);
+    assert_eq!(listed, [(1, 0), (3, 2)], "all aborts are listed");
 }
 
 #[test]
@@ -263,26 +273,61 @@ fn missing_index_is_rebuilt_and_saved() {
     assert!(
         reader.read_committed_nonblocking(Offset::ZERO, usize::MAX, end, true).unwrap().is_none()
     );
-    assert_eq!(bench.committed(0).unwrap(), []);
+    assert_eq!(bench.committed(0).unwrap(), [0_i64; 0], "an aborted record is read");
     assert_eq!(bench.disk.read_small(&path, 1000).unwrap(), written);
 }
 
 #[test]
-fn planted_defects_are_caught() {
-    let cases: [(Defect, fn()); 10] = [
-        (Defect::IgnorePermitNumber, batch_that_its_abort_has_overtaken_is_refused),
-        (Defect::SkipEmptyMarker, batch_that_its_abort_has_overtaken_is_refused),
-        (Defect::IgnoreMarkerNumber, late_marker_does_not_end_the_next_transaction),
-        (Defect::RefuseRepeatedMarker, late_marker_does_not_end_the_next_transaction),
-        (Defect::AcceptEndedDuplicate, duplicate_from_an_ended_transaction_is_refused),
-        (Defect::DiscardMarkedProducer, open_and_recently_marked_producers_do_not_expire),
-        (Defect::ReleaseAtUncommittedMarker, uncommitted_abort_holds_the_last_stable_offset),
-        (Defect::StartOverWithoutMarkers, replica_that_starts_over_knows_the_transactions),
-        (Defect::SearchAbortsInOneSegment, aborts_in_later_segments_are_listed_in_order),
-        (Defect::MissingAbortsAsEmpty, missing_index_is_rebuilt_and_saved),
+fn defects_of_overtaken_batches() {
+    let defects = [
+        (Defect::IgnorePermitNumber, "the batch is not refused: Ok"),
+        (Defect::SkipEmptyMarker, "the batch is not refused: Ok"),
     ];
-    for (defect, case) in cases {
-        let _planted = plant(defect);
-        assert!(catch_unwind(case).is_err(), "{defect} was not caught");
-    }
+    assert_caught(&defects, |_| batch_that_its_abort_has_overtaken_is_refused());
+}
+
+#[test]
+fn defects_of_late_markers() {
+    let defects = [
+        (Defect::IgnoreMarkerNumber, "a late marker is a duplicate"),
+        (Defect::RefuseRepeatedMarker, "the marker is accepted"),
+    ];
+    assert_caught(&defects, |_| late_marker_does_not_end_the_next_transaction());
+}
+
+#[test]
+fn defect_accept_ended_duplicate() {
+    let defects = [(Defect::AcceptEndedDuplicate, "the batch is not refused: Ok")];
+    assert_caught(&defects, |_| duplicate_from_an_ended_transaction_is_refused());
+}
+
+#[test]
+fn defect_discard_marked_producer() {
+    let defects = [(Defect::DiscardMarkedProducer, "a marked producer is kept")];
+    assert_caught(&defects, |_| open_and_recently_marked_producers_do_not_expire());
+}
+
+#[test]
+fn defect_release_at_uncommitted_marker() {
+    let defects =
+        [(Defect::ReleaseAtUncommittedMarker, "only a committed marker ends a transaction")];
+    assert_caught(&defects, |_| uncommitted_abort_holds_the_last_stable_offset());
+}
+
+#[test]
+fn defect_search_aborts_in_one_segment() {
+    let defects = [(Defect::SearchAbortsInOneSegment, "all aborts are listed")];
+    assert_caught(&defects, |_| aborts_in_later_segments_are_listed_in_order());
+}
+
+#[test]
+fn defect_missing_aborts_as_empty() {
+    let defects = [(Defect::MissingAbortsAsEmpty, "an aborted record is read")];
+    assert_caught(&defects, |_| missing_index_is_rebuilt_and_saved());
+}
+
+#[test]
+fn defect_start_over_without_markers() {
+    let defects = [(Defect::StartOverWithoutMarkers, "the batch is not refused: Ok")];
+    assert_caught(&defects, |_| replica_that_starts_over_knows_the_transactions());
 }

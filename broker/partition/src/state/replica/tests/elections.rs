@@ -2,7 +2,8 @@
 //! rule on purpose and checks that a schedule fails.
 
 use fastrand::Rng;
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::{assert_caught, assert_caught_by_any};
 
 use super::cluster::{Cluster, Fate, Step};
 use crate::state::high_watermark::Durability;
@@ -107,7 +108,7 @@ fn schedules_elect_leaders_and_commit_records() {
 /// A case that random schedules hardly ever reach: broker 2 had a record of leader 1 that leader 3 made it truncate. Its
 /// earlier fetch, which still includes this record, arrives when broker 1 leads again.
 #[test]
-fn fetch_of_an_older_epoch_counts_for_nothing() {
+fn fetch_of_an_older_epoch_is_ignored_unless_defective() {
     let images = [0, 1, 2].map(Step::Image);
     let first = [Step::Append(0), Step::Copy(1), Step::Fetch(1), Step::Fence(0), Step::Elect(1)];
     let truncated = [1, 1, 0, 0].map(Step::Copy);
@@ -116,35 +117,25 @@ fn fetch_of_an_older_epoch_counts_for_nothing() {
     let late = [Step::Image(0), Step::Image(1), Step::Append(0), Step::Answer(0)];
     let steps = [&images[..], &first, &images, &truncated, &back, &again, &late].concat();
     let schedule = Schedule { durability: Durability::Replicated, insync_replicas_min: 1, steps };
-    assert_eq!(schedule.run().unwrap().epochs(), 2);
-    let _planted = plant(Defect::CountOldFetch);
-    schedule.run().expect_err("broker 2 may be elected without the new record");
+    assert_caught(&[(Defect::CountOldFetch, "2 may be elected and holds")], |_| {
+        schedule.run().map(|cluster| assert_eq!(cluster.epochs(), 2))
+    });
 }
 
 #[test]
 #[ignore = "slow: takes seconds"]
-fn broken_rules_are_detected() {
-    let rules = [
-        Defect::AckBeforeFollowers,
-        Defect::CommitBelowMinimum,
-        Defect::CommitByProposedIsr,
-        Defect::JoinUnsynced,
-        Defect::JoinBelowEpochStart,
-        Defect::ForgetProposalOnImage,
-        Defect::ForgetUnansweredProposal,
-        Defect::CountBeforeComparison,
-        Defect::TruncateToHighWatermark,
-        Defect::ShrinkBelowMinimum,
+fn schedules_catch_each_defect() {
+    let defects = [
+        (Defect::AckBeforeFollowers, "may be elected and holds"),
+        (Defect::CommitBelowMinimum, "a commit needs min.insync.replicas"),
+        (Defect::CommitByProposedIsr, "may be elected and holds"),
+        (Defect::JoinUnsynced, "may be elected and holds"),
+        (Defect::JoinBelowEpochStart, "may be elected and holds"),
+        (Defect::ForgetProposalOnImage, "may be elected and holds"),
+        (Defect::ForgetUnansweredProposal, "may be elected and holds"),
+        (Defect::CountBeforeComparison, "may be elected and holds"),
+        (Defect::TruncateToHighWatermark, "may be elected and holds"),
+        (Defect::ShrinkBelowMinimum, "removes a lagging follower"),
     ];
-    let missed: Vec<_> = rules.into_iter().filter(|rule| !is_found(*rule)).collect();
-    assert!(missed.is_empty(), "not found in {SCHEDULES_MAX} schedules: {missed:?}");
-}
-
-fn is_found(rule: Defect) -> bool {
-    let _planted = plant(rule);
-    let found = search(SCHEDULES_MAX);
-    if let Some((seed, schedule)) = &found {
-        eprintln!("{rule}: found in schedule {seed}: {}", schedule.run().unwrap_err());
-    }
-    found.is_some()
+    assert_caught_by_any(&defects, 0..SCHEDULES_MAX, |seed, _| Schedule::random(seed).run());
 }

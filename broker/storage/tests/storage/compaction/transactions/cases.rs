@@ -3,6 +3,7 @@
 use std::sync::Mutex;
 
 use thalweg_foundation::defects::{Defect, plant};
+use thalweg_harness::assert_caught;
 use thalweg_protocol::batch::Batch;
 use thalweg_protocol::batch::control::Marker::{Abort, Commit};
 use thalweg_protocol::{LeaderEpoch, Offset};
@@ -13,16 +14,13 @@ use super::super::world::partition;
 use super::pair::{NOT_KEPT, Pair};
 use super::replica::{DELETE_RETENTION_MS, Replica};
 
-fn assert_catches(defect: Defect, scenario: impl Fn(&mut Pair)) {
-    let run = || {
+fn assert_breaks(defect: Defect, guarantee: &str, scenario: impl Fn(&mut Pair)) {
+    assert_caught(&[(defect, guarantee)], |_| {
         let mut pair = Pair::new(1);
         scenario(&mut pair);
         pair.catch_up();
         pair.check(&pair.leader).and_then(|()| pair.check(&pair.follower))
-    };
-    assert_eq!(run(), Ok(()));
-    let _planted = plant(defect);
-    assert!(run().is_err(), "{defect} is not caught");
+    });
 }
 
 /// A letter for each batch: `r` has records, `h` is a bare header, `m` a marker, `M` one with a horizon, `-` is empty.
@@ -46,8 +44,8 @@ fn indexed_markers(replica: &Replica) -> Vec<i64> {
 }
 
 #[test]
-fn open_transaction_is_not_compacted() {
-    assert_catches(Defect::CompactOpenTransaction, |pair| {
+fn open_transaction_is_not_compacted_unless_defective() {
+    assert_breaks(Defect::CompactOpenTransaction, "the keys have the values", |pair| {
         pair.append(None, &[(1, Some(1))]);
         pair.append(Some(2), &[(1, Some(2))]);
         pair.compact(NOT_KEPT);
@@ -56,8 +54,8 @@ fn open_transaction_is_not_compacted() {
 }
 
 #[test]
-fn aborted_record_replaces_no_other() {
-    assert_catches(Defect::CompactByAbortedRecord, |pair| {
+fn aborted_record_replaces_no_other_unless_defective() {
+    assert_breaks(Defect::CompactByAbortedRecord, "the keys have the values", |pair| {
         pair.append(None, &[(1, Some(1))]);
         pair.transaction(2, (1, 2), Abort);
         pair.compact(NOT_KEPT);
@@ -65,8 +63,8 @@ fn aborted_record_replaces_no_other() {
 }
 
 #[test]
-fn marker_stays_with_its_records() {
-    assert_catches(Defect::CompactMarkerBeforeData, |pair| {
+fn marker_stays_with_its_records_unless_defective() {
+    assert_breaks(Defect::CompactMarkerBeforeData, "the keys have the values", |pair| {
         pair.transaction(2, (1, 1), Commit);
         pair.transaction(2, (2, 2), Abort);
         pair.compact_past_horizon(NOT_KEPT);
@@ -74,8 +72,8 @@ fn marker_stays_with_its_records() {
 }
 
 #[test]
-fn marker_is_not_replaced_by_a_later_marker() {
-    assert_catches(Defect::CompactMarkerByKey, |pair| {
+fn marker_is_not_replaced_by_a_later_marker_unless_defective() {
+    assert_breaks(Defect::CompactMarkerByKey, "the keys have the values", |pair| {
         pair.transaction(2, (1, 1), Commit);
         pair.transaction(4, (2, 2), Commit);
         pair.transaction(2, (3, 3), Abort);
@@ -109,10 +107,10 @@ fn shows_aborted_record_during_compaction() -> bool {
 }
 
 #[test]
-fn batches_and_aborts_come_from_the_same_segments() {
-    assert!(!shows_aborted_record_during_compaction());
-    let _planted = plant(Defect::ListAbortsOfNewerSegments);
-    assert!(shows_aborted_record_during_compaction(), "the defect is not caught");
+fn aborts_come_from_the_same_segments_unless_defective() {
+    assert_caught(&[(Defect::ListAbortsOfNewerSegments, "an aborted record is read")], |_| {
+        assert!(!shows_aborted_record_during_compaction(), "an aborted record is read");
+    });
 }
 
 /// The follower has a record that is then aborted, and a later transaction of the same producer commits.
@@ -124,8 +122,8 @@ fn follower_misses_an_abort(pair: &mut Pair) {
 }
 
 #[test]
-fn replica_that_missed_a_marker_starts_over() {
-    assert_catches(Defect::CompactMarkerOfAbsentReplica, |pair| {
+fn replica_that_missed_a_marker_starts_over_unless_defective() {
+    assert_breaks(Defect::CompactMarkerOfAbsentReplica, "is aborted, open or changed", |pair| {
         follower_misses_an_abort(pair);
         pair.compact_past_horizon(NOT_KEPT);
     });

@@ -1,7 +1,8 @@
 //! A follower that was away copies delete horizons that have passed, but has not removed the older
 //! records yet.
 
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught;
 use thalweg_protocol::batch::control::Marker::Abort;
 
 use super::pair::{NOT_KEPT, Pair};
@@ -37,18 +38,14 @@ fn compact_follower(pair: &mut Pair, memory_bytes_max: usize) -> (u64, u64) {
 }
 
 #[test]
-fn deleted_key_stays_deleted_wherever_the_map_ends() {
-    let failures = || {
-        let fails = |keys: &u8| {
-            let mut pair = returned_follower(*keys);
+fn deleted_key_stays_deleted_at_any_map_end_unless_defective() {
+    assert_caught(&[(Defect::TrustCopiedHorizon, "the keys have the values")], |_| {
+        (40..110).try_for_each(|keys| {
+            let mut pair = returned_follower(keys);
             compact_follower(&mut pair, SMALL_MAP);
-            pair.check(&pair.follower).is_err()
-        };
-        (40..110).filter(fails).collect::<Vec<_>>()
-    };
-    assert_eq!(failures(), []);
-    let _planted = plant(Defect::TrustCopiedHorizon);
-    assert_ne!(failures(), [], "the defect is not caught");
+            pair.check(&pair.follower).map_err(|wrong| format!("{keys} keys: {wrong}"))
+        })
+    });
 }
 
 /// A reader that has just got the older records from this replica needs the time to reach them.

@@ -2,7 +2,8 @@
 //! away at times. `SEED` runs a single seed.
 
 use fastrand::Rng;
-use thalweg_foundation::defects::{Defect, plant};
+use thalweg_foundation::defects::Defect;
+use thalweg_harness::assert_caught_by_any;
 use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{Offset, TimestampMs};
 
@@ -100,13 +101,16 @@ fn compact(
     Ok(())
 }
 
+fn life(seed: u64, seen: &mut Seen) -> Result<(), String> {
+    let (pair, rng) = (Pair::new(seed), Rng::with_seed(seed));
+    let mut life = Life { pair, rng, is_away: false, seen };
+    (0..STEPS).try_for_each(|_| life.step()).and_then(|()| life.compact_follower())
+}
+
 fn lives(seeds: u64) -> Result<Seen, String> {
     let mut seen = Seen::default();
     for seed in number("SEED").map_or(0..seeds, |seed| seed..seed + 1) {
-        let (pair, rng) = (Pair::new(seed), Rng::with_seed(seed));
-        let mut life = Life { pair, rng, is_away: false, seen: &mut seen };
-        let lived = (0..STEPS).try_for_each(|_| life.step()).and_then(|()| life.compact_follower());
-        lived.map_err(|error| format!("SEED={seed}: {error}"))?;
+        life(seed, &mut seen).map_err(|error| format!("SEED={seed}: {error}"))?;
     }
     Ok(seen)
 }
@@ -133,14 +137,12 @@ fn many_schedules_match_the_model() {
 #[test]
 #[ignore = "slow: tries many cases"]
 fn schedules_catch_each_defect() {
-    for defect in [
-        Defect::CompactOpenTransaction,
-        Defect::CompactByAbortedRecord,
-        Defect::CompactMarkerBeforeData,
-        Defect::CompactMarkerByKey,
-        Defect::CompactMarkerOfAbsentReplica,
-    ] {
-        let _planted = plant(defect);
-        assert!(lives(200).is_err(), "{defect} is not caught");
-    }
+    let defects = [
+        (Defect::CompactOpenTransaction, "the keys have the values"),
+        (Defect::CompactByAbortedRecord, "the keys have the values"),
+        (Defect::CompactMarkerBeforeData, "the keys have the values"),
+        (Defect::CompactMarkerByKey, "the last stable offset is"),
+        (Defect::CompactMarkerOfAbsentReplica, "is aborted, open or changed"),
+    ];
+    assert_caught_by_any(&defects, 0..200, |seed, _| life(seed, &mut Seen::default()));
 }
