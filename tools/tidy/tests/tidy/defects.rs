@@ -1,9 +1,17 @@
-//! Keeps planted defects out of the product's conditions, so that a reader can skip them.
+//! Keeps planted defects out of the product's conditions, so that a reader can skip them,
+//! and finds defects without a test.
+
+use std::collections::HashSet;
 
 use syn::visit::{self, Visit};
 use syn::{Expr, ExprPath, Macro, Signature, Stmt};
 
 use crate::source::Source;
+
+const LIST: &str = "broker/foundation/src/defects.rs";
+
+/// The tests of these packages name defects only as samples.
+const TOOLS: [&str; 2] = ["tools/harness/", "tools/tidy/"];
 
 /// Finds each `planted(…)` that is not the whole condition of an `if` statement without `else`.
 pub(crate) fn misplaced(files: &[Source]) -> Vec<String> {
@@ -17,6 +25,32 @@ pub(crate) fn misplaced(files: &[Source]) -> Vec<String> {
         }));
     }
     complaints
+}
+
+/// Finds each defect that no test names, as `Defect::SkipSync` or as `skip-sync`.
+pub(crate) fn untested(files: &[Source]) -> Vec<String> {
+    let list = files.iter().find(|file| file.path == LIST).expect("the list of defects");
+    let defects: Vec<_> = list.shipped().lines().filter_map(declaration).collect();
+    assert!(!defects.is_empty(), "{LIST} declares no defect");
+    let is_tool = |file: &Source| TOOLS.iter().any(|tool| file.path.starts_with(tool));
+    let words: HashSet<&str> = files
+        .iter()
+        .filter(|file| file.is_test() && !is_tool(file))
+        .flat_map(|file| file.text.lines())
+        .filter(|line| !line.trim_start().starts_with("//") && !line.contains("planted("))
+        .flat_map(|line| line.split(|it: char| !it.is_alphanumeric() && !":-".contains(it)))
+        .collect();
+    defects
+        .into_iter()
+        .map(|(variant, name)| (format!("Defect::{variant}"), name))
+        .filter(|(path, name)| !words.contains(path.as_str()) && !words.contains(name))
+        .map(|(path, _)| format!("{LIST}: no test names {path}; catch it with `assert_caught`"))
+        .collect()
+}
+
+/// The variant and the name in a line such as `SkipSync = "skip-sync",`.
+fn declaration(line: &str) -> Option<(&str, &str)> {
+    line.trim().strip_suffix("\",")?.split_once(" = \"")
 }
 
 #[derive(Default)]
@@ -70,5 +104,26 @@ fn defect_inside_an_expression_is_found() {
         "assert!(a || planted(Defect::A));",
     ] {
         assert_eq!(check(code).len(), 1, "{code}");
+    }
+}
+
+#[test]
+fn defect_without_a_test_is_found() {
+    let check = |path, code| {
+        let list = Source::sample(LIST, "    SkipSync = \"skip-sync\",\n");
+        untested(&[list, Source::sample(path, code)]).len()
+    };
+    assert_eq!(check("broker/tests/a.rs", "[(Defect::SkipSync, LOST)]"), 0);
+    assert_eq!(check("tools/tests/a.rs", "[(\"other,skip-sync\", LOST)]"), 0);
+    for path in ["broker/src/a.rs", "tools/harness/src/tests.rs"] {
+        assert_eq!(check(path, "Defect::SkipSync"), 1, "{path}");
+    }
+    for code in [
+        "// Defect::SkipSync",
+        "Defect::SkipSyncs",
+        "DriverDefect::SkipSync",
+        "if planted(Defect::SkipSync) {",
+    ] {
+        assert_eq!(check("broker/tests/a.rs", code), 1, "{code}");
     }
 }

@@ -84,3 +84,8 @@ fn no_text_names_a_machine_or_a_registry() {
 fn planted_defects_stand_alone() {
     demand_none(&defects::misplaced(&source::all()));
 }
+
+#[test]
+fn every_planted_defect_has_a_test() {
+    demand_none(&defects::untested(&source::all()));
+}
