@@ -145,6 +145,7 @@ impl AsRef<[u8]> for Region {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fs::system::report_missing;
 
     fn mapped(bytes: usize) -> (Arc<fs::File>, Arc<FileMap>) {
         let file = Arc::new(tempfile::tempfile().expect("a temporary file"));
@@ -159,7 +160,7 @@ mod tests {
         let (file, map) = mapped(400_000);
         assert!(map.is_resident(0, 400_000));
         if !system().knows_residency(&file) {
-            return;
+            return report_missing("reads from the page cache only");
         }
         system().forget(&file, 0, 1 << 20);
         assert!(!map.is_resident(0, 400_000));

@@ -257,6 +257,7 @@ mod tests {
     use std::os::unix::fs::MetadataExt;
 
     use super::*;
+    use crate::fs::system::report_missing;
 
     #[test]
     fn set_length_releases_preallocated_blocks() {
@@ -266,7 +267,7 @@ mod tests {
         file.write_at(0, &[b"0123"]).unwrap();
         let allocated = || fs::metadata(&path).unwrap().blocks() * 512;
         if file.preallocate(1 << 20).is_err() {
-            return;
+            return report_missing("preallocation");
         }
         assert!(allocated() >= 1 << 20);
         file.set_length(4).unwrap();
@@ -283,7 +284,7 @@ mod tests {
         let mut buffer = [0; 8_000];
         assert_eq!(file.read_nonblocking(0, &mut buffer).unwrap(), 8_000);
         if !system().knows_residency(&fs::File::open(folder.path()).unwrap()) {
-            return;
+            return report_missing("reads from the page cache only");
         }
         file.forget(0, 100_000);
         let refused = file.read_nonblocking(50_000, &mut buffer).unwrap_err();

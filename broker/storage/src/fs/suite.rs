@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::sim::SimDisk;
+use super::system::report_missing;
 use super::{File, FileSystem, OsFileSystem};
 
 /// Defines a test for each case and each implementation.
@@ -147,7 +148,7 @@ fn preallocation_keeps_the_length_and_the_bytes(fs: &dyn FileSystem, root: &Path
     let file = file_of(fs, &root.join("a"), b"0123");
     if let Err(error) = file.preallocate(100_000) {
         assert_eq!(error.kind(), ErrorKind::Unsupported);
-        return;
+        return report_missing("preallocation");
     }
     assert_eq!(content(&*file), b"0123");
     file.preallocate(2).unwrap();

@@ -19,6 +19,18 @@ pub(in crate::fs) fn system() -> &'static dyn System {
     }
 }
 
+/// Reports that a test leaves out its checks of a feature. In CI that is a failure, unless the
+/// fallbacks are under test.
+#[cfg(test)]
+pub(in crate::fs) fn report_missing(feature: &str) {
+    let folder = std::env::temp_dir();
+    let missing = format!("the file system of {} lacks {feature}", folder.display());
+    let is_ci = std::env::var_os("CI").is_some_and(|value| !value.is_empty());
+    let has_fallbacks = !cfg!(target_os = "linux") || std::env::var_os(FALLBACKS).is_some();
+    assert!(!is_ci || has_fallbacks, "{missing}; set TMPDIR to a folder on ext4 or XFS");
+    thalweg_harness::say(&format!("a check is left out: {missing}"));
+}
+
 #[cfg(test)]
 mod tests {
     use std::process::Command;

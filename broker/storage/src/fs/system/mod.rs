@@ -8,4 +8,6 @@ mod choice;
 #[cfg(target_os = "linux")]
 mod linux;
 
+#[cfg(test)]
+pub(super) use choice::report_missing;
 pub(super) use choice::system;
