@@ -30,8 +30,8 @@ mod quorum;
 mod recovery;
 mod removal;
 mod slow;
-#[path = "../../../tools/testing/src/internal/cluster.rs"]
-mod support;
 mod transactions;
 mod upgrade;
 mod voters;
+
+use thalweg_test::internal::cluster as support;

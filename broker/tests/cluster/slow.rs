@@ -8,14 +8,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use thalweg_broker::Broker;
-use thalweg_broker::base::ByteSize;
 use thalweg_broker::cluster::Image;
-use thalweg_broker::config::{Address, Balance, BrokerConfig, Listener};
+use thalweg_broker::config::Address;
 use thalweg_client::{Client, NewTopic};
 use thalweg_harness::{Gate, until};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
+use thalweg_test::internal::{Node, config};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::Instant;
@@ -24,7 +23,7 @@ use self::link::{SharedLink, forward};
 use crate::support::number;
 
 struct Machine {
-    broker: Option<Broker>,
+    node: Node,
     disk: SimDisk,
     link: SharedLink,
     proxy: JoinHandle<()>,
@@ -40,22 +39,18 @@ impl Machines {
         for id in 1..=count {
             let front = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let advertised = Address::new("127.0.0.1", front.local_addr().unwrap().port());
-            let listener = Listener::at(Address::new("127.0.0.1", 0));
-            let mut config = BrokerConfig {
-                data_dirs: vec!["/data".into()],
-                listeners: vec![Listener { advertised: Some(advertised.clone()), ..listener }],
-                join: join.clone(),
-                http_address: None,
-                initial_balance: Balance::Off,
-                ..BrokerConfig::default()
-            };
-            config.storage.free_bytes_min = ByteSize::mib(1);
+            let mut config = config("/data".into());
+            config.listeners[0].advertised = Some(advertised.clone());
+            config.join.clone_from(&join);
+            config.http_address = None;
             config.groups.offsets_partitions = 2;
             let (disk, link) = (SimDisk::new(id.into()), SharedLink::default());
             let files: Arc<dyn FileSystem> = Arc::new(disk.clone());
-            let broker = block_in_place(|| Broker::start_on(&files, config)).unwrap();
-            let proxy = tokio::spawn(forward(front, broker.addresses()[0], Arc::clone(&link)));
-            machines.0.insert(id, Machine { broker: Some(broker), disk, link, proxy });
+            let mut node = Node::default();
+            block_in_place(|| node.start_on(&files, config)).unwrap();
+            let proxy =
+                tokio::spawn(forward(front, node.broker().addresses()[0], Arc::clone(&link)));
+            machines.0.insert(id, Machine { node, disk, link, proxy });
             join.resize(1, advertised);
         }
         let is_formed = |image: &Image| {
@@ -66,12 +61,8 @@ impl Machines {
         machines
     }
 
-    fn broker(&self, id: u16) -> &Broker {
-        self.0[&id].broker.as_ref().unwrap()
-    }
-
     fn image(&self, id: u16) -> Arc<Image> {
-        self.broker(id).cluster().unwrap().1
+        self.0[&id].node.image()
     }
 
     /// Waits until the image of each broker but one satisfies the condition.
@@ -85,7 +76,7 @@ impl Machines {
 
     /// Asks broker `via` for a topic, without waiting for the answer.
     fn create(&self, via: u16, name: &str, partitions: i32) {
-        let address = self.broker(via).addresses()[0].to_string();
+        let address = self.0[&via].node.address().to_string();
         let client = Client::builder().bootstrap(address).build().unwrap();
         let topic = NewTopic::new(name).partitions(partitions).replication_factor(1);
         tokio::spawn(async move { drop(client.admin().create_topic(topic).await) });
@@ -104,8 +95,6 @@ impl Drop for Machine {
     fn drop(&mut self) {
         self.disk.clear_hook();
         self.proxy.abort();
-        let broker = self.broker.take();
-        std::thread::scope(|scope| scope.spawn(|| drop(broker)).join().unwrap());
     }
 }
 

@@ -8,21 +8,18 @@
     clippy::expect_used,
     clippy::panic,
     clippy::indexing_slicing,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
 
 mod raw;
-#[path = "../../../tools/testing/src/internal/one_broker.rs"]
-mod support;
 
 use bytes::Bytes;
 use raw::{Kafka, Native, Raw, Requests, batch};
-use support::{Fixture, create};
 use thalweg_broker::base::ByteSize;
 use thalweg_counting::measure_others;
 use thalweg_protocol::TopicId;
+use thalweg_test::internal::one_broker::{Fixture, create};
 
 #[global_allocator]
 static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;

@@ -13,8 +13,7 @@ use thalweg_protocol::native::{
     ProduceRequest, ProduceResponse, ProduceTopic, Purpose, Request, RequestHeader, Tags,
 };
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId};
-
-use crate::support::{Fixture, PATIENCE};
+use thalweg_test::internal::one_broker::{Fixture, PATIENCE};
 
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: usize = 4 << 20;

@@ -41,11 +41,10 @@ mod replay;
 mod sequences;
 mod sessions;
 mod several_brokers;
-#[path = "../../../tools/testing/src/internal/one_broker.rs"]
-#[allow(dead_code, reason = "other tests use the rest")]
-mod support;
 mod timestamps;
 mod topic_ids;
 mod transactions;
 mod unusual_groups;
 mod usage;
+
+use thalweg_test::internal::one_broker as support;

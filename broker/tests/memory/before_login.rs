@@ -13,7 +13,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::TURN;
-use crate::secured::Secured;
+use thalweg_test::internal::security::Secured;
 
 const CONNECTIONS: usize = 100;
 

@@ -7,24 +7,19 @@
     clippy::expect_used,
     clippy::panic,
     clippy::indexing_slicing,
-    dead_code,
     unreachable_pub,
     reason = "tests fail by panicking"
 )]
 
 mod before_login;
-#[path = "../../../tools/testing/src/internal/security.rs"]
-mod secured;
-#[path = "../../../tools/testing/src/internal/cluster.rs"]
-mod support;
 
 use futures_util::future::join_all;
-use support::{Cluster, voters_until, within};
 use thalweg_broker::base::Millis;
 use thalweg_broker::config::Address;
 use thalweg_client::{Client, NewTopic, Producer, Record, StartAt};
 use thalweg_counting::bytes_live;
 use thalweg_harness::until_async;
+use thalweg_test::internal::cluster::{Cluster, voters_until, within};
 
 #[global_allocator]
 static ALLOCATOR: thalweg_counting::Counting = thalweg_counting::Counting;

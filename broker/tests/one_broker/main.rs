@@ -30,9 +30,9 @@ mod read;
 mod restart;
 mod scrub;
 mod strays;
-#[path = "../../../tools/testing/src/internal/one_broker.rs"]
-mod support;
 mod topics;
 mod transactions;
 mod upkeep;
 mod waiting_fetch;
+
+use thalweg_test::internal::one_broker as support;

@@ -7,12 +7,10 @@ use thalweg_harness::until;
 use crate::metrics::Shown;
 use crate::support::{Fixture, create, numbered, publish};
 
-impl Fixture {
-    /// The files with this name in the folders of partitions.
-    fn files_named(&self, name: &str) -> Vec<PathBuf> {
-        let folders = std::fs::read_dir(self.data()).unwrap().map(|entry| entry.unwrap().path());
-        folders.map(|folder| folder.join(name)).filter(|file| file.exists()).collect()
-    }
+/// The files with this name in the folders of partitions.
+fn files_named(fixture: &Fixture, name: &str) -> Vec<PathBuf> {
+    let folders = std::fs::read_dir(fixture.data()).unwrap().map(|entry| entry.unwrap().path());
+    folders.map(|folder| folder.join(name)).filter(|file| file.exists()).collect()
 }
 
 #[tokio::test]
@@ -24,9 +22,9 @@ async fn next_segment_is_preallocated() {
     let producer = client.producer().batch_bytes(4_000).build().await.unwrap();
     publish(&producer, "busy", 0, &numbered("a", 1)).await;
     let next = "next-segment.tmp";
-    until("a file is prepared", || !fixture.files_named(next).is_empty()).await;
+    until("a file is prepared", || !files_named(&fixture, next).is_empty()).await;
     // Partitions without writes have no prepared file, and a stop removes them.
-    assert_eq!(fixture.files_named(next).len(), 1);
+    assert_eq!(files_named(&fixture, next).len(), 1);
     let large: Vec<String> = numbered(&"x".repeat(1_000), 200);
     publish(&producer, "busy", 0, &large).await;
     let directory = fixture.data().display().to_string();
@@ -34,7 +32,7 @@ async fn next_segment_is_preallocated() {
     assert!(Shown::now(&fixture).await.get(&made) >= 1.0, "the first write reserves its blocks");
     drop((producer, client));
     assert!(fixture.stop());
-    assert!(fixture.files_named(next).is_empty());
+    assert!(files_named(&fixture, next).is_empty());
 }
 
 #[tokio::test]

@@ -14,14 +14,11 @@
 mod access;
 mod brokers;
 mod caller;
-#[expect(dead_code, reason = "the tests of clusters use the rest")]
-#[path = "../../../tools/testing/src/internal/cluster.rs"]
-mod cluster;
 mod login;
 mod quotas;
 mod rights;
 mod sockets;
 mod start;
-#[path = "../../../tools/testing/src/internal/security.rs"]
-mod support;
 mod tls;
+
+use thalweg_test::internal::{cluster, security as support};

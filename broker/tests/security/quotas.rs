@@ -324,7 +324,7 @@ async fn queued_appends_count_as_handling_time() {
     let (disk, mut secured) = (SimDisk::new(1), Secured::new(TlsMode::Off, AccessMode::Enforce));
     // The writes of a journal would only prolong the test.
     secured.config.storage.journal_bytes_max = ByteSize::new(0);
-    secured.start_on(Arc::new(disk.clone())).unwrap();
+    secured.start_on(disk.clone()).unwrap();
     let limited = Limited::on(secured).await;
     let mut connection = limited.connect(Protocol::Native).await;
     let mut observer = limited.connect(Protocol::Kafka).await.caller;

@@ -23,186 +23,20 @@
 //! [`TestBroker::start_secure`] starts a broker that requires TLS and logins, to test a service with the rights that it has in
 //! production.
 //!
+//! [`TestCluster`] starts several brokers, to test a service while a broker is away.
+//!
 //! [`history`] judges the results of producers and consumers that ran while brokers failed.
 #![expect(clippy::panic, reason = "what cannot be started ends the test, with the reason")]
 
+mod broker;
+mod cluster;
 pub mod history;
+#[cfg(feature = "internal")]
+#[doc(hidden)]
+pub mod internal;
 mod keys;
+#[cfg_attr(not(feature = "internal"), expect(unreachable_pub, reason = "`internal` exports it"))]
+mod node;
 
-use std::path::{Path, PathBuf};
-use std::thread;
-
-use tempfile::TempDir;
-use thalweg_broker::Broker;
-use thalweg_broker::config::{BrokerConfig, Sources};
-use thalweg_client::{Client, ClientBuilder, Tls};
-
-use crate::keys::Keys;
-
-/// Defaults that differ from those of a server. Clients that wait for records delay the shutdown by at most 100 ms.
-const DEFAULTS: [(&str, &str); 3] = [
-    ("http_address", "127.0.0.1:0"),
-    ("storage.free_bytes_min", "1MiB"),
-    ("drain_ms_max", "100ms"),
-];
-
-/// A running broker. On drop, it stops and its data is deleted.
-#[derive(Debug)]
-pub struct TestBroker {
-    running: Option<Running>,
-    address: String,
-    settings: Vec<String>,
-    folder: TempDir,
-    /// Only a secured broker has keys.
-    keys: Option<Keys>,
-}
-
-/// Starts and stops in a separate thread, because a worker of one tokio runtime must not create or drop another runtime.
-struct Running(Broker);
-
-impl std::fmt::Debug for Running {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Broker").field("addresses", &self.0.addresses()).finish_non_exhaustive()
-    }
-}
-
-impl TestBroker {
-    /// Starts a broker with the default settings.
-    ///
-    /// # Panics
-    /// If the broker cannot be started. The message contains the reason.
-    pub fn start() -> Self {
-        Self::start_with(&[])
-    }
-
-    /// Starts a broker with these settings, written as for `thalweg serve --set`: `"limits.connections_max=3"`.
-    ///
-    /// # Panics
-    /// If the broker cannot be started. The message contains the reason.
-    pub fn start_with(settings: &[&str]) -> Self {
-        Self::launch(settings, None)
-    }
-
-    /// Starts a broker that requires TLS and logins, with a CA of its own. [`client`](Self::client) logs in as `admin`, who
-    /// can add users and ACLs.
-    ///
-    /// # Panics
-    /// If the broker cannot be started. The message contains the reason.
-    pub fn start_secure() -> Self {
-        Self::start_secure_with(&[])
-    }
-
-    /// Like [`start_secure`](Self::start_secure), with settings as for [`start_with`](Self::start_with).
-    ///
-    /// # Panics
-    /// If the broker cannot be started. The message contains the reason.
-    pub fn start_secure_with(settings: &[&str]) -> Self {
-        let keys = Keys::create().unwrap_or_else(|error| panic!("cannot make the keys: {error}"));
-        Self::launch(settings, Some(keys))
-    }
-
-    fn launch(settings: &[&str], keys: Option<Keys>) -> Self {
-        let folder = tempfile::tempdir()
-            .unwrap_or_else(|error| panic!("cannot make a temporary folder: {error}"));
-        let settings = settings.iter().map(ToString::to_string).collect();
-        let address = "127.0.0.1:0".to_owned();
-        let mut broker = Self { running: None, address, settings, folder, keys };
-        broker.resume();
-        broker
-    }
-
-    /// The address of the broker: `127.0.0.1` with a port that the system has chosen.
-    pub fn address(&self) -> &str {
-        &self.address
-    }
-
-    /// Creates a client for this broker. If the broker is secured, the client logs in as `admin`.
-    pub fn client(&self) -> Client {
-        match self.admin_password() {
-            Some(password) => self.client_as("admin", password),
-            None => build(self.client_builder()),
-        }
-    }
-
-    /// Creates a client that logs in to a secured broker as this user.
-    pub fn client_as(&self, user: &str, password: &str) -> Client {
-        build(self.client_builder().password(user, password))
-    }
-
-    /// A client's builder with this broker's address and CA, but without a login.
-    pub fn client_builder(&self) -> ClientBuilder {
-        let builder = Client::builder().bootstrap(self.address()).client_name("test");
-        match self.ca_file() {
-            Some(ca_file) => builder.tls(Tls::new().ca_file(ca_file)),
-            None => builder,
-        }
-    }
-
-    /// The PEM file with the CA of a secured broker, for other clients.
-    pub fn ca_file(&self) -> Option<PathBuf> {
-        self.keys.as_ref().map(Keys::ca_file)
-    }
-
-    /// The password of the user `admin` of a secured broker.
-    pub fn admin_password(&self) -> Option<&str> {
-        self.keys.as_ref().map(Keys::admin_password)
-    }
-
-    /// The folder with the broker's data.
-    pub fn folder(&self) -> &Path {
-        self.folder.path()
-    }
-
-    /// Stops the broker and keeps its data. Clients see an outage until [`resume`](Self::resume).
-    pub fn stop(&mut self) {
-        if let Some(Running(broker)) = self.running.take() {
-            // Tests do not care whether the shutdown was clean.
-            in_thread(|| broker.stop());
-        }
-    }
-
-    /// Starts the broker again with the same address and data. Does nothing if it is running.
-    ///
-    /// # Panics
-    /// If the broker cannot be started. The message contains the reason.
-    pub fn resume(&mut self) {
-        if self.running.is_some() {
-            return;
-        }
-        let config = self.config();
-        let broker = in_thread(|| Broker::start(config))
-            .unwrap_or_else(|error| panic!("the broker does not start: {error}"));
-        if let Some(address) = broker.addresses().first() {
-            self.address = address.to_string();
-        }
-        self.running = Some(Running(broker));
-    }
-
-    fn config(&self) -> BrokerConfig {
-        let folder = self.folder.path().display().to_string();
-        let places = [("data_dirs", folder.as_str()), ("listeners", self.address())];
-        let defaults = places.into_iter().chain(DEFAULTS).map(|(key, value)| (key, value.into()));
-        let defaults = defaults.chain(self.keys.iter().flat_map(Keys::settings));
-        let sources = defaults.fold(Sources::new(), |sources, (setting, value)| {
-            sources.default_for("thalweg-test", setting, value)
-        });
-        let sources = self.settings.iter().fold(sources, Sources::set);
-        BrokerConfig::load(&sources)
-            .unwrap_or_else(|error| panic!("these settings are not valid: {error}"))
-    }
-}
-
-impl Drop for TestBroker {
-    fn drop(&mut self) {
-        self.stop();
-    }
-}
-
-fn build(builder: ClientBuilder) -> Client {
-    builder.build().unwrap_or_else(|error| panic!("cannot make a client: {error}"))
-}
-
-fn in_thread<T: Send>(work: impl FnOnce() -> T + Send) -> T {
-    let done = thread::scope(|scope| scope.spawn(work).join());
-    done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-}
+pub use broker::TestBroker;
+pub use cluster::TestCluster;

@@ -1,8 +1,10 @@
-//! A test with a broker of its own, as users write them.
+//! Tests with a broker or a cluster of their own, as users write them.
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 
-use thalweg_client::{Client, ErrorCode, NewTopic, Record, StartAt};
-use thalweg_test::TestBroker;
+use std::net::TcpStream;
+
+use thalweg_client::{BrokerId, Client, ErrorCode, NewTopic, Record, StartAt};
+use thalweg_test::{TestBroker, TestCluster};
 
 #[tokio::test]
 async fn records_survive_an_outage() {
@@ -19,13 +21,17 @@ async fn records_survive_an_outage() {
     assert_eq!(broker.address(), address, "clients find it again");
     receipt.await.unwrap();
 
+    assert_eq!(read_orders(&client).await, ["before", "during"]);
+}
+
+async fn read_orders(client: &Client) -> Vec<String> {
     let orders = client.consumer().topic("orders", StartAt::Earliest).stop_at_end();
     let mut orders = orders.build().await.unwrap();
     let mut values = Vec::new();
     while let Some(order) = orders.next().await {
-        values.push(order.unwrap().value.unwrap());
+        values.push(String::from_utf8(order.unwrap().value.unwrap().to_vec()).unwrap());
     }
-    assert_eq!(values, ["before", "during"]);
+    values
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -58,4 +64,76 @@ async fn secured_broker_serves_only_clients_that_log_in() {
         assert_eq!(error.code(), Some(ErrorCode::AuthenticationFailed), "{error}");
     }
     assert!(!format!("{broker:?}").contains(broker.admin_password().unwrap()));
+}
+
+async fn publish(client: &Client, value: &str) {
+    let producer = client.producer().build().await.unwrap();
+    producer.send(Record::to("orders").value(value)).await.unwrap().await.unwrap();
+}
+
+#[tokio::test]
+async fn cluster_continues_without_its_first_broker() {
+    let mut cluster = TestCluster::start(3);
+    cluster.stop(BrokerId::new(1));
+    assert!(TcpStream::connect(cluster.broker(BrokerId::new(1)).address()).is_err());
+    let client = cluster.client();
+    client.admin().create_topic(NewTopic::new("orders").replication_factor(2)).await.unwrap();
+    publish(&client, "during").await;
+    assert_eq!(read_orders(&client).await, ["during"]);
+
+    cluster.resume();
+    let brokers = client.admin().describe_cluster().await.unwrap().brokers;
+    let online = brokers.iter().filter(|broker| !broker.is_fenced).map(|broker| broker.id);
+    assert_eq!(online.collect::<Vec<_>>(), cluster.ids());
+}
+
+#[tokio::test]
+#[ignore = "slow: takes seconds"]
+async fn records_survive_an_outage_of_all_brokers() {
+    let mut cluster = TestCluster::start(3);
+    let (client, bootstrap) = (cluster.client(), cluster.bootstrap());
+    client.admin().create_topic(NewTopic::new("orders")).await.unwrap();
+    publish(&client, "before").await;
+    for id in cluster.ids() {
+        cluster.stop(id);
+    }
+    cluster.resume();
+    assert_eq!(cluster.bootstrap(), bootstrap);
+    publish(&client, "after").await;
+    assert_eq!(read_orders(&client).await, ["before", "after"]);
+}
+
+#[tokio::test]
+async fn small_clusters_start_with_their_settings() {
+    for brokers in [1, 2] {
+        // The second setting replaces a default of `TestCluster`.
+        let settings = ["default_partitions=4", "groups.offsets_partitions=1"];
+        let cluster = TestCluster::start_with(brokers, &settings);
+        let admin = cluster.client().admin();
+        admin.create_topic(NewTopic::new("orders")).await.unwrap();
+        let partitions = admin.describe_topic("orders").await.unwrap().partitions;
+        assert_eq!((partitions.len(), partitions[0].replicas.len()), (4, brokers));
+    }
+}
+
+#[test]
+#[should_panic(expected = "a cluster needs at least one broker")]
+fn empty_cluster_is_refused() {
+    TestCluster::start(0);
+}
+
+#[test]
+#[should_panic(expected = "there is no broker 0; the ids are 1 to 1")]
+fn unknown_broker_is_named() {
+    TestCluster::start(1).stop(BrokerId::new(0));
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn stopped_broker_keeps_its_port() {
+    let mut broker = TestBroker::start();
+    broker.stop();
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    let error = socket.bind(broker.address().parse().unwrap()).unwrap_err();
+    assert_eq!(error.kind(), std::io::ErrorKind::AddrInUse);
 }

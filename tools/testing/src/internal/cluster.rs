@@ -4,27 +4,26 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tempfile::TempDir;
-use thalweg_broker::base::{ByteSize, Millis};
+use thalweg_broker::base::Millis;
 use thalweg_broker::cluster::{Image, Voters};
-use thalweg_broker::config::{Address, Balance, BrokerConfig, Listener, Voter};
-use thalweg_broker::{Broker, Retirement, StartError};
+use thalweg_broker::config::{Address, BrokerConfig, Listener, Voter};
+use thalweg_broker::{Retirement, StartError};
 use thalweg_client::{
     BrokerId, Client, DescribedPartition, DescribedVoter, NewTopic, Producer, Record, StartAt,
 };
 pub use thalweg_harness::within;
-use thalweg_harness::{ClosedPort, get, until_async};
+use thalweg_harness::{get, until_async};
+use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::SimDisk;
-use thalweg_storage::fs::{FileSystem, OsFileSystem};
 use tokio::sync::oneshot;
+
+use super::config::config;
+use crate::node::{Node, build_client, client_builder, loopback, start_together};
 
 /// The brokers in this process, by the number of their folder.
 pub struct Cluster {
     folder: TempDir,
-    brokers: BTreeMap<u16, Broker>,
-    /// The port of each broker, which it keeps after a restart.
-    ports: BTreeMap<u16, u16>,
-    /// Reserves the ports of stopped brokers, so that connections to them are refused.
-    held: BTreeMap<u16, ClosedPort>,
+    nodes: BTreeMap<u16, Node>,
     /// Whether the first broker is the only voter.
     has_sole_controller: bool,
 }
@@ -42,8 +41,7 @@ impl Cluster {
 
     fn start_all(brokers: u16, has_sole_controller: bool) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (started, ports, held) = Default::default();
-        let mut cluster = Self { folder, brokers: started, ports, held, has_sole_controller };
+        let mut cluster = Self { folder, nodes: BTreeMap::new(), has_sole_controller };
         for number in 1..=brokers {
             cluster.start_broker(number);
         }
@@ -52,23 +50,18 @@ impl Cluster {
 
     /// The settings of a broker: its previous port, or a free one. All but the first one join.
     pub fn config(&self, number: u16) -> BrokerConfig {
-        let port = self.ports.get(&number).copied().unwrap_or(0);
-        let mut config = BrokerConfig {
-            data_dirs: vec![self.folder.path().join(number.to_string())],
-            listeners: vec![Listener::at(Address::new("127.0.0.1", port))],
-            http_address: None,
-            // Replicas and leaders stay where a test expects them. Moves and drains still work.
-            initial_balance: Balance::Off,
-            ..BrokerConfig::default()
-        };
+        let mut config = config(self.folder.path().join(number.to_string()));
+        config.http_address = None;
+        if let Some(node) = self.nodes.get(&number) {
+            config.listeners = vec![Listener::at(node.address())];
+        }
         if number == 1 && self.has_sole_controller {
-            let address = Address::new("127.0.0.1", 9092);
+            let address = loopback(9092);
             config.voters = vec![Voter { id: BrokerId::new(1), address }];
         }
         if number > 1 {
-            config.join = vec![Address::new("127.0.0.1", self.ports[&1])];
+            config.join = vec![self.address(1)];
         }
-        config.storage.free_bytes_min = ByteSize::mib(1);
         config.groups.offsets_partitions = 2;
         config.quarantine_ms = Millis::new(0);
         config
@@ -81,22 +74,14 @@ impl Cluster {
 
     /// Starts a broker with these settings.
     pub fn start_with(&mut self, number: u16, config: BrokerConfig) {
-        let fs: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
-        self.start_in(number, config, &fs);
+        self.nodes.entry(number).or_default().start(config).unwrap();
     }
 
     /// Starts a broker on a simulated disk.
     pub fn start_on(&mut self, number: u16, disk: &SimDisk) {
         let fs: Arc<dyn FileSystem> = Arc::new(disk.clone());
-        self.start_in(number, self.config(number), &fs);
-    }
-
-    fn start_in(&mut self, number: u16, config: BrokerConfig, fs: &Arc<dyn FileSystem>) {
-        self.held.remove(&number);
-        let start = || Broker::start_on(fs, config).unwrap();
-        let broker = std::thread::scope(|scope| scope.spawn(start).join().unwrap());
-        self.ports.insert(number, broker.addresses()[0].port());
-        self.brokers.insert(number, broker);
+        let config = self.config(number);
+        self.nodes.entry(number).or_default().start_on(&fs, config).unwrap();
     }
 
     /// Starts several brokers at the same time, because none can start without the others.
@@ -106,45 +91,38 @@ impl Cluster {
 
     /// Like [`Self::start_brokers`], with these settings.
     pub fn start_all_with(&mut self, configs: Vec<(u16, BrokerConfig)>) {
-        self.held.retain(|held, _| configs.iter().all(|(number, _)| number != held));
-        let started: Vec<_> = std::thread::scope(|scope| {
-            let start = |(number, config)| (number, scope.spawn(|| Broker::start(config).unwrap()));
-            let starting: Vec<_> = configs.into_iter().map(start).collect();
-            starting.into_iter().map(|(number, it)| (number, it.join().unwrap())).collect()
-        });
-        self.brokers.extend(started);
+        let mut configs = BTreeMap::from_iter(configs);
+        for number in configs.keys() {
+            self.nodes.entry(*number).or_default();
+        }
+        let nodes = self.nodes.iter_mut();
+        let starting = nodes.filter_map(|(number, node)| Some((node, configs.remove(number)?)));
+        start_together(starting, |(node, config)| node.start(config).unwrap());
     }
 
     /// Drains and stops a broker. Returns whether the shutdown was clean.
     pub fn stop_broker(&mut self, number: u16) -> bool {
-        let broker = self.brokers.remove(&number).unwrap();
-        let clean = std::thread::scope(|scope| scope.spawn(|| broker.stop()).join().unwrap());
-        self.hold_port(number);
-        clean
+        self.running(number).stop()
     }
 
     /// Drops a broker without a shutdown, which is the closest to a crash within one process.
     pub fn abandon_broker(&mut self, number: u16) {
-        let broker = self.brokers.remove(&number).unwrap();
-        std::thread::scope(|scope| scope.spawn(|| drop(broker)).join().unwrap());
-        self.hold_port(number);
+        self.running(number).abandon();
     }
 
-    /// Reserves a port for a broker that was never started. Returns its address.
+    fn running(&mut self, number: u16) -> &mut Node {
+        let node = self.nodes.get_mut(&number).filter(|node| node.is_running());
+        node.unwrap_or_else(|| panic!("broker {number} is not running"))
+    }
+
+    /// Reserves a new port for the next start of a broker. Returns its address.
     pub fn reserve(&mut self, number: u16) -> Address {
-        self.ports.insert(number, 0);
-        self.hold_port(number);
-        self.ports.insert(number, self.held[&number].socket_address().port());
-        self.address(number)
+        self.nodes.entry(number).or_default().reserve_port()
     }
 
-    fn hold_port(&mut self, number: u16) {
-        self.held.insert(number, ClosedPort::bind(self.ports[&number]).unwrap());
-    }
-
-    /// The address of a running broker.
+    /// The address of a broker, which the broker keeps after a restart.
     pub fn address(&self, number: u16) -> Address {
-        Address::new("127.0.0.1", self.ports[&number])
+        self.nodes[&number].address()
     }
 
     /// Receives the reason when the broker must stop.
@@ -154,13 +132,13 @@ impl Cluster {
             Retirement::Outdated(reason) => sender.send(reason.clone()).unwrap(),
             Retirement::Drained => panic!("the broker was drained"),
         };
-        self.brokers[&number].when_retired(tell);
+        self.nodes[&number].broker().when_retired(tell);
         receiver
     }
 
     /// The metadata, as far as this broker knows.
     pub fn image(&self, number: u16) -> Arc<Image> {
-        self.brokers[&number].cluster().unwrap().1
+        self.nodes[&number].image()
     }
 
     /// The voters, as far as this broker knows.
@@ -179,37 +157,34 @@ impl Cluster {
     }
 
     pub fn http_address(&self, number: u16) -> Address {
-        Address::new("127.0.0.1", self.brokers[&number].http_address().unwrap().port())
+        loopback(self.nodes[&number].broker().http_address().unwrap().port())
     }
 
     /// A client that knows the addresses of all running brokers.
     pub fn client(&self) -> Client {
-        let addresses = self.brokers.values().map(|broker| broker.addresses()[0].to_string());
-        connect(addresses.collect::<Vec<_>>().join(","))
+        let running = self.nodes.values().filter(|node| node.is_running());
+        let addresses: Vec<_> = running.map(|node| node.address().to_string()).collect();
+        build_client(client_builder(&addresses.join(",")))
     }
 
     /// A client that must discover the other brokers through one.
     pub fn client_of(&self, number: u16) -> Client {
-        connect(self.brokers[&number].addresses()[0].to_string())
+        build_client(client_builder(&self.address(number).to_string()))
     }
 }
 
 impl Drop for Cluster {
     fn drop(&mut self) {
         // Stop the controller last, because the others send it a request when they stop.
-        while let Some((_, broker)) = self.brokers.pop_last() {
-            std::thread::scope(|scope| scope.spawn(|| drop(broker)).join().unwrap());
-        }
+        self.nodes.values_mut().rev().for_each(Node::abandon);
     }
 }
 
-fn connect(bootstrap: String) -> Client {
-    Client::builder().bootstrap(bootstrap).client_name("test").build().unwrap()
-}
-
-/// Starts a broker on a new thread, because starting blocks.
-pub fn start(config: BrokerConfig) -> Result<Broker, StartError> {
-    std::thread::scope(|scope| scope.spawn(|| Broker::start(config)).join().unwrap())
+/// Starts a broker that no [`Cluster`] owns.
+pub fn start(config: BrokerConfig) -> Result<Node, StartError> {
+    let mut node = Node::default();
+    node.start(config)?;
+    Ok(node)
 }
 
 /// Creates a topic with replicas on exactly these brokers. Placement spreads topics, so one of several attempts

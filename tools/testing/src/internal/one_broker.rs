@@ -1,35 +1,25 @@
-//! Starts brokers and clients for tests.
+//! Starts one broker with typed settings, and publishes and reads records.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use tempfile::TempDir;
-use thalweg_broker::base::ByteSize;
-use thalweg_broker::config::{Address, Balance, BrokerConfig, Listener};
+use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::{Broker, StartError};
 use thalweg_client::{Client, ConsumedRecord, NewTopic, Producer, Record, StartAt};
 use thalweg_harness::get;
 pub use thalweg_harness::{PATIENCE, within};
 use thalweg_storage::fs::{FileSystem, OsFileSystem};
 
+use super::config::config;
+use crate::node::{Node, build_client, client_builder};
+
 /// A broker with a temporary folder.
 pub struct Fixture {
+    /// Dropped before its folder.
+    node: Node,
     pub folder: TempDir,
     disk: Arc<dyn FileSystem>,
-    broker: Option<Broker>,
-}
-
-/// The settings of a test's broker: free ports, and little free disk space.
-pub fn config(folder: &Path) -> BrokerConfig {
-    let mut config = BrokerConfig {
-        data_dirs: vec![folder.join("data")],
-        listeners: vec![Listener::at(Address::new("127.0.0.1", 0))],
-        http_address: Some(Address::new("127.0.0.1", 0)),
-        initial_balance: Balance::Off,
-        ..BrokerConfig::default()
-    };
-    config.storage.free_bytes_min = ByteSize::mib(1);
-    config
 }
 
 impl Fixture {
@@ -44,28 +34,32 @@ impl Fixture {
     /// Starts a broker on a disk that may be simulated.
     pub fn start_on(disk: Arc<dyn FileSystem>, change: impl FnOnce(&mut BrokerConfig)) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let mut fixture = Self { folder, disk, broker: None };
+        let mut fixture = Self { node: Node::default(), folder, disk };
         fixture.restart_with(change);
         fixture
     }
 
-    /// Starts the stopped broker again with the same folder.
+    /// Starts the stopped broker again with the same folder, on a new port.
     pub fn restart_with(&mut self, change: impl FnOnce(&mut BrokerConfig)) {
-        assert!(self.broker.is_none(), "the broker is running");
-        self.broker = Some(self.try_start(change).unwrap());
+        let config = self.config(change);
+        self.node.start_on(&self.disk, config).unwrap();
     }
 
-    pub fn try_start(&self, change: impl FnOnce(&mut BrokerConfig)) -> Result<Broker, StartError> {
-        let mut config = config(self.folder.path());
+    /// Starts another broker with the same folder.
+    pub fn try_start(&self, change: impl FnOnce(&mut BrokerConfig)) -> Result<Node, StartError> {
+        let mut node = Node::default();
+        node.start_on(&self.disk, self.config(change))?;
+        Ok(node)
+    }
+
+    fn config(&self, change: impl FnOnce(&mut BrokerConfig)) -> BrokerConfig {
+        let mut config = config(self.data());
         change(&mut config);
-        // Use a new thread, because starting blocks.
-        std::thread::scope(|scope| {
-            scope.spawn(|| Broker::start_on(&self.disk, config)).join().unwrap()
-        })
+        config
     }
 
     pub fn broker(&self) -> &Broker {
-        self.broker.as_ref().unwrap()
+        self.node.broker()
     }
 
     pub fn address(&self) -> String {
@@ -78,7 +72,7 @@ impl Fixture {
     }
 
     pub fn client(&self) -> Client {
-        Client::builder().bootstrap(self.address()).client_name("test").build().unwrap()
+        build_client(client_builder(&self.address()))
     }
 
     pub fn data(&self) -> PathBuf {
@@ -87,22 +81,12 @@ impl Fixture {
 
     /// Drains and stops the broker. Returns whether the shutdown was clean.
     pub fn stop(&mut self) -> bool {
-        let broker = self.broker.take().unwrap();
-        std::thread::scope(|scope| scope.spawn(|| broker.stop()).join().unwrap())
+        self.node.stop()
     }
 
     /// Drops the broker without draining it or marking the stop as clean.
     pub fn abandon(&mut self) {
-        let broker = self.broker.take();
-        std::thread::scope(|scope| scope.spawn(|| drop(broker)).join().unwrap());
-    }
-}
-
-impl Drop for Fixture {
-    fn drop(&mut self) {
-        if self.broker.is_some() {
-            self.abandon();
-        }
+        self.node.abandon();
     }
 }
 

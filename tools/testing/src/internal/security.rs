@@ -5,22 +5,24 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::thread;
 
 use serde_json::Value;
 use tempfile::TempDir;
-use thalweg_broker::base::{ByteSize, Millis};
-use thalweg_broker::config::{AccessMode, Address, BrokerConfig, Listener, TlsMode};
+use thalweg_broker::base::Millis;
+use thalweg_broker::config::{AccessMode, Balance, BrokerConfig, TlsMode};
 use thalweg_broker::{Broker, StartError};
 use thalweg_harness::until;
-use thalweg_storage::fs::{FileSystem, OsFileSystem};
+use thalweg_storage::fs::FileSystem;
 use thalweg_tls::issuing::{Authority, always};
+
+use super::config::config;
+use crate::node::Node;
 
 pub const ADMIN_PASSWORD: &str = "the password of the admin";
 
 /// The settings and files of a broker, and the broker while it runs.
 pub struct Secured {
-    broker: Option<Broker>,
+    node: Node,
     /// Applies at the next start.
     pub config: BrokerConfig,
     /// Has signed `broker.pem`, which contains the key, too. Its own certificate is `ca.pem`.
@@ -33,16 +35,14 @@ impl Secured {
     pub fn new(tls: TlsMode, access: AccessMode) -> Self {
         let authority = Authority::new("test", always()).unwrap();
         let folder = tempfile::tempdir().unwrap();
-        let mut secured = Self { broker: None, config: BrokerConfig::default(), authority, folder };
+        let mut secured =
+            Self { node: Node::default(), config: BrokerConfig::default(), authority, folder };
         let mut config = BrokerConfig {
-            data_dirs: vec![secured.path("data")],
-            listeners: vec![Listener::at(Address::new("127.0.0.1", 0))],
-            http_address: Some(Address::new("127.0.0.1", 0)),
+            initial_balance: Balance::On,
             cluster_secret_file: Some(secured.write("cluster.secret", "the secret of the cluster")),
             reload_interval_ms: Millis::new(20),
-            ..BrokerConfig::default()
+            ..config(secured.path("data"))
         };
-        config.storage.free_bytes_min = ByteSize::mib(1);
         config.access.mode = Some(access);
         config.access.admin_password_file = Some(secured.write("admin.password", ADMIN_PASSWORD));
         config.audit.file = Some(secured.path("audit.log"));
@@ -66,25 +66,20 @@ impl Secured {
     }
 
     pub fn start(&mut self) -> Result<(), StartError> {
-        self.start_on(Arc::new(OsFileSystem))
+        self.node.start(self.config.clone())
     }
 
     /// Starts the broker with its data on `disk`.
-    pub fn start_on(&mut self, disk: Arc<dyn FileSystem>) -> Result<(), StartError> {
-        assert!(self.broker.is_none(), "the broker is running");
-        let config = self.config.clone();
-        // Use a new thread, because starting blocks.
-        self.broker = Some(thread::spawn(move || Broker::start_on(&disk, config)).join().unwrap()?);
-        Ok(())
+    pub fn start_on(&mut self, disk: impl FileSystem + 'static) -> Result<(), StartError> {
+        self.node.start_on(&(Arc::new(disk) as Arc<dyn FileSystem>), self.config.clone())
     }
 
     pub fn stop(&mut self) {
-        let broker = self.broker.take().unwrap();
-        assert!(thread::spawn(|| broker.stop()).join().unwrap(), "the stop was not clean");
+        assert!(self.node.stop(), "the stop was not clean");
     }
 
     pub fn broker(&self) -> &Broker {
-        self.broker.as_ref().unwrap()
+        self.node.broker()
     }
 
     pub fn address(&self) -> String {
@@ -116,12 +111,5 @@ impl Secured {
         let has_fields = |line: &Value| fields.iter().all(|(name, value)| line[*name] == *value);
         let find = || self.audit().into_iter().find(has_fields).ok_or_else(|| self.audit());
         until(&format!("the audit log has {fields:?}"), find).await
-    }
-}
-
-impl Drop for Secured {
-    fn drop(&mut self) {
-        let broker = self.broker.take();
-        thread::spawn(|| drop(broker)).join().unwrap();
     }
 }

@@ -34,7 +34,7 @@ const ORDER: &[(&str, &[&str])] = &[
         ],
     ),
     ("tools/harness", &["protocol", "foundation", "storage"]),
-    ("tools/testing", &["sasl", "tls", "broker", "client"]),
+    ("tools/testing", &["sasl", "tls", "storage", "broker", "client", "harness"]),
     ("tools/schemas", &["tls", "download"]),
     ("tools/operations", &["protocol", "sasl", "tls", "base", "client", "schemas"]),
     ("tools/web", &["protocol", "sasl", "tls", "client", "schemas", "operations"]),
