@@ -21,6 +21,7 @@ pub use thalweg_base::{self as base, config, metrics};
 pub use thalweg_cluster as cluster;
 pub use thalweg_partition as partition;
 
+pub use api::AppendQueue;
 pub use server::{
     Broker, CopiedMetadata, HttpApi, HttpCaller, HttpRefusal, HttpRoutes, HttpUser, NewCluster,
     RecoverError, Restoration, RestoreError, RestoredLog, RestoringLog, Retirement, SecretError,

@@ -17,7 +17,7 @@ pub(super) type QueuedResult = oneshot::Receiver<Result<AppendAttempt, Partition
 
 /// The queue of one connection. Cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct AppendQueue {
+pub struct AppendQueue {
     batches: Arc<Mutex<Vec<QueuedBatch>>>,
 }
 
@@ -36,7 +36,7 @@ impl AppendQueue {
     }
 
     /// Queues a batch whose producer waits for its commit.
-    pub(super) fn push(
+    pub fn push(
         &self,
         partition: &Arc<Partition>,
         leader_epoch: LeaderEpoch,
@@ -55,7 +55,7 @@ impl AppendQueue {
     }
 
     /// Appends all batches.
-    pub(crate) fn flush(&self) {
+    pub fn flush(&self) {
         let mut batches = std::mem::take(&mut *self.batches.locked());
         // A stable sort, which keeps the order within each partition.
         batches.sort_by_key(|queued| queued.partition.at());

@@ -45,5 +45,6 @@ pub use messages::{
     FetchId, ReplicaAnswer, ReplicaFetch, ReplicaFetched, ReplicaRead, ReplicaSynced, SyncedEnd,
 };
 pub(crate) use placement::MetadataPlacement;
+pub use repairs::uncompacted;
 pub use usage::measure_usage;
 pub(crate) use usage::sync_median;
