@@ -1,7 +1,6 @@
 //! All brokers crash at once, and one disk loses records that it had synced.
 
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,10 +11,8 @@ use thalweg_storage::fs::sim::Crash;
 use crate::faults::Fault;
 use crate::machine::{Machine, broker_of};
 use crate::messages::Node;
+use crate::segments::{EPOCH, batches, segments};
 use crate::world::World;
-
-/// The position of the leader epoch in a batch. No checksum covers it.
-const EPOCH: Range<usize> = 12..16;
 
 /// How the processes end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,18 +94,19 @@ impl World {
         true
     }
 
-    /// Whether every replica on a damaged disk has joined its ISR, or leads.
+    /// Whether every replica on a damaged disk is repaired, and has joined its ISR or leads.
     pub fn has_healed(&mut self) -> bool {
         let image = self.invariants.image();
         for machine in self.machines.iter_mut().filter(|it| it.is_damaged) {
             let broker = broker_of(machine.index);
-            let is_registered = machine.process.is_some()
+            let replicas = machine.process.as_ref().and_then(|it| it.replicas.as_ref());
+            let is_ready = replicas.is_some_and(|it| !it.needs_healing())
                 && image.broker(broker).is_some_and(|it| it.incarnation == machine.incarnation());
             let is_in_sync = |at: &TopicPartition| {
                 let entry = image.partition(*at).filter(|it| it.replica(broker).is_some());
                 entry.is_none_or(|it| it.isr.contains(&broker) && !it.recovering.contains(&broker))
             };
-            machine.is_damaged = !(is_registered && self.partitions.iter().all(is_in_sync));
+            machine.is_damaged = !(is_ready && self.partitions.iter().all(is_in_sync));
         }
         !self.machines.iter().any(|it| it.is_damaged)
     }
@@ -127,17 +125,14 @@ impl World {
     /// Damages one of the last batches of a log. Recovery verifies the batches from the offset `checked_from` on.
     fn damage_log(&mut self, index: usize, at: TopicPartition, damage: Damage, checked_from: i64) {
         let disk = self.machines[index].disk.clone();
-        let Some((path, bytes)) = last_segment(&disk, at) else { return };
+        let Some((path, bytes)) = segments(&disk, at).pop() else { return };
         let mut batches = batches(&bytes);
         let epoch = |start: usize| bytes.get(start + EPOCH.start..start + EPOCH.end);
         if damage == Damage::RaisedEpoch {
             batches.pop();
             batches.retain(|(_, batch)| epoch(batch.start) == epoch(batch.end));
         }
-        // A replay appends to a shortened file, and so leaves damage inside the log. Below the recovery point that needs a
-        // repair from another replica, which the simulation does not have.
-        let is_replayed = disk.exists(Path::new("/data/journal.checkpoint"));
-        if is_replayed || matches!(damage, Damage::FlippedBit | Damage::RaisedEpoch) {
+        if matches!(damage, Damage::FlippedBit | Damage::RaisedEpoch) {
             batches.retain(|(base_offset, _)| *base_offset >= checked_from);
         }
         let reach = self.rng.choice([1, 3, 30]).unwrap();
@@ -159,33 +154,4 @@ impl World {
         }
         self.totals.count_damage(damage);
     }
-}
-
-/// The last segment of the partition that is not empty, with its bytes.
-fn last_segment(disk: &impl FileSystem, at: TopicPartition) -> Option<(PathBuf, Vec<u8>)> {
-    let mut folders = disk.list(Path::new("/data")).unwrap().into_iter();
-    let folder = folders.find(|path| path.to_string_lossy().ends_with(&at.to_string()))?;
-    let mut files = disk.list(&folder).unwrap();
-    files.retain(|path| path.extension().is_some_and(|it| it == "log"));
-    files.sort();
-    files.into_iter().rev().find_map(|path| {
-        let bytes = disk.read_small(&path, usize::MAX).unwrap();
-        (!bytes.is_empty()).then_some((path, bytes))
-    })
-}
-
-/// The base offset and the bytes of each batch, up to the first one that a crash has torn.
-fn batches(segment: &[u8]) -> Vec<(i64, Range<usize>)> {
-    let (mut batches, mut start) = (Vec::new(), 0);
-    while let Some(head) = segment.get(start..start + 12) {
-        let base_offset = i64::from_be_bytes(head[..8].try_into().unwrap());
-        let length = u32::from_be_bytes(head[8..].try_into().unwrap());
-        let end = start + head.len() + usize::try_from(length).unwrap();
-        if end <= start + EPOCH.end || end > segment.len() {
-            break;
-        }
-        batches.push((base_offset, start..end));
-        start = end;
-    }
-    batches
 }

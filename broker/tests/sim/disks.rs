@@ -8,6 +8,7 @@ use thalweg_storage::fs::sim::Crash;
 
 use crate::faults::Fault;
 use crate::machine::Machine;
+use crate::segments::folder;
 use crate::world::World;
 
 impl World {
@@ -59,13 +60,11 @@ impl World {
         }
         let at = self.rng.choice(self.partitions.clone()).unwrap();
         let disk = self.machines[index].disk.clone();
-        let is_it = |path: &&Path| path.to_string_lossy().ends_with(&at.to_string());
-        let folders = disk.list(Path::new("/data")).unwrap();
-        let Some(folder) = folders.iter().map(AsRef::as_ref).find(is_it) else { return false };
+        let Some(folder) = folder(&disk, at) else { return false };
         self.count_fault(Fault::LostFolder, index);
         let downtime = self.choose_downtime();
         self.kill(index, downtime);
-        disk.remove_folder(folder).unwrap();
+        disk.remove_folder(&folder).unwrap();
         disk.sync_folder(Path::new("/data")).unwrap();
         self.machines[index].may_lack_replicas = true;
         true

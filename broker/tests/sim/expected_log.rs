@@ -141,19 +141,64 @@ impl ExpectedLog {
         there.map(|loss| loss.start).min().unwrap_or(usize::MAX)
     }
 
-    pub fn acknowledge(&mut self, batch: &bytes::Bytes, base_offset: Offset) -> CheckResult {
+    pub fn acknowledge(
+        &mut self,
+        batch: &bytes::Bytes,
+        base_offset: Option<Offset>,
+    ) -> CheckResult {
         for record in records_of(batch) {
             let offset = self.offsets.get(&record.number).copied();
-            let expected = usize::try_from(base_offset.get() + record.offset).ok();
-            let expected = expected.filter(|_| base_offset != Offset::NONE);
+            let expected =
+                base_offset.map(|base| usize::try_from(base.get() + record.offset).unwrap());
             let Some(offset) = offset.filter(|offset| expected.is_none_or(|it| it == *offset))
             else {
                 return Err(format!(
-                    "acknowledged at {base_offset}: {record:?}, committed at {offset:?}"
+                    "{record:?} is acknowledged at {expected:?}, but committed at {offset:?}"
                 ));
             };
             self.acknowledged = self.acknowledged.max(offset + 1);
         }
         Ok(())
+    }
+}
+
+/// Sequences of unclean elections that only one in thousands of histories has.
+mod tests {
+    use super::*;
+
+    /// A log with one record for each of these epochs.
+    fn log(epochs: &[u8]) -> Vec<Option<Record>> {
+        let record = |(offset, epoch): (usize, &u8)| {
+            let number = u64::from(*epoch) * 100 + offset as u64;
+            let epoch = LeaderEpoch::new((*epoch).into());
+            Some(Record { epoch, number, ..Record::unknown(offset) })
+        };
+        epochs.iter().enumerate().map(record).collect()
+    }
+
+    /// Epoch 1 has committed three records. Epoch 2 has lost two of them, and committed another.
+    fn after_loss() -> ExpectedLog {
+        let mut expected = ExpectedLog::default();
+        expected.commit(&log(&[1, 1, 1])).unwrap();
+        expected.start_uncleanly(LeaderEpoch::new(2), &log(&[1])).unwrap();
+        expected.commit(&log(&[1, 2])).unwrap();
+        expected
+    }
+
+    #[test]
+    fn later_unclean_election_takes_a_loss_back() {
+        let (mut expected, returned, replaced) = (after_loss(), log(&[1, 1, 1]), log(&[1, 2]));
+        assert_eq!(expected.lost_start(&returned, None), 1);
+        expected.start_uncleanly(LeaderEpoch::new(3), &returned).unwrap();
+        assert!(!expected.is_lost(1, &returned[1].unwrap()));
+        assert!(expected.is_lost(1, &replaced[1].unwrap()));
+        assert_eq!(expected.committed.len(), 1);
+    }
+
+    #[test]
+    fn replica_that_deleted_lost_records_commits_nothing() {
+        let (expected, deleted) = (after_loss(), [None; 3]);
+        assert_eq!(expected.lost_start(&deleted, None), 1);
+        assert_eq!(expected.lost_start(&deleted, Some(LeaderEpoch::new(2))), usize::MAX);
     }
 }

@@ -1,5 +1,6 @@
 //! The kinds of faults, and the plan of when they happen. `injection` injects them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use fastrand::Rng;
@@ -38,6 +39,8 @@ pub enum Fault {
     OldDisk,
     /// All brokers crash, and one disk loses or damages synced records. Only histories of its theme have it.
     DamagedDisk,
+    /// A bit flips in a committed batch of a running broker, and the scrub finds the damage.
+    DamagedBatch,
     /// The wall clock jumps.
     ClockJump,
     /// An operator moves the leadership of a partition.
@@ -63,7 +66,7 @@ pub enum Fault {
 }
 
 impl Fault {
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 28] = [
         Self::Kill,
         Self::PowerLoss,
         Self::PowerLossInSync,
@@ -73,11 +76,14 @@ impl Fault {
         Self::Partition,
         Self::BadNetwork,
         Self::SlowDisk,
+        Self::BlockedDisk,
         Self::FailedSync,
         Self::FailedWrite,
         Self::FullDisk,
         Self::BlankDisk,
         Self::OldDisk,
+        Self::DamagedDisk,
+        Self::DamagedBatch,
         Self::ClockJump,
         Self::Move,
         Self::Deletion,
@@ -106,6 +112,7 @@ impl Fault {
     fn needs_theme(self) -> bool {
         use Fault::{Durability, LostController, ReplacedController, ReplicationFactor};
         matches!(self, Durability | ReplicationFactor | LostController | ReplacedController)
+            || matches!(self, Self::BlockedDisk | Self::DamagedDisk | Self::DamagedBatch)
     }
 }
 
@@ -139,12 +146,16 @@ impl Plan {
             kinds.push(Fault::BlankDisk);
         }
         let (count, pause_max) = theme.pace(rng);
+        // Each kind happens at least once.
+        let mut order = Vec::from_iter(kinds.iter().copied().collect::<BTreeSet<_>>());
+        order.resize_with(count.max(order.len()), || *rng.choice(&kinds).unwrap());
+        rng.shuffle(&mut order);
         let mut at = begin;
-        let fault = |_| {
+        let schedule = |fault| {
             at += pause_max.mul_f64(rng.f64());
-            (at, *rng.choice(&kinds).unwrap())
+            (at, fault)
         };
-        let mut faults: Vec<_> = (0..count).map(fault).collect();
+        let mut faults: Vec<_> = order.into_iter().map(schedule).collect();
         faults.reverse();
         Self { faults }
     }

@@ -51,6 +51,13 @@ impl History {
         }) + &self.summary
     }
 
+    /// Writes the events to the file that the environment variable `HISTORY` names, if any.
+    pub fn save(&self) {
+        if let Some(file) = std::env::var_os("HISTORY") {
+            std::fs::write(file, self.text()).unwrap();
+        }
+    }
+
     /// The last events of each node.
     pub fn last_events(&self) -> String {
         let mut nodes: BTreeMap<Node, Vec<&str>> = BTreeMap::new();

@@ -47,6 +47,7 @@ impl World {
             Fault::BlankDisk => return self.lose_disk(index),
             Fault::OldDisk => return self.restore_old_disk(index),
             Fault::DamagedDisk => return self.crash_all(index),
+            Fault::DamagedBatch => self.damage_batch(index),
             Fault::ClockJump => self.move_clock(index),
             Fault::Move => return self.move_leadership(),
             Fault::Deletion => self.delete_records(index),
@@ -78,7 +79,7 @@ impl World {
     }
 
     pub fn choose_downtime(&mut self) -> Duration {
-        self.theme.downtime_max(&mut self.rng).mul_f64(self.rng.f64())
+        self.theme.downtime_max(&mut self.planner).mul_f64(self.planner.f64())
     }
 
     /// Chooses a running broker for the fault. It must host replicas. Faults that destroy a disk spare the controller, which
@@ -93,11 +94,13 @@ impl World {
         let indexes = self.machines.iter().filter(is_eligible).map(|machine| machine.index);
         let indexes: Vec<usize> =
             indexes.filter(|it| *it != self.controller || !spares_controller).collect();
-        if self.theme == Theme::Controllers && indexes.contains(&self.controller) && self.rng.bool()
+        if self.theme == Theme::Controllers
+            && indexes.contains(&self.controller)
+            && self.planner.bool()
         {
             return Some(self.controller);
         }
-        self.rng.choice(indexes)
+        self.planner.choice(indexes)
     }
 
     /// Sets a fault on the disk that a later call triggers.

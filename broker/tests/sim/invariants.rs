@@ -7,6 +7,8 @@
 //! - Every replica that the controller could elect now holds every committed record; in a `synced` topic, on its disk. A
 //!   replica on a damaged disk cannot be elected while it is recovering.
 //! - In a `synced` topic such a replica also knows the last committed batch of each producer, so it accepts the next one.
+//! - Only a damaged disk has damaged ranges. Their records count as present until the repair, after
+//!   which the whole log is compared again.
 //! - No election loses records that were committed while the topic was `synced`, even if it is `replicated` by then.
 //! - Nothing is committed while fewer than `min.insync.replicas` are in sync.
 //! - Compaction keeps the last record of each key, and a deleted key stays deleted.
@@ -35,6 +37,7 @@ use crate::machine::{Machine, broker_of, index_of};
 use crate::messages::Address;
 use crate::moves::FoundFolders;
 use crate::observed_log::{LeaderState, ObservedLog};
+use crate::quorum::BROKERS_MAX;
 use crate::records::{Record, records_of};
 use crate::topic::is_synced;
 
@@ -52,6 +55,8 @@ pub struct Invariants {
     entries: BTreeMap<MetadataIndex, EntryId>,
     /// The controller's latest image.
     image: Arc<Image>,
+    /// The last image before the latest recovery of the cluster.
+    before_recovery: Arc<Image>,
     /// When the controller had applied each entry.
     applied: Vec<(Duration, MetadataIndex)>,
     /// For each partition and epoch, the machine that led and since when.
@@ -69,6 +74,7 @@ impl Invariants {
     /// Checks the broker on this machine after an event.
     pub fn check(&mut self, machines: &mut [Machine], index: usize, now: Duration) -> CheckResult {
         let time_of_process = machines[index].time_of_process(now);
+        let is_damaged = machines[index].is_damaged;
         let Some(process) = &mut machines[index].process else { return Ok(()) };
         self.check_metadata(process, now)?;
         self.check_lease(process, now, time_of_process)?;
@@ -85,12 +91,17 @@ impl Invariants {
                 let records = &observed.records[..end.min(observed.records.len())];
                 self.expected.entry(at).or_default().commit(records)?;
             }
+            let image = process.core.image();
+            let is_applied = replicas.has_applied(&image);
             for partition in replicas.table.online() {
-                let image = process.core.image();
-                let is_applied = replicas.has_applied(&image);
                 self.check_replica(index, process.address, &partition, (&image, is_applied))
                     .and_then(|()| {
                         self.check_replaced(index, process, &partition, (now, time_of_process))
+                    })
+                    .and_then(|()| {
+                        ensure(is_damaged || !partition.is_damaged(), || {
+                            format!("an intact disk has the damage {:?}", partition.damage())
+                        })
                     })
                     .map_err(|wrong| format!("{} on broker {}: {wrong}", partition, index + 1))?;
             }
@@ -113,6 +124,9 @@ impl Invariants {
         }
         let image = process.core.image();
         if (image.recovery(), image.index()) > (self.image.recovery(), self.image.index()) {
+            if image.recovery() > self.image.recovery() {
+                self.before_recovery = Arc::clone(&self.image);
+            }
             self.applied.push((now, image.index()));
             self.image = image;
         }
@@ -176,6 +190,7 @@ impl Invariants {
         (image, is_applied): (&Image, bool),
     ) -> CheckResult {
         let at = partition.at();
+        self.fill_damage(index, partition);
         let expected = self.expected.entry(at).or_default();
         let observed = self.observed.entry((index, at)).or_default();
         if observed.start != address.start {
@@ -186,11 +201,6 @@ impl Invariants {
         ensure(log_start <= high_watermark && high_watermark <= log_end, || {
             format!("the high watermark {high_watermark} is outside the log {log_start}..{log_end}")
         })?;
-        if !partition.reader().bad_ranges().is_empty() {
-            // It counts as empty until it is repaired.
-            observed.restart(address.start);
-            return Ok(());
-        }
         observed.follow_log(partition)?;
         let entry = image.partition(at).filter(|entry| entry.leader == broker_of(index));
         let entry = entry.filter(|entry| partition.leads_in(entry.leader_epoch));
@@ -239,15 +249,42 @@ impl Invariants {
         Ok(())
     }
 
+    /// A damaged leader may commit records that it cannot read. Takes these records from another
+    /// replica that has them intact in the same epoch; without such a replica the commit fails.
+    fn fill_damage(&mut self, index: usize, partition: &Partition) {
+        let at = partition.at();
+        for offset in partition.damage().iter().flat_map(|it| it.from.get()..it.next_good.get()) {
+            let epoch = partition.reader().epoch_at(Offset::new(offset));
+            let offset = usize::try_from(offset).unwrap();
+            if offset < self.committed(at).len() {
+                continue;
+            }
+            let others = self.observed.iter().filter(|(key, _)| key.0 != index && key.1 == at);
+            let mut copies = others.filter_map(|(_, log)| *log.records.get(offset)?);
+            let copy = copies.find(|record| Some(record.epoch) == epoch);
+            let ours = self.observed.get_mut(&(index, at));
+            if let Some(record) = ours.and_then(|log| log.records.get_mut(offset)) {
+                *record = copy;
+            }
+        }
+    }
+
     /// Checks every replica that could be elected now: alive, unfenced, and in the ISR or eligible. Only the machine `acted`
     /// can have changed its producer state since the last check.
     fn check_electable(&mut self, machines: &[Machine], acted: usize) -> CheckResult {
+        let mut has_failed = [None; BROKERS_MAX];
         for (at, expected) in &self.expected {
             let Some(entry) = self.image.partition(*at) else { continue };
             if entry.unclean_epoch > expected.last_unclean() {
                 // The loss is known only when the elected leader takes over.
                 continue;
             }
+            // The winner of a recovery may have the earlier records only in memory, while the
+            // controller awaits its sync. Any later commit needs that sync.
+            let is_recovered = entry.awaits_sync
+                && self.before_recovery.partition(*at).is_some_and(|before| {
+                    expected.committed.last().is_none_or(|last| last.epoch <= before.leader_epoch)
+                });
             for broker in entry.isr.iter().chain(&entry.eligible) {
                 let Some(known) = self.image.broker(*broker).filter(|it| !it.fenced) else {
                     continue;
@@ -256,15 +293,14 @@ impl Invariants {
                 // The controller replaces a leader with a failed disk after the next heartbeat.
                 let is_alive = machines[index].process.is_some()
                     && machines[index].incarnation() == known.incarnation
-                    && !machines[index].has_failed();
+                    && !*has_failed[index].get_or_insert_with(|| machines[index].has_failed());
                 if !is_alive || machines[index].is_damaged && entry.recovering.contains(broker) {
                     continue;
                 }
                 let mut none = ObservedLog::default();
                 let observed = self.observed.get_mut(&(index, *at)).unwrap_or(&mut none);
                 observed.compare(&expected.committed);
-                // This broker may not know yet that the topic is `replicated`. After a recovery, the controller awaits a sync.
-                let is_recovered = entry.awaits_sync && self.image.recovery() > 0;
+                // This broker may not know yet that the topic is `replicated`.
                 let may_be_unsynced = expected.may_lose || is_recovered;
                 let counted_end = if may_be_unsynced { usize::MAX } else { observed.counted_end };
                 let matching = observed.matching.min(counted_end);
@@ -279,7 +315,7 @@ impl Invariants {
                     )
                 })?;
                 // In a topic that may lose records, producers must handle unknown sequences anyway.
-                if index == acted && !expected.may_lose {
+                if index == acted && !expected.may_lose && observed.damage.is_empty() {
                     check_producers(&machines[index], *at, expected)?;
                 }
             }
@@ -375,21 +411,21 @@ impl Invariants {
                     observed.compare(committed);
                     (observed.matching, observed.records.len())
                         == (committed.len(), committed.len())
+                        && observed.damage.is_empty()
                 })
             })
     }
 }
 
 /// The offset after a produced batch; 0 if its acknowledgement names no offset.
-fn end_of(batch: &bytes::Bytes, base_offset: Offset) -> usize {
-    usize::try_from(base_offset.get()).map_or(0, |base| base + records_of(batch).count())
+fn end_of(batch: &bytes::Bytes, base_offset: Option<Offset>) -> usize {
+    base_offset.map_or(0, |base| usize::try_from(base.get()).unwrap() + records_of(batch).count())
 }
 
 /// Checks that a replica that could be elected knows the last batch of each producer; as the leader it would otherwise refuse
 /// the next one.
 fn check_producers(machine: &Machine, at: TopicPartition, expected: &ExpectedLog) -> CheckResult {
-    let replicas = machine.process.as_ref().and_then(|process| process.replicas.as_ref());
-    let Some(partition) = replicas.and_then(|it| it.table.get(at).ok()) else { return Ok(()) };
+    let Some(partition) = machine.partition(at) else { return Ok(()) };
     for (producer, committed) in &expected.sequences {
         let known = partition.last_sequence(*producer).map(Sequence::get);
         ensure(known >= Some(*committed), || {

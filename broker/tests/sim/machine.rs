@@ -9,6 +9,7 @@ use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::Probed;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_broker::metrics::Metrics;
+use thalweg_broker::partition::Partition;
 use thalweg_protocol::{BrokerId, DirectoryId, TimestampMs, TopicPartition};
 use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::{SimDisk, SimStats};
@@ -30,11 +31,17 @@ pub struct DiskSpeed {
     pub sync_us_max: u64,
     /// Longest delay between the end of a sync and its publication, as if the flusher thread had been descheduled.
     pub publish_delay_ms_max: u64,
+    /// Only scripts delay every publication.
+    pub publish_delay_min: Duration,
 }
 
 impl DiskSpeed {
-    pub const NORMAL: Self =
-        Self { sync_us_min: 50, sync_us_max: 3_000, publish_delay_ms_max: 200 };
+    pub const NORMAL: Self = Self {
+        sync_us_min: 50,
+        sync_us_max: 3_000,
+        publish_delay_ms_max: 200,
+        publish_delay_min: Duration::ZERO,
+    };
 
     pub fn sync_time(self, rng: &mut Rng) -> Duration {
         Duration::from_micros(rng.u64(self.sync_us_min..=self.sync_us_max))
@@ -43,6 +50,7 @@ impl DiskSpeed {
     pub fn publish_delay(self, rng: &mut Rng) -> Duration {
         let is_late = rng.u8(..8) == 0;
         Duration::from_millis(if is_late { rng.u64(..=self.publish_delay_ms_max) } else { 0 })
+            .max(self.publish_delay_min)
     }
 }
 
@@ -88,8 +96,10 @@ pub struct Machine {
     pub armed: Option<Armed>,
     /// The disk was replaced or lost a folder, and the operator has not yet confirmed that all replicas exist again.
     pub may_lack_replicas: bool,
-    /// The disk has lost synced records, and not all of its replicas have been compared with others since.
+    /// The disk has lost synced records, and not all of its replicas have been compared or repaired since.
     pub is_damaged: bool,
+    /// A script keeps the broker from repairing its logs.
+    pub delays_repairs: bool,
     /// An older copy of the disk, with the number of the broker start that was current when it was taken.
     pub copy: Option<(u64, SimDisk)>,
     /// The mark of the last registration. An older copy of the disk lacks it.
@@ -146,6 +156,7 @@ impl Machine {
             armed: None,
             may_lack_replicas: false,
             is_damaged: false,
+            delays_repairs: false,
             copy: None,
             last_mark: None,
             driver_defect,
@@ -189,6 +200,16 @@ impl Machine {
     /// The begin and end of the time in which the disk blocks writes, if that is now.
     pub fn blocked(&self, now: Duration) -> Option<(Duration, Duration)> {
         self.blocked.filter(|(_, until)| *until > now)
+    }
+
+    /// `None` unless a registered broker runs.
+    pub fn replicas(&self) -> Option<&Replicas> {
+        self.process.as_ref()?.replicas.as_ref()
+    }
+
+    /// `None` unless the partition's log is open here.
+    pub fn partition(&self, at: TopicPartition) -> Option<Arc<Partition>> {
+        self.replicas()?.table.get(at).ok()
     }
 
     pub fn node(&self) -> Node {
@@ -287,7 +308,7 @@ fn blank_disk(rng: &mut Rng) -> SimDisk {
     disk
 }
 
-fn write_file(disk: &SimDisk, path: &Path, bytes: &[u8]) {
+pub fn write_file(disk: &SimDisk, path: &Path, bytes: &[u8]) {
     let file = disk.create(path).unwrap();
     file.write_at(0, &[bytes]).unwrap();
     file.sync().unwrap();

@@ -28,6 +28,14 @@ pub struct Address {
     pub start: u64,
 }
 
+/// A message under way.
+#[derive(Debug)]
+pub struct Envelope {
+    pub from: Address,
+    pub to: Address,
+    pub message: Message,
+}
+
 /// A message to send.
 #[derive(Clone, Debug)]
 pub enum Outgoing {
@@ -58,10 +66,11 @@ pub enum ClientRequest {
     FindLeader {
         at: TopicPartition,
     },
+    /// Requests with consecutive numbers and one batch each, which a connection receives together.
     Produce {
         at: TopicPartition,
         epoch: LeaderEpoch,
-        batch: Bytes,
+        batches: Vec<Bytes>,
     },
     /// `near` is the broker in the consumer's rack.
     Consume {

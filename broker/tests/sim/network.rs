@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use crate::messages::Node;
+use crate::messages::{Envelope, Node};
 
 /// Time after which a connection without traffic counts as broken.
 pub const CONNECTION_TIMEOUT: Duration = Duration::from_millis(500);
@@ -26,8 +26,15 @@ impl Conditions {
         Self { delay_us_max: 800, lost_per_mille: 0, duplicated_per_mille: 0, overtakes: false };
 }
 
-#[derive(Debug)]
+/// Selects the messages that a script holds.
+type Filter = Box<dyn Fn(&Envelope) -> bool>;
+
 pub struct Network {
+    pub filters: Vec<Filter>,
+    /// The messages that a filter has selected.
+    pub held: Vec<Envelope>,
+    /// The machine that a script keeps from the other voters, whose messages no filter sees.
+    pub held_voter: Option<usize>,
     pub conditions: Conditions,
     /// Blocked directions: no message from the first node reaches the second.
     pub blocked_links: BTreeSet<(Node, Node)>,
@@ -42,6 +49,9 @@ impl Network {
     pub fn new() -> Self {
         let (blocked_links, last) = (BTreeSet::new(), BTreeMap::new());
         Self {
+            filters: Vec::new(),
+            held: Vec::new(),
+            held_voter: None,
             conditions: Conditions::GOOD,
             blocked_links,
             last,
@@ -80,6 +90,22 @@ impl Network {
             *last
         };
         (0..=u32::from(is_duplicated)).map(|_| arrive()).collect()
+    }
+
+    /// Returns the message unless a script holds it.
+    pub fn pass(&mut self, envelope: Envelope) -> Option<Envelope> {
+        if self.filters.iter().any(|filter| filter(&envelope)) {
+            self.held.push(envelope);
+            return None;
+        }
+        Some(envelope)
+    }
+
+    /// Returns the messages that were held.
+    pub fn stop_holding(&mut self) -> Vec<Envelope> {
+        self.filters.clear();
+        self.held_voter = None;
+        std::mem::take(&mut self.held)
     }
 
     /// Whether messages pass in both directions.

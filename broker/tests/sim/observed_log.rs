@@ -2,6 +2,7 @@
 
 use thalweg_broker::partition::{Durability, Partition};
 use thalweg_protocol::{LeaderEpoch, Offset};
+use thalweg_storage::{BadRange, ReadError};
 
 use crate::invariants::{CheckResult, ensure};
 use crate::records::{Kind, Record, records_of};
@@ -22,7 +23,7 @@ pub struct LeaderState {
 pub struct ObservedLog {
     pub start: u64,
     pub log_start: usize,
-    /// By offset. `None` below the log start, and where compaction has removed the record.
+    /// By offset. `None` below the log start, in damaged ranges, and for compacted records.
     pub records: Vec<Option<Record>>,
     /// The number of leading records that equal the committed ones.
     pub matching: usize,
@@ -31,6 +32,8 @@ pub struct ObservedLog {
     pub counted_end: usize,
     /// Records above the log start are missing, and `check_gaps` has not yet verified that compaction may remove them.
     pub has_gaps: bool,
+    /// The ranges that await a repair.
+    pub damage: Vec<BadRange>,
     pub leader_state: Option<LeaderState>,
     /// The topic was `replicated` at the last check.
     pub was_replicated: bool,
@@ -42,7 +45,7 @@ impl ObservedLog {
         *self = Self { start, counted_end: self.counted_end, ..Self::default() };
     }
 
-    /// Forgets what was read, because compaction has rewritten the log.
+    /// Forgets what was read, because compaction or a repair has rewritten the log.
     pub fn reread(&mut self) {
         let Self { start, counted_end, leader_state, .. } = *self;
         *self = Self { start, counted_end, leader_state, ..Self::default() };
@@ -51,6 +54,9 @@ impl ObservedLog {
     /// Reads what has changed in the log since the last check.
     pub fn follow_log(&mut self, partition: &Partition) -> CheckResult {
         let reader = partition.reader();
+        if !self.damage.is_empty() && self.damage != reader.bad_ranges() {
+            self.reread();
+        }
         let log_start = usize::try_from(reader.log_start().get()).unwrap();
         let log_end = usize::try_from(reader.log_end().get()).unwrap();
         if log_start < self.log_start {
@@ -74,6 +80,12 @@ impl ObservedLog {
         while self.records.len() < log_end {
             let from = Offset::new(i64::try_from(self.records.len()).unwrap());
             let read = reader.read(from, READ_BYTES, reader.log_end(), true);
+            if let Err(ReadError::Corrupt { next_good, is_lost: false, .. }) = read
+                && next_good > from
+            {
+                self.fill(usize::try_from(next_good.get()).unwrap());
+                continue;
+            }
             let read = read.map_err(|error| format!("cannot read its log: {error}"))?;
             let next = usize::try_from(read.next().get()).unwrap();
             let bytes = read.into_bytes();
@@ -90,6 +102,7 @@ impl ObservedLog {
                 });
             }
         }
+        self.damage = reader.bad_ranges();
         Ok(())
     }
 
@@ -115,7 +128,8 @@ impl ObservedLog {
 
     pub fn compare(&mut self, committed: &[Record]) {
         self.matching = self.matching.min(committed.len());
-        let ours = self.records.iter().zip(committed).skip(self.matching);
+        let unmatched = self.records.get(self.matching..).unwrap_or_default();
+        let ours = unmatched.iter().zip(&committed[self.matching..]);
         let is_same = |(ours, committed): &(&Option<Record>, &Record)| {
             ours.is_none_or(|ours| ours == **committed) || committed.is_unknown()
         };
@@ -125,7 +139,7 @@ impl ObservedLog {
     /// Checks that compaction has removed only records with a later record of the same key, and tombstones whose older
     /// records are all gone. Histories with transactions check the records that are not plain themselves.
     pub fn check_gaps(&mut self, committed: &[Record]) -> CheckResult {
-        if !std::mem::take(&mut self.has_gaps) {
+        if !self.damage.is_empty() || !std::mem::take(&mut self.has_gaps) {
             return Ok(());
         }
         let mut last = [None; 256];

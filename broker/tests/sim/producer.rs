@@ -116,9 +116,12 @@ impl Producer {
             let Workload { pause_ms_max, slow_after_records, .. } = self.workload;
             let pause_ms_max =
                 if self.sequence < slow_after_records { pause_ms_max } else { 1_000 };
-            self.next = now + Duration::from_millis(rng.u64(0..pause_ms_max));
-            let batch = self.create_batch(now, rng);
-            self.batches.push_back(batch);
+            let burst = if rng.u8(..4) == 0 { rng.usize(2..=IN_FLIGHT_MAX) } else { 1 };
+            self.next = now;
+            for _ in 0..burst.min(IN_FLIGHT_MAX - self.batches.len()) {
+                self.next += Duration::from_millis(rng.u64(0..pause_ms_max));
+                self.create_batch(now, rng);
+            }
         }
         let is_late = |batch: &Batch| batch.sent.is_some_and(|(_, until)| until <= now);
         if self.batches.iter().any(is_late) {
@@ -129,17 +132,23 @@ impl Producer {
             return Vec::new();
         }
         let Some((leader, epoch)) = leaders.find(self.at) else { return Vec::new() };
-        let mut requests = Vec::new();
+        let mut requests: Vec<AddressedRequest> = Vec::new();
         for batch in self.batches.iter_mut().filter(|it| it.sent.is_none() && !it.is_acknowledged) {
             let number = leaders.next_number();
             batch.sent = Some((number, now + ANSWER_TIMEOUT));
-            let request = ClientRequest::Produce { at: self.at, epoch, batch: batch.bytes.clone() };
-            requests.push((leader, number, request));
+            if let Some((_, _, ClientRequest::Produce { batches, .. })) = requests.last_mut()
+                && rng.u8(..4) > 0
+            {
+                batches.push(batch.bytes.clone());
+            } else {
+                let (at, batches) = (self.at, vec![batch.bytes.clone()]);
+                requests.push((leader, number, ClientRequest::Produce { at, epoch, batches }));
+            }
         }
         requests
     }
 
-    fn create_batch(&mut self, now: Duration, rng: &mut Rng) -> Batch {
+    pub fn create_batch(&mut self, now: Duration, rng: &mut Rng) {
         let count = rng.i32(1..4);
         let mut builder = BatchBuilder::new(Compression::None, 4_096);
         let time = TimestampMs::new(1_700_000_000_000 + i64::try_from(now.as_millis()).unwrap());
@@ -154,7 +163,7 @@ impl Producer {
         }
         let bytes = builder.build(self.id, ProducerEpoch::new(0), Sequence::new(self.sequence));
         self.sequence += count;
-        Batch { bytes, sent: None, is_acknowledged: false }
+        self.batches.push_back(Batch { bytes, sent: None, is_acknowledged: false });
     }
 
     /// Schedules all unacknowledged batches to be sent again, in order.

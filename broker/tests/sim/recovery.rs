@@ -13,7 +13,6 @@ use thalweg_storage::fs::sim::Crash;
 
 use crate::faults::Fault;
 use crate::machine::{Machine, broker_of};
-use crate::topic::TopicPlan;
 use crate::world::World;
 
 /// After this time no message of the lost controller is in flight any more.
@@ -22,20 +21,21 @@ const IN_FLIGHT_MAX: Duration = Duration::from_secs(2);
 impl World {
     /// Like any other disk, the controller's may be lost only while all replicas are in sync.
     pub fn lose_controller(&mut self) -> bool {
-        if !self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies) {
-            // The topic may lose records with a disk, so skip the fault in this history.
-            return true;
-        }
         let index = self.controller;
         if !self.is_fully_replicated() || self.machines[index].armed.is_some() {
             return false;
         }
+        self.destroy_controller();
+        true
+    }
+
+    pub fn destroy_controller(&mut self) {
+        let index = self.controller;
         self.count_fault(Fault::LostController, index);
         let downtime = self.choose_downtime();
         self.lose_power(index, Crash::seeded(0), downtime);
         self.machines[index].take_blank_disk(&mut self.rng);
         self.controller_lost_at = Some(self.now);
-        true
     }
 
     /// Makes the broker with the most complete copy of the metadata the controller. The operator can compare the copies only

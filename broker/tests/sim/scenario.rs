@@ -1,23 +1,25 @@
 //! The course of one history: form a cluster, inject the planned faults, end them all and check that the cluster recovers.
 
 use std::fmt::Write;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use thalweg_broker::cluster::ControllerRequest;
+use thalweg_broker::cluster::{ControllerRequest, NewTopic};
 use thalweg_protocol::{PartitionIndex, TopicPartition};
 
 use crate::client::{Client, Role};
 use crate::consumer::Consumer;
 use crate::faults::{Fault, Plan};
 use crate::history::History;
-use crate::invariants::CheckResult;
+use crate::invariants::{CheckResult, ensure};
 use crate::machine::{DiskSpeed, Presence, broker_of};
 use crate::messages::{Address, Node};
 use crate::network::Conditions;
 use crate::producer::Producer;
+use crate::setup::Setup;
 use crate::themes::Theme;
 use crate::topic::TopicPlan;
-use crate::world::{Event, Setup, World};
+use crate::world::{Event, World};
 
 pub const TOPIC: &str = "events";
 
@@ -31,7 +33,14 @@ const FAULTS_MAX: Duration = Duration::from_mins(10);
 pub fn run(seed: u64, history: History, setup: Setup) -> (CheckResult, World) {
     thalweg_foundation::invariants::panic_on_this_thread();
     let mut world = World::new(seed, history, setup);
-    let result = world.run(setup.has_transactions);
+    let result = match catch_unwind(AssertUnwindSafe(|| world.run(setup.has_transactions))) {
+        Ok(result) => result,
+        Err(panic) => {
+            let text = panic.downcast_ref::<String>().map(String::as_str);
+            let text = text.or_else(|| panic.downcast_ref::<&str>().copied());
+            return (Err(format!("panic: {}", text.unwrap_or_default())), world);
+        }
+    };
     world.count_transactions();
     let committed = world.partitions.iter().map(|at| world.invariants.committed(*at).len());
     let records = committed.sum::<usize>() as u64;
@@ -55,20 +64,21 @@ impl World {
     fn run(&mut self, has_transactions: bool) -> CheckResult {
         self.form_cluster()?;
         let roles = if has_transactions {
-            let plan = TopicPlan::for_transactions(self.theme, &mut self.rng);
+            let plan = TopicPlan::for_transactions(self.theme, &mut self.planner);
             self.create_transaction_topics(plan)?;
             self.transaction_roles()
         } else {
-            self.create_topic()?;
+            let plan = TopicPlan::new(self.theme, self.may_lose, &mut self.planner);
+            self.create_topic(plan.request(TOPIC), plan)?;
             self.roles()
         };
         self.start_clients(roles);
         let begin = self.now + Duration::from_millis(500);
         let has_spare_copies = self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies);
         let (theme, has_quorum) = (self.theme, self.has_quorum);
-        self.plan = Plan::new(theme, begin, has_spare_copies, has_quorum, &mut self.rng);
+        self.plan = Plan::new(theme, begin, has_spare_copies, has_quorum, &mut self.planner);
         self.add(begin, Event::Operate);
-        if let Some(delay_us_max) = self.theme.delay_us_max(&mut self.rng) {
+        if let Some(delay_us_max) = self.theme.delay_us_max(&mut self.planner) {
             self.network.conditions = Conditions { delay_us_max, ..Conditions::GOOD };
         }
         self.schedule_moves()?;
@@ -78,18 +88,19 @@ impl World {
 
     /// Runs until every planned fault has happened.
     fn inject_faults(&mut self) -> CheckResult {
-        let end = self.now + FAULTS_MAX;
+        let (end, planned) = (self.now + FAULTS_MAX, self.plan.left());
         while self.plan.next().is_some() || self.machines.iter().any(|it| it.armed.is_some()) {
             if self.plan.next().is_some_and(|due| due <= self.now)
                 && let Some(fault) = self.plan.take()
-                && !self.inject(fault)
             {
-                let is_time_critical = fault == Fault::SlowController;
-                let after = Duration::from_millis(if is_time_critical { 0 } else { 200 });
-                self.plan.postpone(self.now + after, fault);
+                if !self.inject(fault) {
+                    let is_time_critical = fault == Fault::SlowController;
+                    let after = Duration::from_millis(if is_time_critical { 0 } else { 200 });
+                    self.plan.postpone(self.now + after, fault);
+                }
+                // A request may have changed the metadata, or triggered a power loss.
+                self.check_node(Node::Broker(self.controller))?;
             }
-            // The request may have changed the metadata, and may have triggered a power loss on the controller.
-            self.check_node(Node::Broker(self.controller))?;
             if self.now > end {
                 let armed = self.machines.iter().filter_map(|machine| machine.armed);
                 let left: Vec<Fault> =
@@ -98,11 +109,12 @@ impl World {
             }
             self.step()?;
         }
-        Ok(())
+        let missing = self.totals.missing_faults(&[self.theme.faults(), &planned].concat());
+        ensure(missing.is_empty(), || format!("vacuous: these faults never happened: {missing:?}"))
     }
 
     /// Ends all faults. Within [`RECOVERY_MAX`] every record must be present, once and in order.
-    fn recover(&mut self) -> CheckResult {
+    pub fn recover(&mut self) -> CheckResult {
         let end = self.now + Duration::from_millis(self.rng.u64(0..3_000));
         while self.now < end {
             self.step()?;
@@ -210,10 +222,9 @@ impl World {
         Ok(())
     }
 
-    fn create_topic(&mut self) -> CheckResult {
-        let plan = TopicPlan::new(self.theme, self.may_lose, &mut self.rng);
+    pub fn create_topic(&mut self, topic: NewTopic, plan: TopicPlan) -> CheckResult {
         self.history.log(Node::Broker(0), || format!("{:?}, {plan:?}", self.theme));
-        let topics = vec![plan.request(TOPIC)];
+        let topics = vec![topic];
         let request = ControllerRequest::CreateTopics { topics, validate_only: false };
         let controller = self.controller_mut().unwrap();
         controller.change(&request)?;
@@ -230,12 +241,12 @@ impl World {
         let workload = self.topic.as_ref().unwrap().workload;
         for (at, number) in self.partitions.iter().zip((0..).step_by(10)) {
             let least = if self.theme == Theme::Load { workload.producers_max } else { 1 };
-            for id in number..number + self.rng.i64(least..=workload.producers_max) {
+            for id in number..number + self.planner.i64(least..=workload.producers_max) {
                 roles.push(Role::Producer(Producer::new(*at, id, workload)));
             }
             roles.push(Role::Consumer(Consumer::new(*at, None)));
             if self.moves.is_some() {
-                let near = broker_of(self.rng.usize(..self.machines.len()));
+                let near = broker_of(self.planner.usize(..self.machines.len()));
                 roles.push(Role::Consumer(Consumer::new(*at, Some(near))));
             }
         }
@@ -259,11 +270,14 @@ impl World {
     ) -> CheckResult {
         let end = self.now + within;
         while !holds(self) {
-            if self.now > end {
-                return Err(format!("not reached within {within:?}: {what}\n{}", self.describe()));
-            }
-            self.step()?;
+            self.step_before(end, what)?;
         }
         Ok(())
+    }
+
+    /// Executes the next event, unless the time for reaching `what` has ended.
+    pub fn step_before(&mut self, end: Duration, what: &str) -> CheckResult {
+        ensure(self.now <= end, || format!("not reached in time: {what}\n{}", self.describe()))?;
+        self.step()
     }
 }

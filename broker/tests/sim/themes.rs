@@ -39,6 +39,43 @@ const DAMAGED_DISKS: [Fault; 9] = [
     Fault::PowerLoss,
 ];
 
+/// The changes of a topic, and the stops between them.
+const ALTERATIONS: [Fault; 9] = [
+    Fault::Durability,
+    Fault::Durability,
+    Fault::ReplicationFactor,
+    Fault::ReplicationFactor,
+    Fault::Alter,
+    Fault::Kill,
+    Fault::CleanStop,
+    Fault::PowerLoss,
+    Fault::PowerLossInSync,
+];
+
+/// Deletions of records, and the failures of disks between them.
+const DELETIONS: [Fault; 8] = [
+    Fault::Deletion,
+    Fault::Deletion,
+    Fault::Deletion,
+    Fault::FailedSync,
+    Fault::FailedWrite,
+    Fault::Move,
+    Fault::PowerLoss,
+    Fault::PowerLossInSync,
+];
+
+/// Damaged batches, and the faults that interrupt their repair.
+const REPAIRS: [Fault; 8] = [
+    Fault::DamagedBatch,
+    Fault::DamagedBatch,
+    Fault::DamagedBatch,
+    Fault::CleanStop,
+    Fault::Kill,
+    Fault::Move,
+    Fault::Partition,
+    Fault::PowerLossInSync,
+];
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Theme {
     /// Up to five kinds of faults, chosen at random.
@@ -59,46 +96,54 @@ pub enum Theme {
     Alterations,
     /// The controller's disk is lost, and another broker takes over.
     Recoveries,
-    /// Disks block writes while leaders change. Chosen only on demand, and with moves.
+    /// Disks block writes while leaders change.
     BlockedDisks,
-    /// All brokers crash while one disk loses synced records, also when the ISR has shrunk. Chosen only on demand, and with
-    /// moves.
+    /// All brokers crash while one disk loses synced records, also when the ISR has shrunk.
     DamagedDisks,
-    /// Controllers change all the time, in the middle of elections and ISR changes. Chosen only for histories with a quorum.
+    /// Controllers change all the time, in the middle of elections and ISR changes.
     Controllers,
+    /// Disks fill up, lose folders, and are replaced with blank disks or older copies.
+    LostDisks,
+    /// Committed batches are damaged and repaired in place, while brokers stop and leaders change.
+    Repairs,
 }
 
 impl Theme {
-    const RARE: [Self; 8] = [
-        Self::Elections,
+    const ALL: [Self; 14] = [
+        Self::Controllers,
+        Self::Repairs,
         Self::Restarts,
+        Self::Elections,
         Self::Joining,
-        Self::Load,
         Self::Absence,
         Self::Deletions,
         Self::Alterations,
         Self::Recoveries,
+        Self::DamagedDisks,
+        Self::BlockedDisks,
+        Self::LostDisks,
+        Self::Load,
+        Self::Anything,
     ];
 
-    pub fn choose(rng: &mut Rng) -> Self {
-        if rng.bool() { Self::Anything } else { rng.choice(Self::RARE).unwrap() }
+    /// The number of consecutive seeds that include every theme.
+    pub const ROUND: u64 = 22;
+
+    /// The themes take turns, and `Anything` fills the rest of each round.
+    pub fn of_seed(seed: u64) -> Self {
+        let turn = usize::try_from(seed % Self::ROUND).unwrap();
+        Self::ALL.get(turn).copied().unwrap_or(Self::Anything)
     }
 
-    /// Any theme, also those that other histories have only on demand, so that moves meet every fault.
-    pub fn choose_for_moves(rng: &mut Rng) -> Self {
-        match rng.u8(..8) {
-            0 => Self::BlockedDisks,
-            1 => Self::DamagedDisks,
-            _ => Self::choose(rng),
-        }
-    }
-
-    /// Any theme with faults, except that in which the topic may lose committed records: a loss may tear a transaction.
-    pub fn choose_for_transactions(rng: &mut Rng) -> Self {
-        match Self::choose(rng) {
+    /// Replaces the themes that do not suit transactions.
+    pub fn for_transactions(self) -> Self {
+        match self {
             Self::Load => Self::Elections,
+            // The topic may lose committed records, and a loss may tear a transaction.
             Self::Alterations => Self::Absence,
-            chosen => chosen,
+            // The simulated coordinator would write to a blocked disk.
+            Self::BlockedDisks => Self::Controllers,
+            other => other,
         }
     }
 
@@ -106,17 +151,31 @@ impl Theme {
     pub fn from_environment() -> Option<Self> {
         let name = std::env::var("THEME").ok().filter(|name| !name.is_empty())?;
         let is_it = |theme: &Self| format!("{theme:?}").eq_ignore_ascii_case(&name);
-        let others = [Self::BlockedDisks, Self::DamagedDisks, Self::Controllers];
-        let found = Self::RARE.into_iter().chain(others).find(is_it);
-        Some(found.unwrap_or_else(|| panic!("THEME={name} is not one of {:?}", Self::RARE)))
+        let found = Self::ALL.into_iter().find(is_it);
+        Some(found.unwrap_or_else(|| panic!("THEME={name} is not one of {:?}", Self::ALL)))
     }
 
-    /// Whether a quorum can keep the metadata. The other themes lose the controller's disk, or block it.
-    pub fn allows_quorum(self) -> bool {
-        !matches!(self, Self::Recoveries | Self::BlockedDisks)
+    /// Whether a quorum keeps the metadata; `None` if the theme works either way.
+    pub fn has_quorum(self) -> Option<bool> {
+        match self {
+            Self::Controllers => Some(true),
+            // The model of the quorum has no recovery, and no blocked or restored disks.
+            Self::Recoveries | Self::BlockedDisks | Self::LostDisks => Some(false),
+            _ => None,
+        }
     }
 
-    /// The faults to choose from; empty for any.
+    /// Whether the faults destroy synced records, so that every record must be on two disks.
+    pub fn needs_spare_copies(self) -> bool {
+        matches!(self, Self::Recoveries | Self::LostDisks) || self.damages_logs()
+    }
+
+    pub fn damages_logs(self) -> bool {
+        matches!(self, Self::DamagedDisks | Self::Repairs)
+    }
+
+    /// The faults that happen in each history, the frequent faults several times. Empty if the
+    /// seed chooses them.
     pub fn faults(self) -> &'static [Fault] {
         match self {
             Self::Anything => &[],
@@ -140,38 +199,17 @@ impl Theme {
             ],
             Self::DamagedDisks => &DAMAGED_DISKS,
             Self::Absence => &[Fault::Kill, Fault::PowerLoss, Fault::Move],
-            Self::Alterations => {
-                use Fault::{Alter, CleanStop, Kill, PowerLoss, PowerLossInSync};
-                &[
-                    Fault::Durability,
-                    Fault::Durability,
-                    Fault::ReplicationFactor,
-                    Fault::ReplicationFactor,
-                    Alter,
-                    Kill,
-                    CleanStop,
-                    PowerLoss,
-                    PowerLossInSync,
-                ]
-            }
+            Self::Alterations => &ALTERATIONS,
             Self::Recoveries => {
                 use Fault::{Kill, LostController, Move, Partition, PowerLoss, SlowDisk};
                 &[LostController, LostController, Kill, Move, Partition, PowerLoss, SlowDisk]
             }
             Self::Controllers => &CONTROLLERS,
-            Self::Deletions => {
-                use Fault::{Deletion, FailedSync, FailedWrite, Move, PowerLoss, PowerLossInSync};
-                &[
-                    Deletion,
-                    Deletion,
-                    Deletion,
-                    FailedSync,
-                    FailedWrite,
-                    Move,
-                    PowerLoss,
-                    PowerLossInSync,
-                ]
+            Self::LostDisks => {
+                &[Fault::BlankDisk, Fault::OldDisk, Fault::LostFolder, Fault::FullDisk, Fault::Kill]
             }
+            Self::Repairs => &REPAIRS,
+            Self::Deletions => &DELETIONS,
         }
     }
 
@@ -191,6 +229,8 @@ impl Theme {
                 (rng.usize(10..40), rng.choice([100, 500]).unwrap())
             }
             Self::Load => (1, 6_000),
+            Self::LostDisks => (rng.usize(5..8), 1_000),
+            Self::Repairs => (rng.usize(8..16), rng.choice([300, 1_500]).unwrap()),
             Self::DamagedDisks => (rng.usize(4..10), rng.choice([300, 3_000]).unwrap()),
             Self::Absence | Self::Recoveries => (rng.usize(2..8), 6_000),
             Self::BlockedDisks => (rng.usize(4..12), 3_000),
@@ -216,9 +256,12 @@ impl Theme {
     /// Under load a sync takes longer than the pause between two batches of a producer.
     pub fn disk_speed(self) -> DiskSpeed {
         match self {
-            Self::Load => {
-                DiskSpeed { sync_us_min: 8_000, sync_us_max: 15_000, publish_delay_ms_max: 0 }
-            }
+            Self::Load => DiskSpeed {
+                sync_us_min: 8_000,
+                sync_us_max: 15_000,
+                publish_delay_ms_max: 0,
+                ..DiskSpeed::NORMAL
+            },
             _ => DiskSpeed::NORMAL,
         }
     }
@@ -236,7 +279,7 @@ impl Theme {
 
     /// The maximum downtime of a broker.
     pub fn downtime_max(self, rng: &mut Rng) -> Duration {
-        let short = self == Self::Restarts || self == Self::Joining;
+        let short = matches!(self, Self::Restarts | Self::Joining | Self::Repairs);
         let long = if self == Self::Absence { 15_000 } else { 8_000 };
         Duration::from_millis(if short || rng.bool() { 300 } else { long })
     }

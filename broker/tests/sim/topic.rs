@@ -34,9 +34,9 @@ impl TopicPlan {
     pub fn new(theme: Theme, may_lose: bool, rng: &mut Rng) -> Self {
         let (replicas, insync_replicas_min) = match theme {
             Theme::Load | Theme::Absence => rng.choice([(3, 2), (3, 1)]),
-            Theme::DamagedDisks => Some((3, 2)),
-            // Every record must exist on a disk besides the controller's.
-            Theme::Recoveries => rng.choice([(3, 2), (2, 2)]),
+            Theme::DamagedDisks | Theme::Repairs => Some((3, 2)),
+            // Every record must exist on a disk besides the lost disk.
+            Theme::Recoveries | Theme::LostDisks => rng.choice([(3, 2), (2, 2)]),
             _ => rng.choice([(3, 2), (3, 2), (3, 1), (2, 1), (2, 2)]),
         }
         .unwrap();

@@ -26,6 +26,29 @@ impl Alteration {
         [Self::ToSynced, Self::ToReplicated, Self::MoreReplicas, Self::FewerReplicas];
 }
 
+/// Something other than a fault that the histories should reach.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Occurrence {
+    HistoryWithQuorum,
+    HistoryWithJournal,
+    /// A starting broker has found a journal on its disk.
+    StartWithJournal,
+    /// Several batches were appended with one write.
+    AppendedRun,
+    Compaction,
+    RepairInPlace,
+    /// The records of another replica did not fit into a damaged log.
+    RepairByNewCopy,
+    FailedRepair,
+    /// A follower has copied from another follower, because the leader's log is damaged.
+    CopyPastDamage,
+    RemovedBroker,
+    /// A broker has deleted the folder of a replica that moved while the broker was down.
+    LateDeletion,
+    /// A follower has served a consumer.
+    FollowerRead,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Totals {
     pub histories: u64,
@@ -41,14 +64,7 @@ pub struct Totals {
     operations: BTreeMap<Operation, u64>,
     /// The moves that were completed.
     moves: BTreeMap<MoveReason, u64>,
-    /// Number of brokers that were removed.
-    pub removals: u64,
-    /// Number of folders of moved replicas that brokers deleted after they were down.
-    pub late_deletions: u64,
-    /// Number of times that a follower served a consumer.
-    pub follower_reads: u64,
-    /// Number of compacted logs.
-    pub compactions: u64,
+    occurrences: BTreeMap<Occurrence, u64>,
     pub messages_lost: u64,
     pub messages_duplicated: u64,
     pub quorum: Figures,
@@ -64,9 +80,17 @@ impl Totals {
         *hits += u64::from(hit_in_flight);
     }
 
+    pub fn note(&mut self, occurrence: Occurrence, times: u64) {
+        if times > 0 {
+            *self.occurrences.entry(occurrence).or_default() += times;
+        }
+    }
+
     /// Counts the alteration if the controller has accepted it.
     pub fn count_alteration(&mut self, alteration: Alteration, is_accepted: bool) {
-        *self.alterations.entry(alteration).or_default() += u64::from(is_accepted);
+        if is_accepted {
+            *self.alterations.entry(alteration).or_default() += 1;
+        }
     }
 
     pub fn count_damage(&mut self, damage: Damage) {
@@ -81,45 +105,55 @@ impl Totals {
         *self.moves.entry(reason).or_default() += 1;
     }
 
-    /// Fails if a fault, an operation or a reason for moves never occurred in histories with moves.
+    pub fn missing_faults(&self, expected: &[Fault]) -> Vec<Fault> {
+        expected.iter().copied().filter(|fault| !self.faults.contains_key(fault)).collect()
+    }
+
+    pub fn assert_occurred(&self, expected: &[Occurrence]) {
+        assert_counted(&self.occurrences, expected);
+    }
+
+    /// Fails unless a round of all themes had every fault, and has run what users run.
+    pub fn assert_round(&self, has_transactions: bool) {
+        use Occurrence::{
+            AppendedRun, Compaction, HistoryWithJournal, HistoryWithQuorum, RepairInPlace,
+            StartWithJournal,
+        };
+        self.assert_occurred(&[AppendedRun, Compaction, RepairInPlace, StartWithJournal]);
+        for usual in [HistoryWithQuorum, HistoryWithJournal] {
+            assert!(2 * self.occurrences[&usual] > self.histories, "vacuous: {usual:?} is rare");
+        }
+        if has_transactions {
+            self.transactions.assert_not_vacuous();
+        } else {
+            assert_counted(&self.faults, &Fault::ALL);
+        }
+    }
+
+    /// Fails unless operators and the balancer have moved replicas.
+    pub fn assert_moves(&self) {
+        assert_counted(&self.moves, &[MoveReason::Manual, MoveReason::Balance]);
+    }
+
+    /// Fails if an operation or a reason for moves never occurred.
     pub fn assert_all_moves(&self) {
         use MoveReason::{Balance, Drain, Factor, Grow, Heal, Manual, Rack};
-        let faults = Fault::ALL.into_iter().chain([Fault::BlockedDisk, Fault::DamagedDisk]);
-        let faults: Vec<_> = faults.filter(|it| !self.faults.contains_key(it)).collect();
-        let operations = Operation::ALL.into_iter().map(|(operation, _)| operation);
-        let operations: Vec<_> =
-            operations.filter(|it| !self.operations.contains_key(it)).collect();
-        let reasons = [Manual, Factor, Grow, Heal, Drain, Rack, Balance].into_iter();
-        let reasons: Vec<_> = reasons.filter(|it| !self.moves.contains_key(it)).collect();
-        assert!(
-            faults.is_empty() && operations.is_empty() && reasons.is_empty(),
-            "vacuous: never happened: {faults:?} {operations:?} {reasons:?}"
-        );
-        let counts = [self.removals, self.late_deletions, self.follower_reads];
-        assert!(!counts.contains(&0), "vacuous: {self}");
+        use Occurrence::{FollowerRead, LateDeletion, RemovedBroker};
+        assert_counted(&self.operations, &Operation::ALL.map(|(operation, _)| operation));
+        assert_counted(&self.moves, &[Manual, Factor, Grow, Heal, Drain, Rack, Balance]);
+        self.assert_occurred(&[RemovedBroker, LateDeletion, FollowerRead]);
     }
 
-    /// Fails if a kind of damage never happened.
     pub fn assert_all_damages(&self) {
-        assert_eq!(self.damages.len(), Damage::ALL.len(), "vacuous: only {:?}", self.damages);
+        assert_counted(&self.damages, &Damage::ALL);
     }
 
-    /// Fails if a fault or alteration never happened, because the histories then prove nothing about it.
-    pub fn assert_not_vacuous(&self) {
-        let faults = Fault::ALL.iter().filter(|it| !self.faults.contains_key(*it));
-        let faults: Vec<_> = faults.collect();
-        let is_missing = |it: &&Alteration| self.alterations.get(*it).is_none_or(|it| *it == 0);
-        let alterations: Vec<_> = Alteration::ALL.iter().filter(is_missing).collect();
-        assert!(
-            faults.is_empty() && alterations.is_empty(),
-            "vacuous: never happened: {faults:?} {alterations:?}"
-        );
+    /// Fails if an alteration, or a rare outcome of a proposal to the quorum, never happened.
+    pub fn assert_all_changes(&self) {
+        assert_counted(&self.alterations, &Alteration::ALL);
         let Figures { elections, unconfirmed, survived, superseded } = self.quorum;
-        assert!(
-            [elections, unconfirmed, survived, superseded].iter().all(|count| *count > 0),
-            "vacuous: {:?}",
-            self.quorum
-        );
+        let counts = [elections, unconfirmed, survived, superseded];
+        assert!(!counts.contains(&0), "vacuous: {:?}", self.quorum);
     }
 
     pub fn add(&mut self, other: &Self) {
@@ -128,7 +162,6 @@ impl Totals {
         self.steps += other.steps;
         self.records += other.records;
         self.epochs += other.epochs;
-        self.compactions += other.compactions;
         self.messages_lost += other.messages_lost;
         self.messages_duplicated += other.messages_duplicated;
         self.quorum.add(&other.quorum);
@@ -143,10 +176,14 @@ impl Totals {
         add_counts(&mut self.alterations, &other.alterations);
         add_counts(&mut self.operations, &other.operations);
         add_counts(&mut self.moves, &other.moves);
-        self.removals += other.removals;
-        self.late_deletions += other.late_deletions;
-        self.follower_reads += other.follower_reads;
+        add_counts(&mut self.occurrences, &other.occurrences);
     }
+}
+
+/// Fails if an expected event never happened, because the histories then prove nothing about it.
+fn assert_counted<K: Ord + fmt::Debug, V>(counts: &BTreeMap<K, V>, expected: &[K]) {
+    let missing: Vec<&K> = expected.iter().filter(|key| !counts.contains_key(key)).collect();
+    assert!(missing.is_empty(), "vacuous: never happened: {missing:?}");
 }
 
 fn add_counts<K: Copy + Ord>(sums: &mut BTreeMap<K, u64>, counts: &BTreeMap<K, u64>) {
@@ -160,8 +197,8 @@ impl fmt::Display for Totals {
         let hours = self.time.as_secs_f64() / 3_600.0;
         writeln!(
             f,
-            "{} histories, {hours:.1} virtual hours, {} steps, {} records, {} leader epochs, {} compactions",
-            self.histories, self.steps, self.records, self.epochs, self.compactions
+            "{} histories, {hours:.1} virtual hours, {} steps, {} records, {} leader epochs",
+            self.histories, self.steps, self.records, self.epochs
         )?;
         writeln!(
             f,
@@ -169,7 +206,8 @@ impl fmt::Display for Totals {
             self.messages_lost, self.messages_duplicated, self.recovery_max
         )?;
         writeln!(f, "quorums: {:?}", self.quorum)?;
-        for (fault, (times, hits)) in &self.faults {
+        for fault in Fault::ALL {
+            let (times, hits) = self.faults.get(&fault).copied().unwrap_or_default();
             writeln!(f, "{fault:?}: {times}, of these {hits} at a leader with a batch in flight")?;
         }
         for (damage, times) in &self.damages {
@@ -178,16 +216,14 @@ impl fmt::Display for Totals {
         for (alteration, times) in &self.alterations {
             writeln!(f, "{alteration:?}: {times}")?;
         }
+        for (occurrence, times) in &self.occurrences {
+            writeln!(f, "{occurrence:?}: {times}")?;
+        }
         if self.transactions.comparisons > 0 {
             writeln!(f, "{}", self.transactions)?;
         }
         if !self.operations.is_empty() {
             writeln!(f, "operations: {:?}\ncompleted moves: {:?}", self.operations, self.moves)?;
-            writeln!(
-                f,
-                "{} brokers removed, {} moved folders deleted after a restart, {} reads from followers",
-                self.removals, self.late_deletions, self.follower_reads
-            )?;
         }
         Ok(())
     }

@@ -9,25 +9,7 @@ use crate::messages::Node;
 use crate::operator::Repair;
 use crate::quorum::Links;
 use crate::scenario::RECOVERY_MAX;
-use crate::themes::Theme;
-use crate::world::{Event, Setup, World};
-
-/// Chooses the theme, and whether a quorum keeps the metadata: in every fifth history, in every third one with moves, in
-/// every second one with damaged disks, and always in its own theme.
-pub fn choose_quorum(seed: u64, chosen: Theme, setup: Setup) -> (Theme, bool) {
-    let every = if setup.theme == Some(Theme::DamagedDisks) {
-        2
-    } else if setup.has_moves {
-        3
-    } else {
-        5
-    };
-    let has_quorum = setup.has_quorum.unwrap_or(seed % every == every - 1);
-    let own = Theme::Controllers;
-    let theme =
-        setup.theme.unwrap_or(if has_quorum && seed.is_multiple_of(2) { own } else { chosen });
-    (theme, theme == own || has_quorum && theme.allows_quorum())
-}
+use crate::world::{Event, World};
 
 impl World {
     /// Forms the quorum once all brokers have the metadata of the first one.
@@ -39,12 +21,9 @@ impl World {
             let last = |machine: &Machine| machine.process.as_ref().map(|it| it.core.last());
             world.members().all(|it| last(it) == last(&world.machines[0]))
         })?;
-        // With moves, brokers without a vote take the places of voters that leave.
-        let voters =
-            if self.machines.len() == 5 && self.moves.is_none() && self.rng.bool() { 5 } else { 3 };
         let core = &self.controller().unwrap().core;
         let (image, last) = (core.image(), core.last());
-        self.quorum.lock().unwrap().form(voters, &image, last);
+        self.quorum.lock().unwrap().form(self.voters, &image, last);
         self.vote();
         Ok(())
     }
@@ -57,16 +36,18 @@ impl World {
         let is_up = |machine: &Machine| {
             machine.process.is_some()
                 && machine.paused_until.is_none_or(|until| until <= self.now)
+                && self.network.held_voter != Some(machine.index)
                 && !machine.disk.is_down()
                 && !machine.has_failed()
         };
-        let up = self.machines.iter().filter(|it| is_up(it)).map(|it| it.index);
-        let up: Vec<usize> = up.collect();
-        let mut links = Links::default();
-        for from in &up {
-            for to in &up {
-                let link = (Node::Broker(*from), Node::Broker(*to));
-                links[*from][*to] = !self.network.blocked_links.contains(&link);
+        let mut up = Links::default()[0];
+        for machine in &self.machines {
+            up[machine.index] = is_up(machine);
+        }
+        let mut links: Links = up.map(|is_up| if is_up { up } else { Default::default() });
+        for link in &self.network.blocked_links {
+            if let (Node::Broker(from), Node::Broker(to)) = *link {
+                links[from][to] = false;
             }
         }
         let mut quorum = self.quorum.lock().unwrap();

@@ -1,31 +1,33 @@
 //! The simulated world of one seed: machines, clients, the network, and the queue of events that drives them.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use fastrand::Rng;
 use thalweg_broker::cluster::{Image, Partition, Probed, Topic};
 use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_storage::fs::FileSystem;
 use thalweg_storage::fs::sim::Crash;
 
 use crate::broker::{Process, ProcessContext, Replicas};
 use crate::client::{Client, Role};
-use crate::defects::DriverDefect;
 use crate::faults::{Fault, Plan};
 use crate::history::History;
-use crate::invariants::{CheckResult, Invariants, ensure};
+use crate::invariants::{CheckResult, Invariants};
+use crate::lagging::LagRemovals;
 use crate::machine::{Armed, Machine, Presence};
-use crate::messages::{Address, Message, Node, Outgoing};
+use crate::messages::{Address, Envelope, Message, Node, Outgoing};
 use crate::moves::{MovePlan, Stalls};
 use crate::network::{CONNECTION_TIMEOUT, Network};
 use crate::operator::Repair;
 use crate::quorum::{Quorum, QuorumHandle};
+use crate::setup::Setup;
 use crate::themes::Theme;
 use crate::topic::TopicPlan;
-use crate::totals::Totals;
-use crate::transactions::{Envelope, Transactions};
-use crate::voting::choose_quorum;
+use crate::totals::{Occurrence, Totals};
+use crate::transactions::Transactions;
 
 /// Longest time between two polls of a process.
 const POLL_INTERVAL_US_MAX: u64 = 100_000;
@@ -43,6 +45,8 @@ pub enum Event {
     SyncDue(Address),
     /// Run the compactor of a broker.
     Compact(Address),
+    /// Repair the damaged logs of a broker.
+    Heal(Address),
     Start(usize),
     /// The last step of a clean stop.
     CloseLogs(Address),
@@ -55,29 +59,10 @@ pub enum Event {
     Reorganise,
 }
 
-/// The options of a history, apart from its seed.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Setup {
-    /// `None`: the seed chooses.
-    pub theme: Option<Theme>,
-    /// Whether a quorum keeps the metadata; `None`: the seed chooses.
-    pub has_quorum: Option<bool>,
-    /// Whether the balancer runs and replicas are moved.
-    pub has_moves: bool,
-    /// Whether coordinators run and the clients use transactions; not together with moves.
-    pub has_transactions: bool,
-    /// Whether the brokers have no journal, as in the known seeds of planted defects.
-    pub syncs_in_place: bool,
-    pub driver_defect: Option<DriverDefect>,
-}
-
-impl Setup {
-    pub fn with_moves() -> Self {
-        Self { has_moves: true, ..Self::default() }
-    }
-
-    pub fn with_transactions() -> Self {
-        Self { has_transactions: true, ..Self::default() }
+impl Event {
+    fn is_for_client(&self) -> bool {
+        let (Self::Poll(to) | Self::Arrive { to, .. }) = self else { return false };
+        matches!(to.node, Node::Client(_))
     }
 }
 
@@ -85,12 +70,17 @@ impl Setup {
 pub struct World {
     pub now: Duration,
     pub rng: Rng,
+    /// Chooses the topic, the clients and the faults, so that a seed keeps them when the product
+    /// sends other messages.
+    pub planner: Rng,
     pub machines: Vec<Machine>,
     /// The machine whose broker runs the controller.
     pub controller: usize,
     /// Keeps the metadata once it is formed.
     pub quorum: Arc<Mutex<Quorum>>,
     pub has_quorum: bool,
+    /// The number of voters, if there is a quorum.
+    pub voters: usize,
     /// When the controller's disk was lost; `None` once another broker has taken over.
     pub controller_lost_at: Option<Duration>,
     pub network: Network,
@@ -114,6 +104,7 @@ pub struct World {
     pub transactions: Option<Transactions>,
     pub clients: Vec<Client>,
     pub invariants: Invariants,
+    lag_removals: LagRemovals,
     /// Ordered by time; events of the same time in the order in which they were added.
     events: BTreeMap<(Duration, u64), Event>,
     added: u64,
@@ -144,18 +135,13 @@ impl World {
     pub fn new(seed: u64, history: History, setup: Setup) -> Self {
         let driver_defect = setup.driver_defect;
         let mut rng = Rng::with_seed(seed);
-        let chosen = if setup.has_moves {
-            Theme::choose_for_moves(&mut rng)
-        } else if setup.has_transactions {
-            Theme::choose_for_transactions(&mut rng)
-        } else {
-            Theme::choose(&mut rng)
-        };
-        let (theme, has_quorum) = choose_quorum(seed, chosen, setup);
+        let theme = setup.theme_of(seed);
+        let has_quorum = theme.has_quorum().or(setup.has_quorum).unwrap_or(rng.u8(..10) > 0);
+        let has_journal = setup.has_journal.unwrap_or(rng.u8(..8) > 0);
         let quorum = Arc::new(Mutex::new(Quorum::new(seed, driver_defect)));
         let counts = if setup.has_moves { [4, 4, 5, 5, 5] } else { [3, 3, 3, 4, 5] };
         let count = rng.choice(counts).unwrap();
-        let (config, speed) = (theme.config(!setup.syncs_in_place, &mut rng), theme.disk_speed());
+        let (config, speed) = (theme.config(has_journal, &mut rng), theme.disk_speed());
         let machine = |index| {
             let quorum = QuorumHandle { broker: index, quorum: Arc::clone(&quorum) };
             let mut machine = Machine::new(index, &config, speed, quorum, driver_defect, &mut rng);
@@ -166,15 +152,19 @@ impl World {
         let moves = setup.has_moves.then(|| MovePlan::new(&mut machines, &mut rng));
         let is_asked = std::env::var("DURABILITY").is_ok_and(|it| it == "replicated");
         let may_lose = (is_asked || rng.u8(..8) == 0)
-            && theme != Theme::DamagedDisks
+            && !theme.needs_spare_copies()
             && !setup.has_transactions;
+        // With moves, brokers without a vote take the places of voters that leave.
+        let voters = if count == 5 && moves.is_none() && rng.bool() { 5 } else { 3 };
         let mut world = Self {
             now: Duration::ZERO,
+            planner: rng.fork(),
             rng,
             machines,
             controller: 0,
             quorum,
             has_quorum,
+            voters,
             controller_lost_at: None,
             network: Network::new(),
             history,
@@ -182,7 +172,7 @@ impl World {
             partitions: Vec::new(),
             theme,
             topic: None,
-            may_lose: may_lose || driver_defect.is_some_and(DriverDefect::needs_unsynced_records),
+            may_lose,
             is_disturbed: false,
             hides_loss: false,
             plan: Plan::default(),
@@ -191,12 +181,15 @@ impl World {
             transactions: None,
             clients: Vec::new(),
             invariants: Invariants::default(),
+            lag_removals: LagRemovals::default(),
             events: BTreeMap::new(),
             added: 0,
         };
         for index in 0..world.members().count() {
             world.add(Duration::ZERO, Event::Start(index));
         }
+        world.totals.note(Occurrence::HistoryWithQuorum, has_quorum.into());
+        world.totals.note(Occurrence::HistoryWithJournal, has_journal.into());
         world
     }
 
@@ -213,7 +206,9 @@ impl World {
         self.now = at;
         self.totals.steps += 1;
         self.history.set_now(at);
-        self.connect_voters();
+        if !event.is_for_client() {
+            self.connect_voters();
+        }
         match event {
             Event::Start(index) => self.start(index),
             Event::Operate => self.operate(),
@@ -229,6 +224,7 @@ impl World {
             Event::Poll(to)
             | Event::SyncDue(to)
             | Event::Compact(to)
+            | Event::Heal(to)
             | Event::CloseLogs(to)
             | Event::Arrive { to, .. } => {
                 if !self.is_running(to) {
@@ -272,6 +268,8 @@ impl World {
             return Ok(());
         }
         let machine = &mut self.machines[index];
+        let has_journal = machine.disk.exists(Path::new("/data/journal.checkpoint"));
+        self.totals.note(Occurrence::StartWithJournal, has_journal.into());
         let started = machine.start(self.now, &mut self.rng);
         let node = machine.node();
         self.history.log(node, || format!("start {}: {started:?}", machine.starts));
@@ -285,6 +283,7 @@ impl World {
         self.quorum.lock().unwrap().started(index);
         self.add(self.now, Event::Poll(address));
         self.add(self.now + Duration::from_secs(1), Event::Compact(address));
+        self.add(self.now, Event::Heal(address));
         self.check_node(node)
     }
 
@@ -305,6 +304,7 @@ impl World {
                 Ok(())
             }
             Event::Compact(_) => self.compact(to),
+            Event::Heal(_) => self.heal(to),
             Event::Poll(_) => {
                 self.run_process(to.node, None)?;
                 let writes_always = matches!(to.node, Node::Client(_)) && self.theme == Theme::Load;
@@ -324,7 +324,7 @@ impl World {
         machine.set_now(self.now);
         let replicas = machine.process.as_ref().and_then(|process| process.replicas.as_ref());
         let compacted = replicas.map(Replicas::compact).unwrap_or_default();
-        self.totals.compactions += compacted.len() as u64;
+        self.totals.note(Occurrence::Compaction, compacted.len() as u64);
         self.invariants.rewritten(index, &compacted);
         if let Some(transactions) = &mut self.transactions {
             transactions.checks.compare_again(index, &compacted);
@@ -348,7 +348,7 @@ impl World {
         let Node::Broker(index) = to.node else { return None };
         let needs_disk = match event {
             Event::Arrive { message, .. } => message.needs_disk(),
-            Event::SyncDue(_) | Event::Compact(_) | Event::CloseLogs(_) => true,
+            Event::SyncDue(_) | Event::Compact(_) | Event::Heal(_) | Event::CloseLogs(_) => true,
             _ => false,
         };
         let (_, until) = self.machines[index].blocked(self.now).filter(|_| needs_disk)?;
@@ -390,13 +390,15 @@ impl World {
                     now: self.now,
                     rng: &mut self.rng,
                     ports: &ports,
-                    disk: machine.speed,
+                    disk: &machine.disk,
+                    speed: machine.speed,
                     blocked_for: machine
                         .blocked(self.now)
                         .map(|(began, _)| self.now.saturating_sub(began)),
                     has_duplicates: self.network.duplicated > 0,
                     driver_defect: machine.driver_defect,
                     history: &mut self.history,
+                    totals: &mut self.totals,
                     outbox: &mut outbox,
                 };
                 let process = machine.process.as_mut().unwrap();
@@ -446,13 +448,10 @@ impl World {
             return Ok(());
         }
         let replicas = self.machines[index].process.as_ref().and_then(|it| it.replicas.as_ref());
-        let mut lagging = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
-        // A new replica may join the ISR with nearly the whole lag that is allowed.
-        let image = self.invariants.image();
-        lagging.retain(|(at, broker)| image.partition(*at).is_none_or(|it| !it.is_added(*broker)));
-        ensure(self.is_disturbed || lagging.is_empty(), || {
-            format!("removed from the ISR as lagging, although no fault has happened: {lagging:?}")
-        })?;
+        let lagging = replicas.map(|it| it.proposals.take_lagging()).unwrap_or_default();
+        if !self.is_disturbed {
+            self.lag_removals.check(&lagging, self.invariants.image())?;
+        }
         let before = Arc::clone(self.invariants.image());
         let checked = self.invariants.check(&mut self.machines, index, self.now);
         self.log_partitions(node, &before);
@@ -473,10 +472,7 @@ impl World {
             change.check()?;
             change.completed().for_each(|reason| self.totals.count_move(reason));
         }
-        if let Some(replicas) = machine.process.as_mut().and_then(|it| it.replicas.as_mut()) {
-            self.totals.follower_reads += std::mem::take(&mut replicas.serving.follower_reads);
-        }
-        self.totals.late_deletions += self.invariants.check_folders(machine)?;
+        self.totals.note(Occurrence::LateDeletion, self.invariants.check_folders(machine)?);
         Ok(())
     }
 
@@ -529,8 +525,8 @@ impl World {
             self.disconnect(to, from, CONNECTION_TIMEOUT);
         }
         for at in times {
-            let passed = self.pass(Envelope { from, to, message: message.clone() });
-            if let Some(Envelope { message, .. }) = passed {
+            let passed = self.network.pass(Envelope { from, to, message: message.clone() });
+            if let Some(Envelope { message, .. }) = passed.and_then(|it| self.pass(it)) {
                 self.add(at, Event::Arrive { from, to, message });
             }
         }

@@ -5,17 +5,19 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
-use thalweg_broker::partition::{Follower, Table};
+use thalweg_broker::partition::{DamagedRange, Follower, Partition, ReplicaRecords, Table};
 use thalweg_broker::replication::{
     CatchUpRate, FetchId, FetchOptions, FetchState, FollowerStep, ReplicaFetched, ReplicaSynced,
-    SyncedEnd,
+    SyncedEnd, uncompacted,
 };
-use thalweg_protocol::{BrokerId, TopicPartition};
+use thalweg_protocol::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition};
 
+use super::peers::{Peers, Search};
 use super::process::ProcessContext;
 use super::replicas::SyncedEnds;
 use crate::machine::node_of;
 use crate::messages::{Message, Outgoing};
+use crate::totals::{Occurrence, Totals};
 
 /// How long an answer may take beyond the time for which the leader may hold the fetch.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -25,6 +27,8 @@ struct Fetcher {
     state: FetchState,
     /// The fetches in flight, each with its deadline.
     fetches: Vec<(FetchId, Monotonic)>,
+    /// The replicas that have reached a damaged range of the leader's log.
+    stopped: Vec<(Arc<Partition>, LeaderEpoch, DamagedRange)>,
 }
 
 #[derive(Debug)]
@@ -66,10 +70,57 @@ impl Fetchers {
         }
     }
 
+    /// Lets the fetcher of the partition look at the state of its repair again.
+    pub fn repair_changed(&mut self, partition: &Partition) {
+        if let Some(&leader) = self.followed.get(&partition.at()) {
+            self.fetcher(leader).state.track(partition.at(), Some(partition));
+        }
+    }
+
+    pub fn is_stopped_by_damage(&self) -> bool {
+        self.leaders.values().any(|fetcher| !fetcher.stopped.is_empty())
+    }
+
+    /// Copies the records that are damaged on a leader's disk from its other followers.
+    pub fn pass_damage(&mut self, peers: &Peers, clock: &ManualClock, totals: &mut Totals) {
+        for Fetcher { state, stopped, .. } in self.leaders.values_mut() {
+            for (partition, epoch, range) in stopped.drain(..) {
+                let (at, from) = (partition.at(), partition.reader().log_end());
+                let step = match peers.read(range.followers.iter().copied(), (at, epoch), from) {
+                    Search::Found(_, records) => {
+                        let records =
+                            uncompacted(&records, partition.reader().removed_tombstones_end());
+                        if records.is_empty() {
+                            state.failed(at, partition.position(), clock.now());
+                            continue;
+                        }
+                        totals.note(Occurrence::CopyPastDamage, 1);
+                        let records = ReplicaRecords {
+                            records: records.into(),
+                            high_watermark: range.leaders.high_watermark,
+                            log_start: Offset::ZERO,
+                            tombstones_kept_from: range.leaders.tombstones_kept_from,
+                            discarded_producers_end: ProducerId::new(0),
+                        };
+                        FollowerStep::Append(epoch, records)
+                    }
+                    Search::Lost => FollowerStep::Repair(epoch, range),
+                    Search::Unknown => {
+                        state.failed(at, partition.position(), clock.now());
+                        continue;
+                    }
+                };
+                let done = step.execute(&partition, clock.wall());
+                state.executed(&partition, false, done, clock.now());
+            }
+        }
+    }
+
     fn fetcher(&mut self, leader: BrokerId) -> &mut Fetcher {
         let new = || Fetcher {
             state: FetchState::new(self.me, 1, FetchOptions::default()),
             fetches: Vec::new(),
+            stopped: Vec::new(),
         };
         self.leaders.entry(leader).or_insert_with(new)
     }
@@ -125,6 +176,10 @@ impl Fetchers {
                 continue;
             };
             let step = fetcher.state.resolve(&partition, step);
+            if let FollowerStep::Repair(epoch, range) = step {
+                fetcher.stopped.push((partition, epoch, range));
+                continue;
+            }
             let halts = matches!(step, FollowerStep::Halt(_));
             let done = step.execute(&partition, wall);
             context.log(|| format!("{partition}: {done:?} from {leader}"));

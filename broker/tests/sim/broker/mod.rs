@@ -11,7 +11,8 @@
 //! | `balancing` | of the balancer, and `UsageReporter`; only in histories with moves | `Balancer`, `measure_usage` |
 //! | `replicas` | `AssignmentDriver`, `Maintenance` | `Assignment`, `IsrReporter`, `LogReports` |
 //! | `fetchers` | `Fetcher` | `FetchState`, `CatchUpRate` |
-//! | `serving` | the handlers in `api/` | `Partition`, `LeaderSessions` |
+//! | `serving` | the handlers in `api/` | `AppendQueue`, `Partition`, `LeaderSessions` |
+//! | `healer`, `peers` | `Healer`, `Repairs` | `Partition::repair`, `Partition::read_for_replica` |
 //! | `coordinator`, `shard`, `outbound` | `coordinator/`, and the handlers of transactions; only in histories with them | `ShardState`, `Partition` |
 //!
 //! These are substitutes, so the histories prove nothing about the product's code for them:
@@ -21,7 +22,9 @@
 //! - Each broker has one heartbeat in flight, and never doubts its leaderships. Its usage reports reach only the balancer. A
 //!   controller never resigns, and gives its predecessor a whole session.
 //! - `VoterSelection` does not run. A voter that leaves for good stops, and then the model gives its vote to another broker.
-//! - A damaged log is copied anew instead of repaired. The operator sends the request of a clean stop.
+//! - A repair reads other replicas and rewrites a segment in one step. A damaged leader holds
+//!   writes back until its repair ends, and hands over only to a replica that has the records.
+//! - The operator sends the request of a clean stop.
 //! - Producers use `acks=all`. For `acks=1`, the invariants only ask each leader whether it would accept a write.
 //! - Groups have no members. A coordinator makes up its producer ids, and refuses a request that relies on the order of
 //!   connections if the request is older than the load of its shard.
@@ -32,8 +35,10 @@ mod control;
 mod controller;
 mod coordinator;
 mod fetchers;
+mod healer;
 mod membership;
 mod outbound;
+mod peers;
 mod process;
 mod replicas;
 mod serving;
@@ -42,5 +47,6 @@ mod stale_reply;
 mod submissions;
 
 pub use balancing::BALANCER;
+pub use peers::Peers;
 pub use process::{Process, ProcessContext};
 pub use replicas::Replicas;

@@ -18,13 +18,16 @@ use thalweg_broker::partition::Follower;
 use thalweg_broker::replication::{AfterRestart, directory_trouble, isr_changes, measure_usage};
 use thalweg_protocol::{BrokerEpoch, BrokerId, ClusterId, ErrorCode, TimestampMs, TopicPartition};
 use thalweg_storage::fs::FileSystem;
+use thalweg_storage::fs::sim::SimDisk;
 use thalweg_storage::{LogDir, LogDirOptions, OpenFiles, Owner};
 
 use super::balancing::Balancing;
 use super::calls::{Calls, Ending};
 use super::controller::{Controller, Host};
 use super::coordinator::Surroundings;
+use super::healer::heal;
 use super::membership::Membership;
+use super::peers::Peers;
 use super::replicas::Replicas;
 use super::shard::ImageTopics;
 use super::stale_reply::take_stale_for_refused;
@@ -35,6 +38,7 @@ use crate::machine::{DiskSpeed, Machine, broker_of, node_of};
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Node, Outgoing};
 use crate::moves::Change;
 use crate::quorum::{QuorumHandle, QuorumLog};
+use crate::totals::Totals;
 
 /// The cluster id of all brokers.
 const CLUSTER: ClusterId = ClusterId::from_bytes([7; 16]);
@@ -53,13 +57,15 @@ pub struct ProcessContext<'a> {
     pub rng: &'a mut Rng,
     /// The result of probing each machine.
     pub ports: &'a [Probed],
-    pub disk: DiskSpeed,
+    pub disk: &'a SimDisk,
+    pub speed: DiskSpeed,
     /// For how long the disk has blocked all writes; `None` if it does not.
     pub blocked_for: Option<Duration>,
     /// Whether the network has delivered a message twice, which no real connection does.
     pub has_duplicates: bool,
     pub driver_defect: Option<DriverDefect>,
     pub history: &'a mut History,
+    pub totals: &'a mut Totals,
     pub outbox: &'a mut Vec<Outgoing>,
 }
 
@@ -240,6 +246,14 @@ impl Process {
     /// Whether a leader on this broker waits for the controller to change an ISR.
     pub fn changes_isr(&self) -> bool {
         self.submissions.is_under_way(|it| matches!(it, Purpose::ChangeIsr(_)))
+    }
+
+    /// Tries to repair each damaged log, and to copy past the damage in the logs of leaders.
+    pub fn heal(&mut self, peers: &Peers, totals: &mut Totals) {
+        let Some(replicas) = &mut self.replicas else { return };
+        for election in heal(replicas, &self.core.image(), peers, &self.clock, totals) {
+            self.submit(Purpose::HandOver, &election);
+        }
     }
 
     /// Closes all logs, so that the next start has nothing to recover.
@@ -448,7 +462,7 @@ impl Process {
             // The threads that write are blocked. Others still answer followers and consumers, and send heartbeats.
             return replicas.serving.run(now, context);
         }
-        replicas.sync(now, context.disk, context.rng);
+        replicas.sync(now, context.speed, context.rng);
         let is_assigning = self.submissions.is_under_way(|it| *it == Purpose::AssignDirectories);
         let requests = replicas.apply(image, is_assigning, now);
         if !is_assigning {
@@ -473,7 +487,7 @@ impl Process {
         if let Some((broker, replicas)) = self.surroundings().zip(self.replicas.as_mut()) {
             replicas.coordinator.run(&broker, context);
             // The flusher must see the records that the coordinator has appended.
-            replicas.sync(now, context.disk, context.rng);
+            replicas.sync(now, context.speed, context.rng);
         }
         self.stay_unfenced(epoch, image);
         self.settle_restart(epoch, image);

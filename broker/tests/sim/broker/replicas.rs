@@ -85,6 +85,8 @@ pub struct Replicas {
     pub fetchers: Fetchers,
     pub serving: Serving,
     pub coordinator: Coordinator,
+    /// The number of attempts to repair each damaged log.
+    pub repair_attempts: BTreeMap<TopicPartition, u32>,
     assignment: Assignment,
     background: SteppedDirectory,
     compactor: SteppedCompactor,
@@ -138,6 +140,7 @@ impl Replicas {
             coordinator: Coordinator::new(incarnation),
             table,
             proposals,
+            repair_attempts: BTreeMap::new(),
             assignment: Assignment::new(options),
             background,
             compactor,
@@ -169,11 +172,6 @@ impl Replicas {
         self.fetchers.rate.adopt(image, self.me.broker);
         let requests = self.assignment.apply(image);
         self.assigns_again = is_assigning && !requests.is_empty();
-        // Repairs in place are not simulated: a damaged log is copied anew.
-        for damaged in self.table.online().iter().filter(|it| it.is_damaged()) {
-            damaged.request_copy();
-            damaged.stop_awaiting_repair();
-        }
         self.fetchers.follow(self.assignment.take_followed());
         while self.assignment.remove_deleted() {}
         requests
@@ -200,6 +198,13 @@ impl Replicas {
     /// Whether the log of one of these partitions is open.
     pub fn has_any(&self, partitions: &[TopicPartition]) -> bool {
         self.table.online().iter().any(|it| partitions.contains(&it.at()))
+    }
+
+    /// Whether a log is damaged or has just been repaired, or a follower waits at a leader's damage.
+    pub fn needs_healing(&self) -> bool {
+        !self.repair_attempts.is_empty()
+            || self.fetchers.is_stopped_by_damage()
+            || self.table.online().iter().any(|partition| partition.is_damaged())
     }
 
     /// The state of this broker's log directory.

@@ -4,9 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use thalweg_broker::AppendQueue;
 use thalweg_broker::base::{Clock, ManualClock, Monotonic};
 use thalweg_broker::cluster::Image;
-use thalweg_broker::partition::{Commit, Outcome, PartitionError, ReadFrom, ReadRequest, Table};
+use thalweg_broker::partition::{
+    Accepted, AppendAttempt, Commit, Outcome, PartitionError, ReadFrom, ReadRequest, Table,
+};
 use thalweg_broker::replication::{
     FetchId, LeaderSessions, OpenFetch, Reads, ReplicaFetch, Started,
 };
@@ -18,6 +21,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 use super::process::ProcessContext;
 use crate::defects::DriverDefect;
 use crate::messages::{Address, ClientRequest, ClientResponse, Message, Outgoing};
+use crate::totals::Occurrence;
 
 /// The deadline of a produce request.
 const PRODUCE_MAX: Duration = Duration::from_secs(5);
@@ -38,7 +42,8 @@ struct Uncommitted {
 pub struct Appended {
     pub at: TopicPartition,
     pub batch: Bytes,
-    pub base_offset: Offset,
+    /// `None` for a duplicate whose offsets are forgotten.
+    pub base_offset: Option<Offset>,
 }
 
 #[derive(Debug)]
@@ -49,8 +54,6 @@ pub struct Serving {
     fetches: Vec<(Address, FetchId, OpenFetch, Monotonic)>,
     uncommitted: Vec<Uncommitted>,
     acknowledged: Vec<Appended>,
-    /// The number of times that a follower has served a consumer, since the world last took it.
-    pub follower_reads: u64,
     scratch: Scratch,
 }
 
@@ -62,7 +65,6 @@ impl Serving {
             fetches: Vec::new(),
             uncommitted: Vec::new(),
             acknowledged: Vec::new(),
-            follower_reads: 0,
             scratch: Scratch::new(),
         }
     }
@@ -106,12 +108,9 @@ impl Serving {
         context: &mut ProcessContext<'_>,
     ) {
         let served = match request {
-            ClientRequest::FindLeader { at } => Some(find_leader(image, at)),
-            ClientRequest::Produce { at, epoch, batch } => {
-                self.produce(to, at, epoch, batch, clock).unwrap_or_else(|error| {
-                    context.log(|| format!("refused a batch: {error}"));
-                    Some(ClientResponse::Failed(error.code()))
-                })
+            ClientRequest::FindLeader { at } => find_leader(image, at),
+            ClientRequest::Produce { at, epoch, batches } => {
+                return self.produce(to, (at, epoch), batches, clock, context);
             }
             ClientRequest::Consume { at, epoch, last_epoch, offset, near } => {
                 let request = ReadRequest {
@@ -123,23 +122,22 @@ impl Serving {
                     bytes_max: CONSUMED_BYTES_MAX,
                     at_least_one: true,
                 };
-                let consumed = self.consume(at, &request, near, image);
-                Some(consumed.unwrap_or_else(|error| ClientResponse::Failed(error.code())))
+                let consumed = self.consume(at, &request, near, image, context);
+                consumed.unwrap_or_else(|error| ClientResponse::Failed(error.code()))
             }
             ClientRequest::Transaction(_) => unreachable!("the coordinator serves these calls"),
         };
-        if let Some(served) = served {
-            context.send(Outgoing::Response(to.0, Message::ClientResponse(to.1, served)));
-        }
+        respond(to, served, context);
     }
 
     /// Reads records, or sends the consumer to the follower that is `near` it.
     fn consume(
-        &mut self,
+        &self,
         at: TopicPartition,
         request: &ReadRequest,
         near: Option<BrokerId>,
         image: &Image,
+        context: &mut ProcessContext<'_>,
     ) -> Result<ClientResponse, PartitionError> {
         let partition = self.table.get(at)?;
         let fetched = self.table.ask(at, |partition| partition.fetch(request));
@@ -149,7 +147,7 @@ impl Serving {
                 !matches!(code, Some(ErrorCode::OffsetOutOfRange | ErrorCode::LogTruncated)),
                 "a follower of {partition} resets a consumer with {code:?}"
             );
-            self.follower_reads += u64::from(code.is_none());
+            context.totals.note(Occurrence::FollowerRead, code.is_none().into());
         }
         // The leader checks the position even if it sends the consumer away, because no follower reports a truncation.
         let records = fetched?.into_records().to_bytes().unwrap();
@@ -159,27 +157,48 @@ impl Serving {
         Ok(follower.map_or(ClientResponse::Consumed(records), ClientResponse::ReadFrom))
     }
 
-    /// Appends a batch. Returns `None` if the response has to wait until the batch is committed.
+    /// Appends the batches through a queue, like one turn of a connection.
     fn produce(
         &mut self,
-        to: (Address, u64),
-        at: TopicPartition,
-        epoch: LeaderEpoch,
-        batch: Bytes,
+        (client, first_number): (Address, u64),
+        (at, epoch): (TopicPartition, LeaderEpoch),
+        batches: Vec<Bytes>,
         clock: &ManualClock,
-    ) -> Result<Option<ClientResponse>, PartitionError> {
-        let partition = self.table.get(at)?;
-        let header = partition.check(&batch, clock.wall(), &mut self.scratch)?;
-        let checked = CheckedBatch::new(header, batch.clone());
-        let accepted = partition.append(&checked, epoch, true, clock.wall())?;
-        let appended = Appended { at, batch, base_offset: accepted.base_offset };
-        let Some(commit) = accepted.commit else {
-            self.acknowledged.push(appended);
-            return Ok(Some(ClientResponse::Produced));
+        context: &mut ProcessContext<'_>,
+    ) {
+        let (queue, wall) = (AppendQueue::default(), clock.wall());
+        let push = |batch: &Bytes| {
+            let partition = self.table.get(at)?;
+            let header = partition.check(batch, wall, &mut self.scratch)?;
+            Ok(queue.push(&partition, epoch, CheckedBatch::new(header, batch.clone()), wall))
         };
-        let until = clock.now().plus(PRODUCE_MAX);
-        self.uncommitted.push(Uncommitted { to, appended, commit, until });
-        Ok(None)
+        let queued: Vec<Result<_, PartitionError>> = batches.iter().map(push).collect();
+        let log_end = self.table.get(at).ok().map(|partition| partition.reader().log_end());
+        let (writes_before, mut new_batches) = (context.disk.writes(), 0);
+        queue.flush();
+        for ((batch, queued), number) in batches.into_iter().zip(queued).zip(first_number..) {
+            let to = (client, number);
+            match queued.and_then(|mut result| result.try_recv().unwrap()) {
+                Ok(AppendAttempt::Accepted(Accepted { base_offset, commit, .. })) => {
+                    new_batches += u64::from(base_offset >= log_end);
+                    let appended = Appended { at, batch, base_offset };
+                    if let Some(commit) = commit {
+                        let until = clock.now().plus(PRODUCE_MAX);
+                        self.uncommitted.push(Uncommitted { to, appended, commit, until });
+                    } else {
+                        self.acknowledged.push(appended);
+                        respond(to, ClientResponse::Produced, context);
+                    }
+                }
+                Ok(attempt) => panic!("a plain batch that never changes has led to {attempt:?}"),
+                Err(error) => {
+                    context.log(|| format!("refused a batch: {error}"));
+                    respond(to, ClientResponse::Failed(error.code()), context);
+                }
+            }
+        }
+        let shares_write = new_batches > context.disk.writes() - writes_before;
+        context.totals.note(Occurrence::AppendedRun, shares_write.into());
     }
 
     /// Answers the waiting requests that are complete or past their deadline.
@@ -199,8 +218,7 @@ impl Serving {
                 self.acknowledged.push(waiting.appended);
                 ClientResponse::Produced
             };
-            let (to, number) = waiting.to;
-            context.send(Outgoing::Response(to, Message::ClientResponse(number, served)));
+            respond(waiting.to, served, context);
         }
         for (from, id, mut open, until) in std::mem::take(&mut self.fetches) {
             let answer = match open.answer(Reads::Blocking, now) {
@@ -214,6 +232,10 @@ impl Serving {
             context.send(Outgoing::Response(from, Message::Fetched(id, answer)));
         }
     }
+}
+
+fn respond((to, number): (Address, u64), served: ClientResponse, context: &mut ProcessContext<'_>) {
+    context.send(Outgoing::Response(to, Message::ClientResponse(number, served)));
 }
 
 /// The outcome reported to the producer: the true one, unless a defect is planted.

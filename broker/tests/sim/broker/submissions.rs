@@ -11,8 +11,8 @@ use thalweg_protocol::BrokerId;
 
 use super::calls::{Caller, Calls, Ending};
 
-/// The purpose of a request. Except for reservations, the balancer's requests and those after a restart, at most one request of
-/// each kind is open at a time.
+/// The purpose of a request. At most one request is open at a time for each of `Unfence`,
+/// `AssignDirectories` and `ChangeIsr`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Purpose {
     Unfence,
@@ -20,6 +20,7 @@ pub enum Purpose {
     AssignDirectories,
     ReserveProducerIds,
     Balance,
+    HandOver,
     ChangeIsr(IsrBatch),
 }
 
@@ -29,7 +30,7 @@ impl Purpose {
             Self::Unfence => Unfencing::TIMEOUT,
             Self::AfterRestart | Self::ReserveProducerIds => Duration::from_secs(10),
             Self::AssignDirectories => Duration::from_secs(30),
-            Self::ChangeIsr(_) | Self::Balance => Duration::from_secs(2),
+            Self::ChangeIsr(_) | Self::Balance | Self::HandOver => Duration::from_secs(2),
         }
     }
 }

@@ -9,8 +9,8 @@ use thalweg_storage::fs::sim::Crash;
 use crate::invariants::CheckResult;
 use crate::machine::{Machine, Presence, broker_of};
 use crate::messages::Node;
-use crate::themes::Theme;
 use crate::topic::TopicPlan;
+use crate::totals::Occurrence;
 use crate::world::World;
 
 fn has_replicas(image: &Image, broker: BrokerId) -> bool {
@@ -23,7 +23,7 @@ impl World {
         let is_possible = self.machines[index].presence == Presence::Member
             && self.topic.as_ref().is_some_and(TopicPlan::has_spare_copies)
             // Its histories damage a disk at any time, and only one disk may fail.
-            && self.theme != Theme::DamagedDisks
+            && !self.theme.damages_logs()
             && self.is_fully_replicated()
             && self.can_spare_vote(index);
         if is_possible {
@@ -79,7 +79,8 @@ impl World {
                 self.switch_off(index);
             }
             let request = ControllerRequest::RemoveBroker { broker, accept_loss: false };
-            self.totals.removals += u64::from(self.request(&request)?);
+            let is_removed = self.request(&request)?;
+            self.totals.note(Occurrence::RemovedBroker, is_removed.into());
         }
         Ok(())
     }

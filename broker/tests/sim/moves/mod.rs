@@ -19,7 +19,7 @@ mod plan;
 mod stalls;
 
 pub use changes::Change;
-pub use folders::FoundFolders;
-pub use operations::Operation;
+pub use folders::{FoundFolders, list_folders};
+pub use operations::{Operation, change_setting, order};
 pub use plan::MovePlan;
 pub use stalls::Stalls;

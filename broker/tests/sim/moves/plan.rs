@@ -63,7 +63,7 @@ impl World {
     }
 
     /// Sends the request of an operator. Returns whether it has changed the metadata.
-    pub(super) fn request(&mut self, request: &ControllerRequest) -> Result<bool, String> {
+    pub fn request(&mut self, request: &ControllerRequest) -> Result<bool, String> {
         let node = Node::Broker(self.controller);
         let Some(controller) = self.controller_mut() else { return Ok(false) };
         let before = controller.core.image().changed();

@@ -17,4 +17,4 @@ mod voters;
 pub use commits::Figures;
 pub use handle::QuorumHandle;
 pub use log::QuorumLog;
-pub use voters::{Links, Quorum};
+pub use voters::{BROKERS_MAX, Links, Quorum};

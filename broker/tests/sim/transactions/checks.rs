@@ -75,6 +75,11 @@ impl Checks {
         if partition.dir().is_offline() || observed.records.len() != look.log_end {
             return Ok(());
         }
+        if !observed.damage.is_empty() {
+            // The state may lack the damaged batches until they are repaired.
+            self.due.insert(key);
+            return Ok(());
+        }
         let is_due = self.due.remove(&key);
         let before = self.looks.insert(key, look);
         if before == Some(look) && !is_due {

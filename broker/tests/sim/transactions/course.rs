@@ -11,14 +11,14 @@ use thalweg_test::history::{Action, Outcome, Reader, check_transactions};
 use super::calls::Copied;
 use super::checks::Checks;
 use super::copier::Copier;
-use super::holds::{Envelope, Holds};
+use super::holds::Holds;
 use super::journal::{INPUT, Journal, input_record, output};
 use super::reader::CommittedReader;
 use super::session::{Layout, Names, Session};
 use crate::client::{Client, Role};
 use crate::invariants::CheckResult;
 use crate::machine::index_of;
-use crate::messages::Node;
+use crate::messages::{Envelope, Node};
 use crate::producer::{Producer, Workload};
 use crate::records::Kind;
 use crate::scenario::TOPIC;
@@ -81,7 +81,7 @@ impl World {
 
     /// The producer of the input, the copiers, and the readers of the output.
     pub fn transaction_roles(&mut self) -> Vec<Role> {
-        let (transactions, rng) = (self.transactions.as_mut().unwrap(), &mut self.rng);
+        let (transactions, rng) = (self.transactions.as_mut().unwrap(), &mut self.planner);
         let layout = transactions.layout;
         transactions.holds.per_mille = rng.choice([5, 20, 50]).unwrap();
         let mut roles = vec![Role::Producer(Producer::new(layout.input, 0, INPUT_WORKLOAD))];

@@ -6,23 +6,13 @@ use fastrand::Rng;
 use thalweg_broker::coordinator::{Answer, Request, TransactionRequest};
 
 use super::calls::{Body, Reply};
-use crate::messages::{Address, Message};
+use crate::messages::{Envelope, Message};
 
 /// The longest time for which a random message is held: it arrives before its caller forgets the call.
 const HOLD_MAX: Duration = Duration::from_secs(8);
 
 /// The maximum number of random messages that are held at a time.
 const HELD_MAX: usize = 3;
-
-#[derive(Debug)]
-pub struct Envelope {
-    pub from: Address,
-    pub to: Address,
-    pub message: Message,
-}
-
-/// Selects the messages that a script holds.
-pub type Filter = Box<dyn Fn(&Envelope) -> bool>;
 
 #[derive(Debug)]
 struct Held {
@@ -37,9 +27,6 @@ pub struct Holds {
     /// The share of the messages of transactions that is held.
     pub per_mille: u32,
     random: Vec<Held>,
-    pub filter: Option<Filter>,
-    /// The messages that the filter has selected.
-    pub selected: Vec<Envelope>,
     /// The number of random messages that were held across the end of a transaction.
     pub across_ends: u64,
 }
@@ -52,9 +39,7 @@ impl Holds {
         (now, decisions): (Duration, usize),
         rng: &mut Rng,
     ) -> Option<Envelope> {
-        if self.filter.as_ref().is_some_and(|filter| filter(&envelope)) {
-            self.selected.push(envelope);
-        } else if self.random.len() < HELD_MAX
+        if self.random.len() < HELD_MAX
             && may_do_harm_later(&envelope.message)
             && rng.u32(..1_000) < self.per_mille
         {

@@ -13,12 +13,13 @@
 //! | After the last fault every transaction ends, and the whole input is copied. | `course` |
 //! | The clients have seen no anomaly: see `thalweg_test::history::check_transactions`. | `course` |
 //!
-//! `scripted` has fixed schedules for rare failures, and plants defects in them.
+//! `scripted` has fixed schedules for rare failures, and `defects` plants defects in such schedules.
 
 mod calls;
 mod checks;
 mod copier;
 mod course;
+mod defects;
 mod holds;
 mod journal;
 mod reader;
@@ -31,6 +32,5 @@ mod totals;
 pub use calls::{Body, Call, Content, Copied, Reply, Write};
 pub use copier::Copier;
 pub use course::Transactions;
-pub use holds::Envelope;
 pub use reader::CommittedReader;
 pub use totals::TransactionTotals;

@@ -1,26 +1,26 @@
 //! Drives one transactional id request by request, while the invariants of random histories are checked after every step.
 
+use std::ops::{Deref, DerefMut, Range};
 use std::time::Duration;
 
 use thalweg_broker::cluster::ControllerRequest;
+use thalweg_protocol::batch::control::Marker;
 use thalweg_protocol::{ErrorCode, Offset, TopicPartition};
 use thalweg_storage::fs::sim::Crash;
 use thalweg_test::history::RecordId;
 
 use super::calls::{Body, Call, Copied, Reply};
 use super::course::NAMES;
-use super::holds::{Envelope, Holds};
 use super::reader::visible_records;
 use super::session::{Layout, Session, Step};
 use crate::client::Role;
-use crate::defects::DriverDefect;
-use crate::history::History;
-use crate::machine::{DiskSpeed, broker_of, index_of};
+use crate::machine::broker_of;
 use crate::messages::{ClientRequest, Message, Node, Outgoing};
 use crate::scenario::RECOVERY_MAX;
-use crate::themes::Theme;
+use crate::script::{Script, WHILE};
+use crate::setup::Setup;
 use crate::topic::TopicPlan;
-use crate::world::{Event, Setup, World};
+use crate::world::World;
 
 /// The machine that leads the shard of the transactional id. Machine 0 runs the controller and leads the group's shard.
 pub const COORDINATOR: usize = 1;
@@ -28,8 +28,8 @@ pub const COORDINATOR: usize = 1;
 /// The machine that leads the output.
 pub const LEADER: usize = 2;
 
-/// Long enough for any answer and for two repetitions of a marker, and shorter than a replica may lag.
-pub const WHILE: Duration = Duration::from_millis(800);
+pub const COMMIT: Step = Step::End(Marker::Commit);
+pub const ABORT: Step = Step::End(Marker::Abort);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
@@ -38,33 +38,53 @@ pub enum Protocol {
 }
 
 /// Every method panics if an invariant is violated or an expectation fails.
-pub struct Script {
-    pub world: World,
+pub struct TransactionScript {
+    /// Its partition is the output.
+    script: Script,
     pub session: Session,
-    pub output: TopicPartition,
     last_number: u64,
 }
 
-impl Script {
+impl Deref for TransactionScript {
+    type Target = Script;
+
+    fn deref(&self) -> &Script {
+        &self.script
+    }
+}
+
+impl DerefMut for TransactionScript {
+    fn deref_mut(&mut self) -> &mut Script {
+        &mut self.script
+    }
+}
+
+impl TransactionScript {
     /// Three brokers, each with a replica of everything, and a transactional id that has its pair.
-    pub fn start(protocol: Protocol, driver_defect: Option<DriverDefect>) -> Self {
-        thalweg_foundation::invariants::panic_on_this_thread();
-        let (theme, has_quorum) = (Some(Theme::Absence), Some(false));
-        let setup = Setup { theme, has_quorum, driver_defect, ..Setup::with_transactions() };
-        let mut worlds = (0..).map(|seed| World::new(seed, History::default(), setup));
-        let mut world = worlds.find(|world| world.machines.len() == 3).unwrap();
-        world.is_disturbed = true;
-        for machine in &mut world.machines {
-            machine.speed = DiskSpeed { publish_delay_ms_max: 0, ..DiskSpeed::NORMAL };
-        }
-        world.form_cluster().unwrap();
-        let plan = TopicPlan::for_transactions(world.theme, &mut world.rng);
-        let plan = TopicPlan { replicas: 3, insync_replicas_min: 2, is_compacted: false, ..plan };
+    pub fn new(protocol: Protocol, setup: Setup) -> Self {
+        Self::create(protocol, setup, false)
+    }
+
+    pub fn with_compacted_output() -> Self {
+        Self::create(Protocol::New, Script::setup(), true)
+    }
+
+    fn create(protocol: Protocol, setup: Setup, is_compacted: bool) -> Self {
+        let mut world = Script::cluster(setup.with_transactions(), 3);
+        let plan = TopicPlan::for_transactions(world.theme, &mut world.planner);
+        let plan = TopicPlan {
+            replicas: 3,
+            insync_replicas_min: 2,
+            is_compacted,
+            segment_bytes: 1_024,
+            ..plan
+        };
         world.create_transaction_topics(plan).unwrap();
         world.start_clients(vec![Role::Scripted(Vec::new())]);
         let layout = world.transactions.as_ref().unwrap().layout;
         let session = Session::new(NAMES[1], layout, protocol == Protocol::New, 60_000);
-        let mut script = Self { world, session, output: layout.outputs[0], last_number: 0 };
+        let script = Script { world, at: layout.outputs[0] };
+        let mut script = Self { script, session, last_number: 0 };
         script.heal();
         script.succeed(&Step::Init);
         script
@@ -77,7 +97,7 @@ impl Script {
         assert_ne!(shard, group, "the id and the group need different shards");
         let places =
             [(shard, COORDINATOR), (outputs[0], LEADER), (group, 0), (outputs[1], 0), (input, 0)];
-        self.run_until("all replicas are in sync", |world| {
+        self.run_until("all replicas are in sync", |Script { world, .. }| {
             let image = std::sync::Arc::clone(world.invariants.image());
             image.live_brokers().count() == 3
                 && world.partitions.iter().all(|at| world.invariants.is_settled(&image, *at))
@@ -97,23 +117,9 @@ impl Script {
         self.session.target(&Step::Init)
     }
 
-    pub fn leader_of(&self, at: TopicPartition) -> Option<usize> {
-        let leader = self.world.invariants.image().partition(at)?.leader;
-        (leader.get() > 0).then(|| index_of(leader))
-    }
-
-    pub fn run_until(&mut self, what: &str, holds: impl FnMut(&mut World) -> bool) {
-        self.world.run_until(RECOVERY_MAX, what, holds).unwrap_or_else(|wrong| panic!("{wrong}"));
-    }
-
-    pub fn run_for(&mut self, time: Duration) {
-        let end = self.world.now + time;
-        self.run_until("the time has passed", |world| world.now >= end);
-    }
-
     /// The step that writes the record with this number to the output.
     pub fn write(&self, number: u32) -> Step {
-        Step::Write(self.output, vec![Copied { key: number, id: RecordId { producer: 1, number } }])
+        Step::Write(self.at, vec![Copied { key: number, id: RecordId { producer: 1, number } }])
     }
 
     /// Sends the step's request to this machine, and returns the request's number.
@@ -138,7 +144,9 @@ impl Script {
             responses.iter().find(|(it, _)| *it == number).map(|(_, it)| it.clone().into_reply())
         };
         let end = self.world.now + WHILE;
-        self.run_until("a while has passed", |world| world.now >= end || find(world).is_some());
+        self.run_until("a while has passed", |Script { world, .. }| {
+            world.now >= end || find(world).is_some()
+        });
         find(&self.world)
     }
 
@@ -146,7 +154,7 @@ impl Script {
     pub fn expect_silence(&mut self, machine: usize, step: &Step) -> u64 {
         let number = self.send_to(machine, step);
         let answer = self.answer(number);
-        assert!(answer.is_none(), "{step:?} was answered with {answer:?}");
+        assert!(answer.is_none(), "{step:?} was answered too early, with {answer:?}");
         number
     }
 
@@ -174,47 +182,33 @@ impl Script {
         self.call(step).unwrap_or_else(|code| panic!("{step:?} has failed with {code:?}"))
     }
 
-    fn holds(&mut self) -> &mut Holds {
-        &mut self.world.transactions.as_mut().unwrap().holds
+    /// Writes the records with these numbers, each in a batch of its own. Twenty fill a segment.
+    pub fn write_all(&mut self, numbers: Range<u32>) {
+        for number in numbers {
+            self.succeed(&self.write(number));
+        }
     }
 
-    pub fn hold(&mut self, filter: impl Fn(&Envelope) -> bool + 'static) {
-        self.holds().filter = Some(Box::new(filter));
+    pub fn hold_markers(&mut self) {
+        self.hold(|it| matches!(it.message.body(), Some(Body::Marker { .. })));
     }
 
     /// Keeps the followers of this machine from getting its records.
     pub fn stall(&mut self, machine: usize) {
-        self.hold(move |it| {
-            it.from.node == Node::Broker(machine) && matches!(it.message, Message::Fetched(..))
-        });
+        self.hold_from(machine, |message| matches!(message, Message::Fetched(..)));
     }
 
     /// Lets only the calls of transactions reach or leave this machine, and waits until another machine leads `at`.
     pub fn depose(&mut self, machine: usize, at: TopicPartition) {
+        self.world.network.held_voter = Some(machine);
         self.hold(move |it| {
             [it.from.node, it.to.node].contains(&Node::Broker(machine))
                 && !matches!(it.message, Message::ClientRequest(..) | Message::ClientResponse(..))
         });
-        self.run_until("another broker leads", |world| {
+        self.run_until("another broker leads", |Script { world, .. }| {
             world.invariants.image().partition(at).unwrap().leader != broker_of(machine)
         });
         self.run_for(WHILE);
-    }
-
-    /// Waits until a message is held, stops holding messages, and returns those that were held.
-    pub fn take_held(&mut self) -> Vec<Envelope> {
-        self.run_until("a message is held", |world| {
-            !world.transactions.as_ref().unwrap().holds.selected.is_empty()
-        });
-        self.holds().filter = None;
-        std::mem::take(&mut self.holds().selected)
-    }
-
-    pub fn deliver(&mut self, held: Vec<Envelope>) {
-        for Envelope { from, to, message } in held {
-            self.world.add(self.world.now, Event::Arrive { from, to, message });
-        }
-        self.run_for(WHILE / 8);
     }
 
     /// Cuts the power for so long that other brokers take over. The held messages are lost.
@@ -223,14 +217,9 @@ impl Script {
         self.world.lose_power(machine, Crash::seeded(0), Duration::from_secs(6));
     }
 
-    /// The number of records and markers in the output on this machine.
-    pub fn log_end(&self, machine: usize) -> usize {
-        self.world.invariants.observed(machine, self.output).unwrap().records.len()
-    }
-
     /// The numbers of the records that a reader gets from this machine.
     pub fn read(&mut self, machine: usize) -> Vec<u32> {
-        let number = self.send_body(machine, self.output, Body::Read(Offset::ZERO));
+        let number = self.send_body(machine, self.at, Body::Read(Offset::ZERO));
         let answer = self.answer(number);
         let Some(Ok(Reply::Read(batches, aborted))) = answer else { panic!("read {answer:?}") };
         let (visible, _) = visible_records(batches, &aborted, Offset::ZERO);
@@ -239,7 +228,13 @@ impl Script {
 
     /// Waits until every transaction has ended. Then a reader must get exactly these records.
     pub fn finish(&mut self, expected: &[u32]) {
-        self.run_until("every transaction has ended", |world| world.have_transactions_ended());
-        assert_eq!(self.read(self.leader_of(self.output).unwrap()), expected);
+        self.run_until("every transaction has ended", |script| {
+            script.world.have_transactions_ended()
+        });
+        assert_eq!(
+            self.read(self.leader_of(self.at).unwrap()),
+            expected,
+            "a reader gets other records"
+        );
     }
 }

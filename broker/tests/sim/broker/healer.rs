@@ -1,0 +1,96 @@
+//! Repairs the damaged logs of a broker in place, with the records of other replicas.
+
+use thalweg_broker::base::ManualClock;
+use thalweg_broker::cluster::{ControllerRequest, Image, Partition as PartitionEntry};
+use thalweg_broker::partition::Partition;
+use thalweg_protocol::BrokerId;
+use thalweg_storage::{BadRange, RepairError};
+
+use super::peers::{Peers, Search};
+use super::replicas::Replicas;
+use crate::totals::{Occurrence, Totals};
+
+/// After this many attempts a follower joins the ISR with its damage, as in the product.
+const PATIENT_ATTEMPTS: u32 = 4;
+
+/// Makes one attempt for each damaged log. Returns the elections by which leaders hand over.
+pub fn heal(
+    replicas: &mut Replicas,
+    image: &Image,
+    peers: &Peers,
+    clock: &ManualClock,
+    totals: &mut Totals,
+) -> Vec<ControllerRequest> {
+    let Replicas { table, fetchers, repair_attempts, .. } = replicas;
+    fetchers.pass_damage(peers, clock, totals);
+    repair_attempts.retain(|at, _| table.contains(*at));
+    let mut elections = Vec::new();
+    for partition in table.online() {
+        let at = partition.at();
+        let Some((topic, entry)) = image.topic(at.topic).zip(image.partition(at)) else { continue };
+        if let Some(&range) = partition.damage().first() {
+            let source = attempt(&partition, entry, range, peers, totals);
+            if let Some(leader) =
+                source.filter(|it| entry.leader == peers.me && entry.isr.contains(it))
+            {
+                elections.push(ControllerRequest::Elect {
+                    partitions: vec![at],
+                    leader,
+                    unclean: false,
+                });
+            }
+            let attempts = repair_attempts.entry(at).or_default();
+            *attempts += 1;
+            let wants_copy = partition.wants_copy();
+            let joins = if wants_copy || *attempts >= PATIENT_ATTEMPTS {
+                partition.stop_awaiting_repair()
+            } else {
+                partition.join_if_needed(entry.isr.len(), topic.insync_replicas_min())
+            };
+            if joins || wants_copy {
+                fetchers.repair_changed(&partition);
+            }
+        }
+        if !partition.is_damaged() && repair_attempts.remove(&at).is_some() {
+            partition.end_repair();
+            fetchers.repair_changed(&partition);
+        }
+    }
+    elections
+}
+
+/// Repairs the segment that contains the range. Returns the broker that has the records.
+fn attempt(
+    partition: &Partition,
+    entry: &PartitionEntry,
+    range: BadRange,
+    peers: &Peers,
+    totals: &mut Totals,
+) -> Option<BrokerId> {
+    let search = |range: BadRange| {
+        let from = range.from.max(partition.reader().log_start());
+        peers.read(entry.brokers(), (partition.at(), entry.leader_epoch), from)
+    };
+    let found = search(range);
+    let is_lost = matches!(found, Search::Lost);
+    if is_lost && matches!(partition.decide_epochs(), Ok(true)) {
+        return None;
+    }
+    partition.set_lost(range, is_lost);
+    let Search::Found(source, _) = found else { return None };
+    let mut find = |range| match search(range) {
+        Search::Found(_, records) => Some(records),
+        Search::Lost | Search::Unknown => None,
+    };
+    if !partition.wants_copy() {
+        match partition.repair(range.from, &mut find, &|| true) {
+            Ok(offsets) => totals.note(Occurrence::RepairInPlace, (offsets > 0).into()),
+            Err(RepairError::Misfit { .. }) => {
+                totals.note(Occurrence::RepairByNewCopy, 1);
+                partition.request_copy();
+            }
+            Err(_) => totals.note(Occurrence::FailedRepair, 1),
+        }
+    }
+    Some(source)
+}

@@ -1,0 +1,152 @@
+//! Runs random histories. `SEED=7` repeats a history, and `N=50` also runs the 49 seeds after it.
+
+use std::ops::Range;
+
+use thalweg_harness::number;
+
+use crate::history::History;
+use crate::scenario;
+use crate::setup::Setup;
+use crate::themes::Theme;
+use crate::totals::Totals;
+
+const ROUND: u64 = Theme::ROUND;
+
+/// The number of histories in which every change of the metadata is expected to happen.
+const ALL_CHANGES: u64 = 2 * ROUND;
+
+/// The number of histories in which every operation and every reason for a move is expected.
+const ALL_MOVES: u64 = 10 * ROUND;
+
+/// The number of histories of their theme in which every kind of damage is expected.
+const ALL_DAMAGES: u64 = 20;
+
+/// A long run reports its progress after this many histories.
+const PROGRESS_INTERVAL: u64 = 100;
+
+/// Runs the seeds that `SEED` and `N` name, or else these seeds. Goes on after a failure.
+fn run(seeds: Range<u64>, setup: Setup) -> Totals {
+    let setup = Setup { theme: setup.theme.or_else(Theme::from_environment), ..setup };
+    let seeds = number("SEED").map_or(seeds, |seed| seed..seed + 1);
+    let seeds = seeds.start..number("N").map_or(seeds.end, |count| seeds.start + count);
+    let (mut totals, mut failures) = (Totals::default(), Vec::new());
+    for (seed, count) in seeds.zip(1_u64..) {
+        let (result, world) = scenario::run(seed, History::default(), setup);
+        totals.add(&world.totals);
+        if let Err(wrong) = result {
+            if failures.is_empty() {
+                show_events(seed, setup, &wrong);
+            }
+            let headline = wrong.lines().next().unwrap_or_default();
+            let failure = format!("{} ({:?}): {headline}", setup.command(seed), world.theme);
+            eprintln!("failed: {failure}");
+            failures.push(failure);
+        }
+        if count.is_multiple_of(PROGRESS_INTERVAL) {
+            eprintln!("up to seed {seed}: {} of {count} histories have failed", failures.len());
+        }
+    }
+    eprintln!("{totals}");
+    assert!(
+        failures.is_empty(),
+        "to get all events, add HISTORY=FILE to:\n{}",
+        failures.join("\n")
+    );
+    assert_not_vacuous(&totals, setup);
+    totals
+}
+
+/// Repeats a failed history with recording on, to show the events that led to the failure.
+fn show_events(seed: u64, setup: Setup, wrong: &str) {
+    let (again, world) = scenario::run(seed, History::recording(), setup);
+    assert_eq!(again.err().as_deref(), Some(wrong), "seed {seed} has two histories");
+    world.history.save();
+    eprintln!("{}\nseed {seed}: {wrong}", world.history.last_events());
+}
+
+/// Each history checks that the faults of its theme have happened. A longer run must reach more.
+fn assert_not_vacuous(totals: &Totals, setup: Setup) {
+    let count = totals.histories;
+    if setup.theme == Some(Theme::DamagedDisks) && count >= ALL_DAMAGES {
+        totals.assert_all_damages();
+    }
+    if setup.theme.is_some() || count < ROUND {
+        return;
+    }
+    totals.assert_round(setup.has_transactions);
+    match (setup.has_moves, setup.has_transactions) {
+        (false, false) if count >= ALL_CHANGES => totals.assert_all_changes(),
+        (true, false) if count >= ALL_MOVES => totals.assert_all_moves(),
+        (true, _) => totals.assert_moves(),
+        (false, _) => {}
+    }
+}
+
+#[test]
+fn every_theme_loses_nothing() {
+    run(0..ROUND, Setup::default());
+}
+
+#[test]
+fn few_histories_with_moves() {
+    run(0..6, Setup::default().with_moves()).assert_moves();
+}
+
+#[test]
+fn few_histories_with_transactions() {
+    for (seeds, setup) in [(1..2, Setup::default()), (0..1, Setup::default().with_moves())] {
+        let totals = run(seeds, setup.with_transactions()).transactions;
+        assert!(totals.commits > 0 && totals.aborts > 0, "vacuous: {totals}");
+    }
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories() {
+    run(ROUND..ROUND + ALL_CHANGES, Setup::default());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_moves() {
+    run(ROUND..2 * ROUND, Setup::default().with_moves());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_transactions() {
+    run(ROUND..2 * ROUND, Setup::default().with_transactions());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn histories_with_moves_with_transactions() {
+    run(ROUND..2 * ROUND, Setup::default().with_moves().with_transactions());
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn blocked_disks_lose_nothing() {
+    run(0..20, Setup { theme: Some(Theme::BlockedDisks), ..Setup::default() });
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn one_damaged_disk_loses_nothing() {
+    run(0..ALL_DAMAGES, Setup { theme: Some(Theme::DamagedDisks), ..Setup::default() });
+}
+
+#[test]
+#[ignore = "slow: tries many cases"]
+fn same_seed_gives_the_same_history() {
+    let history = |seed, setup| scenario::run(seed, History::recording(), setup).1.history.text();
+    let plain = Setup::default();
+    let others = [plain.with_moves(), plain.with_transactions()];
+    let others = others.into_iter().flat_map(|setup| [(1, setup), (2, setup)]);
+    // Seed 8 has no quorum.
+    for (seed, setup) in [0, 1, 2, 8].map(|seed| (seed, plain)).into_iter().chain(others) {
+        let (one, other) = (history(seed, setup), history(seed, setup));
+        assert!(one.lines().count() > 100, "too few events to compare: {one}");
+        assert!(one == other, "seed {seed} has two histories");
+    }
+}
