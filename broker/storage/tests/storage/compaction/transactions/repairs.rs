@@ -72,6 +72,22 @@ fn repair_accepts_no_other_batch_of_the_same_size() {
     assert_eq!(with_same_size, [(0, 1), (0, 2), (1, 0), (2, 0)], "vacuous");
 }
 
+/// A lost sector destroys both the checksum and the content, so the replica needs a new copy.
+#[test]
+fn compacted_batch_without_evidence_is_not_repaired() {
+    let mut pair = with_deleted_keys(1);
+    compact_times(&mut pair.leader, 1, pair.now);
+    compact_times(&mut pair.follower, 1, pair.now);
+    let leader = &mut pair.leader;
+    let start = leader.batches()[0].header.total_bytes();
+    for byte in DAMAGED_BYTES {
+        leader.machine.disk.flip_bit(&leader.path(0, FileKind::Log), start + byte, 0).unwrap();
+    }
+    leader.reader().scrub(None, u64::MAX).unwrap();
+    let repaired = leader.repair_from(&pair.follower);
+    assert!(matches!(repaired, Err(RepairError::Misfit { .. })), "{repaired:?}");
+}
+
 /// The pass has replaced the segment and has not recorded its end yet. No later pass would remove
 /// the value that the repair brings back.
 #[test]
