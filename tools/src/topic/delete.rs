@@ -74,12 +74,12 @@ impl DeleteRecordsArgs {
             let what = format!("all records of topic {}", self.name);
             confirm(console, &what, "topic", &self.name)?;
         }
-        let full_disks = FullDisks::find(&admin).await;
+        let full_disks = FullDisks::of_topic(&admin, &self.name).await;
         let starts = topics::delete_records(&admin, &self.name, plan).await?;
         if full_disks.is_empty() && starts.iter().all(|it| it.freed_bytes == Some(0)) {
             console.note(NOTHING_FREED);
         }
-        for warning in full_disks.not_freed(&admin, &self.name).await {
+        for warning in full_disks.not_freed(&admin).await {
             console.note(&warning);
         }
         if console.is_json() {

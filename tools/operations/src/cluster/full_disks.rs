@@ -30,6 +30,18 @@ impl FullDisks {
         Self { brokers }
     }
 
+    /// Like [`Self::find`], among the brokers that have replicas of `topic`.
+    pub async fn of_topic(admin: &Admin, topic: &str) -> Self {
+        let mut full = Self::find(admin).await;
+        if !full.is_empty()
+            && let Ok(topic) = admin.describe_topic_metadata(topic).await
+        {
+            let partitions = &topic.partitions;
+            full.brokers.retain(|it| partitions.iter().any(|one| one.replicas.contains(&it.id)));
+        }
+        full
+    }
+
     pub const fn is_empty(&self) -> bool {
         self.brokers.is_empty()
     }
@@ -48,15 +60,9 @@ impl FullDisks {
         }
     }
 
-    /// Call this after a change that may delete records of `topic`. Waits a moment for space, and
-    /// returns a warning for each full disk of its brokers that has got none.
-    pub async fn not_freed(mut self, admin: &Admin, topic: &str) -> Vec<String> {
-        if !self.is_empty()
-            && let Ok(topic) = admin.describe_topic_metadata(topic).await
-        {
-            let partitions = &topic.partitions;
-            self.brokers.retain(|it| partitions.iter().any(|one| one.replicas.contains(&it.id)));
-        }
+    /// Call this after a change that may delete records. Waits a moment for space, and returns a
+    /// warning for each full disk that has got none.
+    pub async fn not_freed(mut self, admin: &Admin) -> Vec<String> {
         let started = Started::now();
         while !self.brokers.is_empty() && started.elapsed() < FREEING_MAX {
             tokio::time::sleep(PAUSE).await;

@@ -133,7 +133,7 @@ pub async fn alter(
     }
     settings::check_counts(change.partitions, None)?;
     let may_delete = !change.validate && change.concerns_retention();
-    let full_disks = if may_delete { Some(FullDisks::find(admin).await) } else { None };
+    let full_disks = if may_delete { Some(FullDisks::of_topic(admin, topic).await) } else { None };
     let (altered, done) = if change.validate {
         (admin.validate_alter(change.request(topic)).await, "could alter")
     } else {
@@ -149,7 +149,7 @@ pub async fn alter(
         warnings.extend(described.as_ref().and_then(minimum_warning));
     }
     if let Some(full_disks) = full_disks {
-        warnings.extend(full_disks.not_freed(admin, topic).await);
+        warnings.extend(full_disks.not_freed(admin).await);
     }
     Ok(Warned { result: TopicDone { topic: topic.to_owned(), done }, warnings })
 }

@@ -90,3 +90,20 @@ fn deletion_inside_a_segment_says_that_it_frees_nothing() {
     assert!(deleted.stderr.contains("nothing was freed"), "{deleted:?}");
     assert_eq!(freed_over_http(&http, "2"), 0);
 }
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn full_disk_without_the_topic_hides_no_note() {
+    let (folder, broker, _) = started();
+    super::publish_numbers(&broker, 3);
+    let (data, join) = (folder.path().join("second"), format!("join={}", broker.address));
+    assert_eq!(Broker::start_set(&data, &[&join], &[]).stop(), 0);
+    let (mut command, settings) = (thalweg(), [&join, "storage.free_bytes_min=1000TiB"]);
+    process::serve(&mut command, &data, ANY_PORT, ANY_PORT, &settings);
+    let _full = Broker::launch(&mut command, &data);
+    until_blocking("the second disk is full", || {
+        line(&broker, "cluster status").stdout.contains("the disk is full: only ")
+    });
+    let deleted = line(&broker, "topic delete-records events --before 1").good();
+    assert!(deleted.stderr.contains("note: nothing was freed"), "{deleted:?}");
+}
