@@ -16,7 +16,7 @@ ifdef MINUTES
 export MINUTES
 endif
 
-.PHONY: help demo demo-cluster demo-console run test test-slow verify lint fix sim flips sim-cluster sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
+.PHONY: help demo demo-cluster demo-console run test test-slow defects verify lint fix sim flips sim-cluster sim-seed sim-quorum chaos failover memory upgrade-test isr-model docs release package package-check image image-test cross bench bench-peers bench-starts bench-moves bench-partitions bench-search bench-http bench-hostile audit dump-tool metrics-check browser-test api-check screenshot fuzz fuzz-guided kafka-oracle kafka-clients kafka-record kafka-tools kafka-suite franz-go mirror-maker schema-registry exactly-once
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -38,20 +38,24 @@ run: ## run a broker on 127.0.0.1:9092 with its data in ./thalweg-data
 	@$(BUILD)
 	@target/debug/thalweg serve
 
-# Many tests wait for clocks and disks, so two tests run for each core. A shell of macOS allows only 256 open files.
 test: ## the quick tests, with a short form of each proof: kill, cluster, simulator, Kafka's protocol
-	@[ $$(uname) = Linux ] || ulimit -Sn 10240; \
-		RUST_TEST_THREADS=$${RUST_TEST_THREADS:-$$((2 * $$(nproc 2>/dev/null || sysctl -n hw.ncpu)))} $(TEST) --no-fail-fast
+	@CARGO="$(CARGO)" scripts/run-tests.sh
 
 test-slow: ## the other tests: long proofs, and those that need root or another program; TESTS='power_cut chaos' selects some
 	@CARGO="$(CARGO)" scripts/slow-tests.sh $(TESTS)
 
-verify: test test-slow lint ## what CI runs: all tests, format, lints, docs; it only reads
+defects: ## every planted defect must break its named guarantee, and its control must pass
+	@CARGO="$(CARGO)" scripts/run-tests.sh defect
+	@CARGO="$(CARGO)" scripts/slow-tests.sh defect
+
+verify: test test-slow lint ## all tests, format, lints, docs; it only reads. CI adds a browser test and librdkafka's tests
 
 lint: ## format, lints and docs, without the tests
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-features --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --all-features --quiet
+	CARGO="$(CARGO)" python3 -B scripts/client-api/check.py
+	CARGO="$(CARGO)" python3 -B scripts/client-api/check_test.py
 	scripts/lint.sh
 	scripts/lint-deploy.sh
 
@@ -77,8 +81,8 @@ memory: ## the heap of three brokers must stop growing while 4,000 topics are cr
 	N=$(or $(N),20) $(TEST) --test memory -- --include-ignored --nocapture
 
 # The first run builds each release from the history. OLD_THALWEG names one binary to use instead.
-RELEASES ?= de7bcb07 $(if $(OLD_THALWEG),,c85a3c2d)
-upgrade-test: ## brokers of each earlier release and of this build in one cluster, under load: make upgrade-test RELEASES=c85a3c2d
+RELEASES ?= 0.2.0 $(if $(OLD_THALWEG),,0.1.0)
+upgrade-test: ## brokers of each earlier release and of this build in one cluster, under load: make upgrade-test RELEASES=0.1.0
 	for release in $(RELEASES); do \
 		old=$$(scripts/earlier-release.sh $$release) && \
 		OLD_THALWEG=$$old $(TEST) --test cluster -- --include-ignored --nocapture upgrade:: || exit; \
@@ -88,8 +92,11 @@ upgrade-test: ## brokers of each earlier release and of this build in one cluste
 OPTIMISED := $(shell test 0$(N) -ge 1000 && echo --release)
 sim-cluster: export CARGO_PROFILE_RELEASE_DEBUG_ASSERTIONS = true
 sim-cluster: export CARGO_PROFILE_RELEASE_LTO = off
-sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1 or TRANSACTIONS=1 selects histories
-	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture random_histories$(if $(TRANSACTIONS),_with_transactions,$(if $(MOVES),_with_moves))
+sim-cluster: ## three to five simulated brokers under every kind of fault: make sim-cluster N=1000 SEED=7; MOVES=1 and TRANSACTIONS=1 add those
+	$(TEST) $(OPTIMISED) --test sim -- --include-ignored --nocapture --exact random::histories$(if $(MOVES),_with_moves)$(if $(TRANSACTIONS),_with_transactions)
+
+sim-seed: ## find a simulated history that reveals a planted defect: make sim-seed DEFECT=KeepSessions
+	DEFECT=$(or $(DEFECT),all) $(TEST) --test sim -- --include-ignored --nocapture defects::seeded
 
 sim-quorum: ## the real quorum of three brokers in a simulated network: make sim-quorum N=1000 SEED=7
 	$(TEST) --test metadata -- --include-ignored --nocapture voters_agree

@@ -3,7 +3,7 @@
 #
 #   helm=$(scripts/conda-package.sh kubernetes-helm helm)       ends with 1, and says why, if it cannot be had
 #
-# Uses the program on PATH. Otherwise installs the package into target/conda/PACKAGE with micromamba, mamba or conda, and links the
+# Uses the program on PATH. Otherwise installs the package into the cache with micromamba, mamba or conda, and links the
 # program into target/programs, which slow-tests.sh puts on PATH.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -13,19 +13,20 @@ package=$1 program=$2
 did_not() { echo "$program: cannot be had: $1" >&2; exit 1; }
 
 command -v "$program" && exit 0
-folder=$PWD/target/conda/$package
-mkdir -p target/conda target/programs
+cache=$(scripts/cache-folder.sh)/conda
+folder=$cache/$package
+mkdir -p "$cache" target/programs
 # The lints and the tests may ask for a package at the same time.
 if command -v flock >/dev/null; then
-    exec 9>target/conda/lock
+    exec 9>"$cache/lock"
     flock 9
 fi
 if [ ! -e "$folder/installed" ]; then
     installer=$(command -v micromamba || command -v mamba || command -v conda) ||
         did_not "put it on PATH, or install micromamba, which gets conda-forge's package $package"
-    echo "$program: installing conda-forge's $package into ${folder#"$PWD"/}" >&2
+    echo "$program: installing conda-forge's $package into $folder" >&2
     rm -rf "$folder"
-    log=$(CONDA_PKGS_DIRS=$PWD/target/conda/downloads "$installer" create --yes --quiet --prefix "$folder" \
+    log=$(CONDA_PKGS_DIRS=$cache/downloads "$installer" create --yes --quiet --prefix "$folder" \
         --override-channels --channel conda-forge "$package" 2>&1) || did_not "$(tail -n 5 <<<"$log")"
     touch "$folder/installed"
 fi

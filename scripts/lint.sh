@@ -5,7 +5,7 @@
 #   Python       *.py, *.pyi                                         ruff check, ruff format, mypy --strict
 #   JavaScript   *.js for browsers; *.mjs and *.cjs for Node         eslint, tsc --checkJs --strict
 #
-# The tools of a language are installed below target/ when it first has a file to check. lint/requirements.txt and
+# The tools of a language are installed into the cache when it first has a file to check. lint/requirements.txt and
 # lint/package.json pin their versions; shellcheck is the one on PATH, or else Debian's. After a change of package.json:
 #
 #   npm install --prefix scripts/lint --package-lock-only --omit-lockfile-registry-resolved
@@ -14,7 +14,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-tools=$PWD/target/linters
+tools=$(scripts/cache-folder.sh)/linters
 status=0
 shell=() python=() browser=() node=()
 
@@ -60,7 +60,7 @@ find_files() {
 # provide <folder> <file with the versions> <function>: calls the function, unless the folder has these versions already.
 provide() {
     cmp -s "$2" "$1/installed" && return
-    echo "lint: installing the tools of $2 into ${1#"$PWD"/}"
+    echo "lint: installing the tools of $2 into $1"
     rm -rf "$1"
     mkdir -p "$1"
     "$3" "$1" >"$1/install.txt" 2>&1 || cannot_have "the tools of $2" "$(tail -n 5 "$1/install.txt")"
@@ -97,7 +97,7 @@ check_python() {
         for file in "${python[@]}"; do
             [ "${file%/*}" != "$folder" ] || in_folder+=("$file")
         done
-        check mypy "$bin/mypy" --strict --follow-imports silent --no-error-summary --cache-dir "$tools/mypy" "${in_folder[@]}"
+        check mypy "$bin/mypy" --strict --follow-imports silent --no-error-summary --cache-dir target/mypy "${in_folder[@]}"
     done
 }
 

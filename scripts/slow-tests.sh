@@ -69,7 +69,7 @@ done < <(cut -f 1 <<<"$reasons" | sort -u)
 
 status=0
 PATH=$PATH:$PWD/target/programs
-tests --tests --no-fail-fast -- --ignored --exact "${skips[@]}" "${names[@]}" || status=$?
+scripts/run-tests.sh --ignored --exact "${skips[@]}" "${names[@]}" || status=$?
 if [ -z "$left_out" ]; then
     echo "No test was left out."
 else

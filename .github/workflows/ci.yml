@@ -28,6 +28,13 @@ jobs:
           rust=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)
           rustup toolchain install "$rust" --profile minimal --component clippy,rustfmt
           rustup default "$rust"
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/thalweg
+          key: ci-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'scripts/**') }}
+          restore-keys: ci-
       # In CI no test may be left out, and some need loop devices and network namespaces.
       - name: Test and lint, as root
         run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
+      - name: Let the runner's user save the cache
+        run: sudo chown -R "$USER" ~/.cache/thalweg

@@ -2,7 +2,9 @@
 
 librdkafka_crate=4.11.1+2.16.0
 librdkafka_version=${librdkafka_crate#*+}
-librdkafka=$PWD/target/librdkafka/$librdkafka_version
+# A change of the patch, the options or the chosen tests leads to a new folder.
+librdkafka_recipe=$(cat scripts/kafka/{librdkafka/*,suite.sh,suite/build.sh} | cksum | cut -d ' ' -f 1)
+librdkafka=$(scripts/cache-folder.sh)/librdkafka/$librdkafka_version-$librdkafka_recipe
 
 # fetch_librdkafka <folder>: leaves the sources there.
 fetch_librdkafka() {

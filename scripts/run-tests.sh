@@ -1,0 +1,108 @@
+#!/usr/bin/env bash
+# Runs the test programs of all packages side by side, and ends with the time that each took.
+# `cargo test` would run them in turn, although most of them mainly wait for timers and disks.
+#
+# The arguments go to each program, like those after `cargo test --`. Without arguments, the
+# examples in the docs run, too. Needs only a toolchain, and works with the Bash 3.2 of macOS.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+# These programs only compute, and have no deadlines. They get the time that the others leave.
+computing='^(broker:sim|broker/(storage|groups):.*|protocol:.*|tools/tidy:.*)$'
+# These programs take longest, so they start first.
+long='^tools:(cluster|cli)$'
+waiting_programs_max=3
+
+cores=$(nproc 2>/dev/null || sysctl -n hw.ncpu)
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$cores}
+# A shell of macOS allows only 256 open files.
+[ "$(uname)" = Linux ] || ulimit -Sn 10240
+
+results=$(mktemp -d)
+
+# After an interruption, shows which programs were still running.
+finish() {
+    local output
+    for output in "$results"/*.output; do
+        [ ! -e "$output" ] || [ -e "${output%.*}.row" ] || tail -v -n 20 "$output"
+    done
+    rm -rf "$results"
+}
+trap finish EXIT
+
+cargo_test() { "${CARGO:-cargo}" test --workspace --all-features "$@"; }
+
+# Builds the programs, and prints a line for each: PACKAGE_FOLDER:NAME, a tab, and its path.
+list_programs() {
+    local manifest='"manifest_path":"([^"]*)/Cargo.toml"' target='"kind":\["([a-z]*)"[^}]*"name":"([^"]*)"'
+    local executable='"profile":[^}]*"test":true.*"executable":"([^"]*)"' root folder kind name path
+    root=$(pwd -P)
+    cargo_test --no-run --message-format json-render-diagnostics |
+        sed -nE "s%.*$manifest.*$target.*$executable.*%\1|\2|\3|\4%p" | sort |
+        while IFS='|' read -r folder kind name path; do
+            [ "$kind" = test ] || name=$kind
+            printf '%s:%s\t%s\n' "${folder#"$root"/}" "$name" "$path"
+        done
+}
+
+# run_program <argument>... <line of list_programs>: leaves its output and its row in $results.
+# shellcheck disable=SC2317,SC2329 # called by xargs
+run_program() {
+    local name path file verdict=ok TIMEFORMAT='%R %U %S'
+    IFS=$'\t' read -r name path <<<"${!#}"
+    file=$results/${name//\//-}
+    {
+        time if [ "$name" = all:docs ]; then
+            cargo_test --doc --no-fail-fast
+        else
+            (cd "${name%:*}" && "$path" "${@:1:$#-1}")
+        fi >"$file.output" 2>&1 </dev/null || verdict=FAILED
+    } 2>"$file.time"
+    echo "$(cat "$file.time") $verdict $name" >"$file.row"
+    # Keep what tests report about their faults, and leave out the names of the tests that passed.
+    if [ $verdict = FAILED ] || grep -q '^running [1-9]' "$file.output"; then
+        printf '\n== %s\n%s\n' "$name" "$(grep -avE '^(test .* \.\.\. ok)?$' "$file.output")"
+    fi
+}
+
+# run_programs <niceness> <programs at a time> <argument>...: reads lines of list_programs.
+run_programs() {
+    tr '\n' '\0' | nice -n "$1" xargs -0 -n 1 -P "$2" bash -c 'run_program "$@"' - "${@:3}"
+}
+
+# programs_where <condition on name, in awk>
+programs_where() {
+    awk -v computing="$computing" -v long="$long" "{ name = \$1 } $1" "$results/programs"
+}
+
+print_summary() {
+    printf '\n%-32s %8s %8s\n' PROGRAM SECONDS CPU
+    sort -rn "$results"/*.row | awk '
+        $1 >= 1 || $4 != "ok" { printf "%-32s %8.0f %8.0f  %s\n", $5, $1, $2 + $3, $4; next }
+        { short++ }
+        END { if (short) print short " other programs passed in less than a second each." }'
+    echo "The tests took $SECONDS seconds."
+    awk '/^test result: / { passed += $4; failed += $6; skipped += $8 }
+        END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped }' "$results"/*.output
+}
+
+list_programs >"$results/programs"
+if [ ! -s "$results/programs" ]; then
+    echo "found no test program in Cargo's messages; adapt list_programs in $0" >&2
+    exit 2
+fi
+[ $# != 0 ] || echo all:docs >>"$results/programs"
+echo "Each program reports when it ends. Until then its output is in $results."
+
+SECONDS=0
+export results
+export -f cargo_test run_program
+# A pipeline runs both groups at once. A background job would ignore Ctrl-C, and so would its tests.
+{
+    { programs_where 'name ~ computing' | run_programs 15 1 "$@" >&3; } | {
+        programs_where 'name ~ long'
+        programs_where 'name !~ long && name !~ computing'
+    } | run_programs 0 "$waiting_programs_max" "$@"
+} 3>&1
+print_summary
+[ "$(cat "$results"/*.row | grep -c ' ok ')" -eq "$(wc -l <"$results/programs")" ]
