@@ -6,6 +6,27 @@ use std::panic::resume_unwind;
 pub async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work).await {
         Ok(done) => done,
-        Err(failed) => resume_unwind(failed.into_panic()),
+        // Only a runtime that shuts down cancels the work. The caller then ends without a report,
+        // because `resume_unwind` calls no panic hook.
+        Err(failed) => {
+            resume_unwind(failed.try_into_panic().unwrap_or_else(|cancelled| Box::new(cancelled)))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
+    use tokio::runtime::Builder;
+    use tokio::task::JoinError;
+
+    use super::run_blocking;
+
+    #[test]
+    fn shutdown_ends_the_caller_without_a_new_panic() {
+        let stopped = Builder::new_current_thread().build().unwrap().handle().clone();
+        let ended = catch_unwind(AssertUnwindSafe(|| stopped.block_on(run_blocking(|| ()))));
+        assert!(ended.unwrap_err().downcast_ref().is_some_and(JoinError::is_cancelled));
     }
 }
