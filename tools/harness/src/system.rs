@@ -32,10 +32,19 @@ fn find_with_lsof(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
 }
 
 fn find_in_proc(port: u16, to: u16, candidates: &[u32]) -> Option<u32> {
-    let table = fs::read_to_string("/proc/net/tcp").ok()?;
-    let inode = table.lines().skip(1).find_map(|line| inode(line, port, to))?;
-    let link = format!("socket:[{inode}]");
+    let link = socket_link(port, to, || fs::read_to_string("/proc/net/tcp").ok())?;
     candidates.iter().copied().find(|pid| holds(*pid, &link))
+}
+
+/// The name of the connection's socket among the descriptors of its process.
+///
+/// The kernel hands out its table in pages, and can skip a line if other sockets close meanwhile.
+/// An isolated broker would then pass for a client, so a missing line is looked for again.
+fn socket_link(port: u16, to: u16, read_table: impl FnMut() -> Option<String>) -> Option<String> {
+    std::iter::from_fn(read_table).take(3).find_map(|table| {
+        let inode = table.lines().skip(1).find_map(|line| inode(line, port, to))?;
+        Some(format!("socket:[{inode}]"))
+    })
 }
 
 /// The inode in a line of the kernel's table, if the line is about this connection.
@@ -74,6 +83,14 @@ mod tests {
     #[test]
     fn connection_is_traced_to_its_process() {
         check(process_of_connection);
+    }
+
+    #[test]
+    fn skipped_line_is_found_in_the_next_table() {
+        let whole = "heading\n0: 0100007F:000A 0100007F:000B 01 0:0 0:0 0 0 0 77";
+        let mut tables = ["heading", whole].map(String::from).into_iter();
+        assert_eq!(socket_link(10, 11, || tables.next()).as_deref(), Some("socket:[77]"));
+        assert_eq!(socket_link(10, 12, || Some(whole.to_owned())), None);
     }
 
     #[test]
