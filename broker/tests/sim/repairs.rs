@@ -10,7 +10,7 @@ use crate::broker::{Peers, Replicas};
 use crate::invariants::CheckResult;
 use crate::machine::{Machine, broker_of};
 use crate::messages::{Address, Node};
-use crate::segments::{batches, segments};
+use crate::segments::{batches, segment_of, segments};
 use crate::world::{Event, World};
 
 /// Longer than in the product, so that other faults often meet a damaged log.
@@ -32,6 +32,10 @@ impl World {
         let mut batches = batches(&bytes);
         batches.retain(|(offset, batch)| committed.contains(offset) && batch.len() > HEADER_BYTES);
         let Some((offset, batch)) = self.rng.choice(batches) else { return false };
+        // A truncation can leave its dropped batches in the file, and go on in a new segment.
+        if segment_of(&machine.disk, at, offset).as_ref() != Some(&path) {
+            return false;
+        }
         let position = self.rng.usize(batch.start + HEADER_BYTES..batch.end);
         machine.disk.flip_bit(&path, position, self.rng.u8(..8)).unwrap();
         machine.is_damaged = true;

@@ -31,6 +31,12 @@ pub fn segments(disk: &impl FileSystem, at: TopicPartition) -> Vec<(PathBuf, Vec
     files(disk, at, "log").into_iter().filter_map(read).collect()
 }
 
+/// The segment from which the log reads `offset`.
+pub fn segment_of(disk: &impl FileSystem, at: TopicPartition, offset: i64) -> Option<PathBuf> {
+    let base = |path: &PathBuf| path.file_stem()?.to_str()?.parse::<i64>().ok();
+    files(disk, at, "log").into_iter().rfind(|path| base(path).is_some_and(|base| base <= offset))
+}
+
 /// The base offset and the bytes of each batch, up to the first one that a crash has torn.
 pub fn batches(segment: &[u8]) -> Vec<(i64, Range<usize>)> {
     let (mut batches, mut start) = (Vec::new(), 0);
