@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs the test programs of all packages side by side, and ends with the time that each took.
-# `cargo test` would run them in turn, although most of them mainly wait for timers and disks.
+# `cargo test` would run them in turn, and leave the cores idle while a program waits.
 #
 # The arguments go to each program, like those after `cargo test --`. Without arguments, the
 # examples in the docs run, too. Needs only a toolchain, and works with the Bash 3.2 of macOS.
@@ -8,13 +8,16 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 # These programs only compute, and have no deadlines. They get the time that the others leave.
-computing='^(broker:sim|broker/(storage|groups):.*|protocol:.*|tools/tidy:.*)$'
+computing='^(broker:sim|broker/(storage|groups):.*|protocol:.*|protocol/tls:keys|tools/tidy:.*)$'
 # These programs take longest, so they start first.
 long='^tools:(cluster|cli)$'
-waiting_programs_max=3
 
 cores=$(nproc 2>/dev/null || sysctl -n hw.ncpu)
-export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$cores}
+# On two cores a second program with deadlines saves no time, and makes tests miss them.
+waiting_programs_max=$((cores > 2 ? 2 : 1))
+tests_per_core=2
+[ "${1:-}" != --ignored ] || tests_per_core=1
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((tests_per_core * cores))}
 # A shell of macOS allows only 256 open files.
 [ "$(uname)" = Linux ] || ulimit -Sn 10240
 
@@ -53,7 +56,8 @@ run_program() {
     file=$results/${name//\//-}
     {
         time if [ "$name" = all:docs ]; then
-            cargo_test --doc --no-fail-fast
+            # Only the examples have such names. With `--doc`, Cargo would compile more packages.
+            cargo_test --quiet --no-fail-fast -- '(line'
         else
             (cd "${name%:*}" && "$path" "${@:1:$#-1}")
         fi >"$file.output" 2>&1 </dev/null || verdict=FAILED
@@ -61,7 +65,7 @@ run_program() {
     echo "$(cat "$file.time") $verdict $name" >"$file.row"
     # Keep what tests report about their faults, and leave out the names of the tests that passed.
     if [ $verdict = FAILED ] || grep -q '^running [1-9]' "$file.output"; then
-        printf '\n== %s\n%s\n' "$name" "$(grep -avE '^(test .* \.\.\. ok)?$' "$file.output")"
+        printf '\n== %s\n%s\n' "$name" "$(grep -avE '^(test .* [.]{3} ok|running 0 tests|.* ok. 0 passed.*)?$' "$file.output")"
     fi
 }
 
