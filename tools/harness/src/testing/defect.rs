@@ -77,13 +77,14 @@ pub fn assert_caught<D: Plant, V: IntoVerdict>(
 #[track_caller]
 pub fn assert_caught_by_any<D: Plant, C: Copy + Debug, V: IntoVerdict>(
     defects: &[(D, &str)],
-    cases: impl IntoIterator<Item = C> + Clone,
+    cases: impl IntoIterator<Item = C, IntoIter: Clone>,
     mut scenario: impl FnMut(C, Option<D>) -> V,
 ) {
     assert!(!defects.is_empty(), "expected at least one defect");
     if let Some(test) = std::thread::current().name() {
         assert!(test.contains("defect"), "`make defects` omits {test}; add `defect` to its path");
     }
+    let cases = cases.into_iter();
     let (mut controls, mut complaints) = (BTreeMap::new(), Vec::new());
     for &(defect, guarantee) in defects {
         assert!(!guarantee.trim().is_empty(), "name the guarantee that {defect:?} breaks");
@@ -97,7 +98,7 @@ pub fn assert_caught_by_any<D: Plant, C: Copy + Debug, V: IntoVerdict>(
                 }
             }
             Err(seen) => {
-                complaints.push(format!("{defect:?} must break {guarantee:?}, but {seen}"))
+                complaints.push(format!("{defect:?} must break {guarantee:?}, but {seen}"));
             }
         }
     }
