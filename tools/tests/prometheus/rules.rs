@@ -47,11 +47,16 @@ fn every_alert_is_tested() {
 #[ignore = "needs Prometheus"]
 fn late_alert_fails_its_test() {
     let folder = tempfile::tempdir().unwrap();
-    for file in ["alerts.yml", "alerts.test.yml"] {
-        let text = fs::read_to_string(project().join("config/prometheus").join(file)).unwrap();
-        let text = text.replace("thalweg_task_panics_total > 0", "thalweg_task_panics_total > 1");
-        fs::write(folder.path().join(file), text).unwrap();
-    }
+    let read = |file| fs::read_to_string(project().join("config/prometheus").join(file)).unwrap();
+    let alerts = read("alerts.yml")
+        .replace("thalweg_task_panics_total > 0", "thalweg_task_panics_total > 1");
+    fs::write(folder.path().join("alerts.yml"), alerts).unwrap();
+    // The tests of the other alerts take a minute, and `every_alert_is_tested` runs them.
+    let (tests, start) = (read("alerts.test.yml"), "  - name: ");
+    let mut parts = tests.split(start);
+    let heading = parts.next().unwrap();
+    let test = parts.find(|test| test.starts_with("ThalwegTaskPanicked rings")).unwrap();
+    fs::write(folder.path().join("alerts.test.yml"), [heading, start, test].concat()).unwrap();
     let (code, said) = promtool(folder.path(), &["test", "rules", "alerts.test.yml"]);
     assert_ne!(code, 0, "{said}");
     assert!(said.contains("ThalwegTaskPanicked rings"), "{said}");
