@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, Runtime};
@@ -15,6 +16,9 @@ use crate::port::ClosedPort;
 
 /// Maximum number of connections that wait to be accepted.
 const BACKLOG: u32 = 1024;
+
+/// The pause before the next attempt to listen on a port that is in use.
+const LISTEN_PAUSE: Duration = Duration::from_millis(10);
 
 /// The proxies of all brokers, by broker index. Dropping this closes their connections.
 #[derive(Debug)]
@@ -100,14 +104,18 @@ impl Drop for Network {
 }
 
 /// Listens whenever the broker runs, until the network is dropped.
-async fn serve(port: Arc<Port>, mut state: watch::Receiver<State>) -> io::Result<()> {
+async fn serve(port: Arc<Port>, mut state: watch::Receiver<State>) {
     let for_lines = state.clone();
     loop {
         let running = state.wait_for(|state| state.brokers[port.index].is_some()).await;
         let Some(broker) = running.ok().and_then(|state| state.brokers[port.index]) else {
-            return Ok(());
+            return;
         };
-        let listener = listen(port.reserved.socket_address())?;
+        // A child process that is being started holds a copy of the former listener until it runs its program.
+        let Ok(listener) = listen(port.reserved.socket_address()) else {
+            tokio::time::sleep(LISTEN_PAUSE).await;
+            continue;
+        };
         let accepting = async {
             loop {
                 let Ok((stream, from)) = listener.accept().await else { continue };

@@ -59,3 +59,15 @@ async fn port_refuses_while_the_broker_is_away() {
         assert!(read.is_err(), "{read:?}");
     }
 }
+
+#[tokio::test]
+async fn port_opens_once_its_former_listener_is_closed() {
+    let network = Network::new(1).unwrap();
+    let former = TcpListener::bind(network.address(0)).await.unwrap();
+    network.set(0, Some(Backend { pid: 0, address: former.local_addr().unwrap() }));
+    // No condition shows that the proxy has tried to listen.
+    tokio::time::sleep(Duration::from_millis(100)).await;
+    network.set(0, None);
+    drop(former);
+    connect(&network, PREFACE).await;
+}
