@@ -2,16 +2,23 @@
 //!
 //! A filter has no script language, so that a broker can run the filter of any reader. Once
 //! [`RecordFilter::check`] has accepted a filter, a test takes time linear in the size of the
-//! record and allocates nothing.
+//! record. Only the search for a text in a value with backslashes allocates.
 
 mod decimal;
 mod json;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
+use std::cmp::Ordering;
+
 use bytes::Bytes;
 
+use self::json::Wildcards;
 use crate::batch::RecordRef;
+
+/// The number of times that a text may have been escaped, as in JSON inside a JSON string.
+const ESCAPINGS_MAX: usize = 3;
 
 /// The conditions that a record must all meet. A filter without conditions matches every record.
 ///
@@ -32,8 +39,15 @@ pub struct RecordFilter {
     pub fields: Vec<FieldCondition>,
     /// Texts that the value must contain.
     pub texts: Vec<String>,
-    /// Whether a value with the framing of a schema registry counts as having all fields and texts.
+    /// Whether a record with the framing of a schema registry meets the conditions that need its
+    /// schema; see [`Self::pass_framed`].
     pub passes_framed: bool,
+    /// Comparisons that the value, a JSON document, must meet.
+    pub comparisons: Vec<FieldComparison>,
+    /// A text that the key must contain.
+    pub key_part: Option<String>,
+    /// Whether the conditions on the key refer to its decoded text if the key has a schema.
+    pub decodes_key: bool,
 }
 
 /// A header that a record must have. If a name is repeated, any of its headers may match.
@@ -56,6 +70,91 @@ pub struct FieldCondition {
     /// The content of a string, a number, `true`, `false` or `null`. Numbers are compared as exact
     /// decimals: `4.10` equals `4.1`, and no digit of a large integer is lost.
     pub value: String,
+}
+
+/// A comparison of a field of a JSON value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct FieldComparison {
+    /// As in [`FieldCondition`], but the name `*` stands for any member or element.
+    pub path: String,
+    /// The relation of the field to the value.
+    pub operator: Operator,
+    /// As in [`FieldCondition`].
+    pub value: String,
+    /// A field that meets this condition, too.
+    pub alternative: Option<FieldCondition>,
+}
+
+/// The relation of a field to a value. A missing field meets no relation.
+///
+/// If the value is a number, an order compares numbers and strings that hold a number. Otherwise it
+/// compares strings by their bytes, which also orders times such as `2018-02-01T12:30:00Z`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Operator {
+    /// `=`
+    Equal,
+    /// `!=`
+    NotEqual,
+    /// `<`
+    Less,
+    /// `<=`
+    LessOrEqual,
+    /// `>`
+    Greater,
+    /// `>=`
+    GreaterOrEqual,
+}
+
+impl FieldCondition {
+    fn is_met(&self, document: &[u8]) -> bool {
+        let test = |field: &[u8]| json::equals(field, &self.value);
+        json::any_field(document, &self.path, Wildcards::Off, test)
+    }
+}
+
+impl FieldComparison {
+    /// Compares the field at `path` with `value`.
+    pub fn new(path: impl Into<String>, operator: Operator, value: impl Into<String>) -> Self {
+        Self { path: path.into(), operator, value: value.into(), alternative: None }
+    }
+
+    /// Also accepts a JSON value with this field.
+    #[must_use]
+    pub fn or_field(mut self, path: impl Into<String>, value: impl Into<String>) -> Self {
+        self.alternative = Some(FieldCondition { path: path.into(), value: value.into() });
+        self
+    }
+
+    fn is_met(&self, document: &[u8]) -> bool {
+        let order = |field: &[u8]| json::order(field, &self.value);
+        let test = |field: &[u8]| match self.operator {
+            Operator::Equal => json::equals(field, &self.value),
+            Operator::NotEqual => !json::equals(field, &self.value),
+            Operator::Less => order(field).is_some_and(Ordering::is_lt),
+            Operator::LessOrEqual => order(field).is_some_and(Ordering::is_le),
+            Operator::Greater => order(field).is_some_and(Ordering::is_gt),
+            Operator::GreaterOrEqual => order(field).is_some_and(Ordering::is_ge),
+        };
+        json::any_field(document, &self.path, Wildcards::On, test)
+            || self.alternative.as_ref().is_some_and(|field| field.is_met(document))
+    }
+}
+
+/// The JSON of each field at `path`, which is written as in a [`FieldComparison`].
+pub fn fields_at<'a>(document: &'a [u8], path: &str) -> Vec<&'a [u8]> {
+    let mut fields = Vec::new();
+    json::any_field(document, path, Wildcards::On, |field| {
+        fields.push(field);
+        false
+    });
+    fields
+}
+
+/// Whether a comparison takes this text for a number.
+pub fn is_number(text: &str) -> bool {
+    decimal::compare(text.as_bytes(), text.as_bytes()).is_some()
 }
 
 /// The reason why a broker does not run a filter.
@@ -111,6 +210,13 @@ impl RecordFilter {
         self
     }
 
+    /// Requires a key that contains this text. The key index does not help with this condition.
+    #[must_use]
+    pub fn key_contains(mut self, text: impl Into<String>) -> Self {
+        self.key_part = Some(text.into());
+        self
+    }
+
     /// Requires a header with this name and value.
     #[must_use]
     pub fn header(mut self, name: impl Into<String>, value: impl Into<Bytes>) -> Self {
@@ -125,15 +231,24 @@ impl RecordFilter {
         self
     }
 
-    /// Requires a value that contains the bytes of this text. The rest of the value may be binary.
+    /// Requires a JSON value that meets this comparison.
+    #[must_use]
+    pub fn compare(mut self, comparison: FieldComparison) -> Self {
+        self.comparisons.push(comparison);
+        self
+    }
+
+    /// Requires a value that contains this text, as it is or with the escapes of JSON. The rest of
+    /// the value may be binary.
     #[must_use]
     pub fn contains(mut self, text: impl Into<String>) -> Self {
         self.texts.push(text.into());
         self
     }
 
-    /// Leaves the fields and texts of a value with a schema to the client, which can decode the
-    /// value. Such a value begins with a zero byte and the four bytes of its schema's id.
+    /// Leaves the conditions on a value with a schema to the client, which can decode the value.
+    /// Such a value begins with a zero byte and the four bytes of its schema's id. With
+    /// `decodes_key`, the same applies to the keys that the key index has not ruled out.
     #[must_use]
     pub const fn pass_framed(mut self) -> Self {
         self.passes_framed = true;
@@ -142,7 +257,8 @@ impl RecordFilter {
 
     /// Checks the limits that bound the cost of [`Self::matches`].
     pub fn check(&self) -> Result<(), FilterError> {
-        let count = self.headers.len() + self.fields.len() + self.texts.len();
+        let count =
+            self.headers.len() + self.fields.len() + self.comparisons.len() + self.texts.len();
         if count > Self::CONDITIONS_MAX {
             return Err(FilterError::TooManyConditions { count });
         }
@@ -150,47 +266,89 @@ impl RecordFilter {
             check_size("a header's name", name.len(), Self::TEXT_BYTES_MAX)?;
             check_size("a header's value", value.len(), Self::TEXT_BYTES_MAX)?;
         }
-        for FieldCondition { path, value } in &self.fields {
-            check_size("a field's path", path.len(), Self::PATH_BYTES_MAX)?;
-            check_size("a field's value", value.len(), Self::TEXT_BYTES_MAX)?;
-            if path.split('.').any(str::is_empty) {
-                return Err(FilterError::EmptyName { path: path.clone() });
-            }
+        let alternatives = self.comparisons.iter().filter_map(|it| it.alternative.as_ref());
+        for FieldCondition { path, value } in self.fields.iter().chain(alternatives) {
+            check_field(path, value)?;
         }
-        let mut texts = self.texts.iter();
+        for FieldComparison { path, value, .. } in &self.comparisons {
+            check_field(path, value)?;
+        }
+        let mut texts = self.texts.iter().chain(&self.key_part);
         texts.try_for_each(|text| check_size("a text", text.len(), Self::TEXT_BYTES_MAX))
     }
 
-    /// Whether the record meets all conditions. The cheapest conditions are tested first.
+    /// Whether the record meets all conditions.
     pub fn matches(&self, record: &RecordRef<'_>) -> bool {
+        self.test(record, self.passes_framed)
+    }
+
+    /// Whether a record that does not match might match once it is decoded with its schema.
+    pub fn might_match_decoded(&self, record: &RecordRef<'_>) -> bool {
+        (is_framed(record.key) || is_framed(record.value)) && self.test(record, true)
+    }
+
+    /// Tests the cheapest conditions first.
+    fn test(&self, record: &RecordRef<'_>, passes_framed: bool) -> bool {
         let has_header = |wanted: &HeaderCondition| {
             record.headers.iter().any(|header| {
                 header.key == wanted.name.as_bytes() && header.value == Some(&*wanted.value)
             })
         };
-        let is_passed = self.passes_framed && matches!(record.value, Some([0, _, _, _, _, ..]));
-        self.key.as_deref().is_none_or(|key| record.key == Some(key))
+        let passes_key = passes_framed && self.decodes_key && is_framed(record.key);
+        let passes_value = passes_framed && is_framed(record.value);
+        (passes_key || self.matches_key(record.key))
             && self.headers.iter().all(has_header)
-            && (is_passed || self.matches_value(record.value))
+            && (passes_value || self.matches_value(record.value))
     }
 
-    /// Whether the value has all texts and fields, regardless of `passes_framed`.
-    pub fn matches_value(&self, value: Option<&[u8]>) -> bool {
-        let has_text = |text: &String| value.is_some_and(|value| contains(value, text));
-        let has_field = |wanted: &FieldCondition| {
-            value.is_some_and(|value| json::has_field(value, &wanted.path, &wanted.value))
-        };
-        self.texts.iter().all(has_text) && self.fields.iter().all(has_field)
+    /// Whether the key meets its conditions, regardless of `passes_framed`.
+    pub fn matches_key(&self, key: Option<&[u8]>) -> bool {
+        self.key.as_deref().is_none_or(|wanted| key == Some(wanted))
+            && self.key_part.as_ref().is_none_or(|text| key.is_some_and(|key| contains(key, text)))
     }
+
+    /// Whether the value meets its conditions, regardless of `passes_framed`.
+    pub fn matches_value(&self, value: Option<&[u8]>) -> bool {
+        let Some(value) = value else { return !self.tests_values() };
+        self.texts.iter().all(|text| contains(value, text))
+            && self.fields.iter().all(|field| field.is_met(value))
+            && self.comparisons.iter().all(|comparison| comparison.is_met(value))
+    }
+
+    /// Whether the filter has a condition on values.
+    pub const fn tests_values(&self) -> bool {
+        !(self.texts.is_empty() && self.fields.is_empty() && self.comparisons.is_empty())
+    }
+}
+
+/// Registries count their schemas from 1, so a small 64-bit integer is no framing.
+fn is_framed(bytes: Option<&[u8]>) -> bool {
+    matches!(bytes, Some([0, a, b, c, d, ..]) if [*a, *b, *c, *d] != [0; 4])
+}
+
+fn check_field(path: &str, value: &str) -> Result<(), FilterError> {
+    check_size("a field's path", path.len(), RecordFilter::PATH_BYTES_MAX)?;
+    check_size("a field's value", value.len(), RecordFilter::TEXT_BYTES_MAX)?;
+    if path.split('.').any(str::is_empty) {
+        return Err(FilterError::EmptyName { path: path.to_owned() });
+    }
+    Ok(())
 }
 
 fn check_size(part: &'static str, bytes: usize, bytes_max: usize) -> Result<(), FilterError> {
     if bytes > bytes_max { Err(FilterError::TooLong { part, bytes, bytes_max }) } else { Ok(()) }
 }
 
+/// Encoders of JSON may escape any character: Python writes `ü` as `\u00fc`, and PHP `/` as `\/`.
+fn contains(value: &[u8], text: &str) -> bool {
+    let unescaped =
+        std::iter::successors(Some(Cow::from(value)), |it| json::unescape(it).map(Cow::from));
+    unescaped.take(1 + ESCAPINGS_MAX).any(|value| contains_bytes(&value, text))
+}
+
 /// Searches with the linear algorithm of `str`. A text is valid UTF-8, so in a binary value it can
 /// only occur inside a valid part.
-fn contains(value: &[u8], text: &str) -> bool {
+fn contains_bytes(value: &[u8], text: &str) -> bool {
     match str::from_utf8(value) {
         Ok(value) => value.contains(text),
         Err(_) => value.utf8_chunks().any(|chunk| chunk.valid().contains(text)),

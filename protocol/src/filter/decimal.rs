@@ -1,15 +1,20 @@
 //! Compares JSON numbers exactly. Floats would take 9007199254740993 for 9007199254740992.
 
+use std::cmp::Ordering;
+
 /// Longer numbers are equal only if they are written alike, which bounds the cost of a comparison.
 const BYTES_MAX: usize = 64;
 
-/// Whether both texts are numbers with the same value.
-pub(super) fn are_equal(left: &[u8], right: &[u8]) -> bool {
-    Decimal::parse(left).is_some_and(|left| Decimal::parse(right) == Some(left))
+/// The order of two numbers; `None` if a text is no number.
+pub(super) fn compare(left: &[u8], right: &[u8]) -> Option<Ordering> {
+    let (left, right) = (Decimal::parse(left)?, Decimal::parse(right)?);
+    let magnitudes = left.magnitude().cmp(&right.magnitude());
+    let same_sign = if left.is_negative { magnitudes.reverse() } else { magnitudes };
+    Some(right.is_negative.cmp(&left.is_negative).then(same_sign))
 }
 
 /// A number in the normal form `0.DIGITS * 10^exponent`.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug)]
 struct Decimal {
     is_negative: bool,
     /// The values of the digits from the first that is not zero, padded with zeros.
@@ -19,6 +24,11 @@ struct Decimal {
 
 impl Decimal {
     const ZERO: Self = Self { is_negative: false, digits: [0; BYTES_MAX], exponent: 0 };
+
+    /// `None` for zero, which is below all other magnitudes.
+    fn magnitude(&self) -> Option<(i64, &[u8; BYTES_MAX])> {
+        (self.digits != Self::ZERO.digits).then_some((self.exponent, &self.digits))
+    }
 
     fn parse(text: &[u8]) -> Option<Self> {
         if text.len() > BYTES_MAX {

@@ -4,57 +4,122 @@
 //! the nesting of a document costs no stack. It does not validate: a field that precedes a syntax
 //! error is found.
 
+use std::cmp::Ordering;
+
 use super::decimal;
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// Whether `document` has a string, number or literal at `path` that equals `expected`. If a name
-/// is repeated, any of its members may match.
-pub(super) fn has_field(document: &[u8], path: &str, expected: &str) -> bool {
+/// Whether the name `*` in a path stands for any member or element.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wildcards {
+    Off,
+    On,
+}
+
+/// Passes the JSON of each field at `path` to `test`, until the test returns true. If a name is
+/// repeated, each of its members is passed.
+pub(super) fn any_field<'a>(
+    document: &'a [u8],
+    path: &str,
+    wildcards: Wildcards,
+    mut test: impl FnMut(&'a [u8]) -> bool,
+) -> bool {
     let rest = document.strip_prefix(BYTE_ORDER_MARK).unwrap_or(document);
-    Scanner { rest, expected: expected.as_bytes() }.search(path.as_bytes()) == Some(true)
+    Scanner { rest, wildcards, test: &mut test }.search(path.as_bytes()) == Some(true)
+}
+
+/// Whether a field is a string, number or literal that equals `expected`.
+pub(super) fn equals(field: &[u8], expected: &str) -> bool {
+    let expected = expected.as_bytes();
+    match field {
+        [b'"', string @ .., b'"'] => strip_string(expected, string).is_some_and(<[u8]>::is_empty),
+        [b'{' | b'[', ..] => false,
+        literal => {
+            literal == expected || decimal::compare(literal, expected) == Some(Ordering::Equal)
+        }
+    }
+}
+
+/// The order of a field and `expected`; `None` if they cannot be compared.
+pub(super) fn order(field: &[u8], expected: &str) -> Option<Ordering> {
+    match field {
+        [b'"', string @ .., b'"'] if super::is_number(expected) => {
+            decimal::compare(string, expected.as_bytes())
+        }
+        [b'"', string @ .., b'"'] => Some(unescaped(string).cmp(expected.bytes())),
+        literal => decimal::compare(literal, expected.as_bytes()),
+    }
+}
+
+/// The bytes with each escape replaced by its character; `None` if they have no escape.
+pub(super) fn unescape(bytes: &[u8]) -> Option<Vec<u8>> {
+    let replaced: Vec<u8> = bytes.contains(&b'\\').then(|| unescaped(bytes).collect())?;
+    (replaced.len() < bytes.len()).then_some(replaced)
+}
+
+/// Keeps a backslash that begins no escape.
+fn unescaped(mut bytes: &[u8]) -> impl Iterator<Item = u8> {
+    let characters = std::iter::from_fn(move || {
+        let (mut encoded, mut length) = ([*bytes.split_off_first()?, 0, 0, 0], 1);
+        let mut rest = bytes;
+        if encoded[0] == b'\\'
+            && let Some(character) = take_escape(&mut rest)
+        {
+            length = character.encode_utf8(&mut encoded).len();
+            bytes = rest;
+        }
+        Some(encoded.into_iter().take(length))
+    });
+    characters.flatten()
 }
 
 /// A position in a document. Its methods return `None` at a syntax error.
-struct Scanner<'a> {
+struct Scanner<'a, 'test> {
     rest: &'a [u8],
-    expected: &'a [u8],
+    wildcards: Wildcards,
+    test: &'test mut dyn FnMut(&'a [u8]) -> bool,
 }
 
-impl<'a> Scanner<'a> {
-    /// Whether the next value has the expected value at `path`. Without a match, the scanner ends
-    /// up after the value.
+impl<'a> Scanner<'a, '_> {
+    /// Whether the next value has a field at `path` that passes the test. Without a match, the
+    /// scanner ends up after the value.
     fn search(&mut self, path: &[u8]) -> Option<bool> {
         match (self.peek()?, path.is_empty()) {
             (b'{', false) => self.search_object(path),
             (b'[', false) => self.search_array(path),
-            (b'{' | b'[', true) | (_, false) => self.skip().map(|()| false),
-            (b'"', true) => {
-                let string = self.string()?;
-                Some(strip_string(self.expected, string).is_some_and(<[u8]>::is_empty))
-            }
+            (_, false) => self.skip().map(|()| false),
             (_, true) => {
-                let literal = self.literal()?;
-                Some(literal == self.expected || decimal::are_equal(literal, self.expected))
+                let start = self.rest;
+                self.skip()?;
+                let field = start.get(..start.len() - self.rest.len())?;
+                Some((self.test)(field))
             }
         }
     }
 
     fn search_object(&mut self, path: &[u8]) -> Option<bool> {
+        let below_any = self.after_wildcard(path);
         self.search_items(b'}', |scanner, _| {
             let name = scanner.string()?;
             scanner.eat(b':').then_some(())?;
-            scanner.search_or_skip(strip_string(path, name).and_then(after_name))
+            scanner.search_or_skip(below_any.or_else(|| after_name(strip_string(path, name)?)))
         })
     }
 
     fn search_array(&mut self, path: &[u8]) -> Option<bool> {
+        let below_any = self.after_wildcard(path);
         let (digits, rest) =
             path.split_at(path.iter().take_while(|it| it.is_ascii_digit()).count());
         let wanted = str::from_utf8(digits).ok().and_then(|digits| digits.parse::<usize>().ok());
         self.search_items(b']', |scanner, index| {
-            scanner.search_or_skip(after_name(rest).filter(|_| wanted == Some(index)))
+            scanner.search_or_skip(below_any.or(after_name(rest).filter(|_| wanted == Some(index))))
         })
+    }
+
+    /// The rest of a path that begins with a wildcard.
+    fn after_wildcard<'path>(&self, path: &'path [u8]) -> Option<&'path [u8]> {
+        after_name(path.strip_prefix(b"*")?).filter(|_| self.wildcards == Wildcards::On)
     }
 
     /// Passes each item of the next object or array to `search`, with its index, until a match.

@@ -109,6 +109,93 @@ fn numbers_are_compared_exactly() {
 }
 
 #[test]
+fn text_is_found_behind_any_escapes() {
+    let finds = |text, value: &str| {
+        let bytes = Some(value.as_bytes());
+        let in_value = RecordFilter::new().contains(text).matches(&record(None, bytes));
+        assert_eq!(in_value, RecordFilter::new().key_contains(text).matches(&record(bytes, None)));
+        in_value
+    };
+    assert!(finds("Müller", r#"{"a":"M\u00FCller"}"#) && finds("a/b", r#""a\/b""#));
+    assert!(finds("🌊 \"<", r#""\ud83c\udf0a \"\u003c""#));
+    assert!(finds("Müller", r#"{"payload":"{\"a\":\"M\\u00fcller\"}"}"#));
+    assert!(finds(r"M\u00fc", r#""M\u00fcller""#) && finds(r"\q ü", r"\q \u00fc\"));
+    assert!(!finds("Müller", r#""M\u00f6ller""#));
+}
+
+fn compares(document: &str, path: &str, operator: Operator, value: &str) -> bool {
+    let filter = RecordFilter::new().compare(FieldComparison::new(path, operator, value));
+    filter.matches_value(Some(document.as_bytes()))
+}
+
+#[test]
+fn each_operator_orders_numbers_exactly() {
+    let ascending = [
+        "-1e3",
+        "-10",
+        "-9.5",
+        "-0.01",
+        "0",
+        "0.001",
+        "0.1",
+        "9",
+        "10",
+        "9007199254740992",
+        "9007199254740993",
+    ];
+    for (left, stored) in ascending.iter().enumerate() {
+        for (right, value) in ascending.iter().enumerate() {
+            for (operator, expected) in [
+                (Operator::Equal, left == right),
+                (Operator::NotEqual, left != right),
+                (Operator::Less, left < right),
+                (Operator::LessOrEqual, left <= right),
+                (Operator::Greater, left > right),
+                (Operator::GreaterOrEqual, left >= right),
+            ] {
+                for document in [format!("[{stored}]"), format!("[\"{stored}\"]")] {
+                    let found = compares(&document, "0", operator, value);
+                    assert_eq!(found, expected, "{document} {operator:?} {value}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn only_fields_of_the_same_kind_are_ordered() {
+    let document = r#"{"day":"2024-02-01","name":"\u00e4","none":null,"object":{}}"#;
+    assert!(compares(document, "day", Operator::Greater, "2024-01-31"));
+    assert!(compares(document, "name", Operator::Greater, "z"));
+    assert!(compares(document, "object", Operator::NotEqual, "null"));
+    for path in ["day", "none", "object", "missing"] {
+        assert!(!compares(document, path, Operator::Greater, "1"), "{path}");
+        assert!(!compares(document, path, Operator::LessOrEqual, "1"), "{path}");
+    }
+    assert!(!compares(document, "missing", Operator::NotEqual, "1"));
+}
+
+#[test]
+fn only_comparisons_have_wildcards() {
+    let document = r#"{"items":[{"sku":"A"},{"sku":[1, 2]}],"by":{"x":{"n":1},"y":{"n":2}}}"#;
+    assert!(compares(document, "by.*.n", Operator::Equal, "2") && !has(document, "by.*.n", "2"));
+    let fields = fields_at(document.as_bytes(), "items.*.sku");
+    assert_eq!(fields, [&b"\"A\""[..], b"[1, 2]"]);
+    let either = FieldComparison::new("by", Operator::Equal, "1").or_field("items.0.sku", "A");
+    assert!(RecordFilter::new().compare(either).matches_value(Some(document.as_bytes())));
+}
+
+#[test]
+fn framed_key_might_match_only_a_decoded_key() {
+    let (mut filter, framed) = (RecordFilter::new().key("k"), record(Some(b"\0\0\0\0\x07k"), None));
+    assert!(!filter.might_match_decoded(&framed));
+    filter.decodes_key = true;
+    assert!(filter.might_match_decoded(&framed) && !filter.matches(&framed));
+    assert!(!filter.might_match_decoded(&record(Some(&7_i64.to_be_bytes()), None)));
+    assert!(filter.pass_framed().matches(&framed));
+}
+
+#[test]
 fn truncated_documents_match_only_before_the_end() {
     let document = r#"{"s":"\"\u00fc","l":[1,{"a":"x"}],"a":"x"}"#;
     for length in 0..document.len() {

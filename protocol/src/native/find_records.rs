@@ -6,8 +6,11 @@ use super::wire::message;
 use super::{Api, Request, Wire};
 use crate::batch::{Headers, Record};
 use crate::codec::{DecodeError, Reader, Writer};
-use crate::filter::{FieldCondition, HeaderCondition, RecordFilter};
-use crate::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_struct};
+use crate::filter::{FieldComparison, FieldCondition, HeaderCondition, Operator, RecordFilter};
+use crate::{
+    Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs, TopicId, encode_enum,
+    encode_struct,
+};
 
 message! {
     /// Searches a range of offsets from its newest end, until a limit is reached. The broker keeps
@@ -47,6 +50,8 @@ message! {
         pub damaged: Vec<OffsetRange>,
         /// The matching records, newest first.
         pub hits: Vec<Record>,
+        /// The number of other records that might match if they were decoded with their schema.
+        pub undecoded: u64 where version >= 1,
     }
 
     /// Consecutive offsets.
@@ -62,19 +67,35 @@ message! {
 impl Request for FindRecordsRequest {
     const API: Api = Api::FindRecords;
     type Response = FindRecordsResponse;
+
+    fn version_needed(&self) -> u16 {
+        u16::from(!self.filter.comparisons.is_empty() || self.filter.key_part.is_some())
+    }
 }
 
 encode_struct! {
     Wire:
     RecordFilter {
         key: Option<Bytes>, headers: Vec<HeaderCondition>, fields: Vec<FieldCondition>,
-        texts: Vec<String>, passes_framed: bool
+        texts: Vec<String>, passes_framed: bool,
+        comparisons: Vec<FieldComparison> = since 1 else Vec::new(),
+        key_part: Option<String> = since 1 else None,
+        decodes_key: bool = since 1 else false
+    }
+    FieldComparison {
+        path: String, operator: Operator, value: String, alternative: Option<FieldCondition>
     }
     HeaderCondition { name: String, value: Bytes }
     FieldCondition { path: String, value: String }
     Record {
         offset: Offset, timestamp: TimestampMs, key: Option<Bytes>, value: Option<Bytes>,
         headers: Headers
+    }
+}
+
+encode_enum! {
+    Wire: Operator as u8 {
+        0 => Equal, 1 => NotEqual, 2 => Less, 3 => LessOrEqual, 4 => Greater, 5 => GreaterOrEqual,
     }
 }
 

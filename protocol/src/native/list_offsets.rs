@@ -14,7 +14,8 @@ pub enum OffsetQuery {
     Latest,
     /// The record with the largest timestamp.
     MaxTimestamp,
-    /// The first record with this timestamp or a later one.
+    /// The first record with this timestamp or a later one. Markers do not count, nor do aborted
+    /// records for a reader of committed records.
     AtOrAfter(TimestampMs),
 }
 

@@ -1,7 +1,7 @@
 //! The values in the test vectors of `FindRecords`, repeated in Rust.
 
 use thalweg_protocol::batch::{Batch, BatchBuilder, Compression, Record};
-use thalweg_protocol::filter::RecordFilter;
+use thalweg_protocol::filter::{FieldComparison, Operator, RecordFilter};
 use thalweg_protocol::native::{FindRecordsRequest, FindRecordsResponse, OffsetRange};
 use thalweg_protocol::{Isolation, LeaderEpoch, Offset, PartitionIndex, TimestampMs};
 
@@ -43,6 +43,16 @@ pub(crate) fn find_records() -> (FindRecordsRequest, FindRecordsResponse) {
         bytes_read: 4096,
         damaged: vec![OffsetRange { start: Offset::new(50), end: Offset::new(60) }],
         hits: vec![Record { offset: Offset::new(40), ..hit }],
+        undecoded: 0,
     };
     (request, response)
+}
+
+pub(crate) fn find_records_1() -> (FindRecordsRequest, FindRecordsResponse) {
+    let (mut request, response) = find_records();
+    let comparison =
+        FieldComparison::new("mag", Operator::GreaterOrEqual, "4").or_field("mag>", "4");
+    request.filter = request.filter.compare(comparison).key_contains("ne");
+    request.filter.decodes_key = true;
+    (request, FindRecordsResponse { undecoded: 3, ..response })
 }

@@ -137,6 +137,7 @@ fn record_requests_match_vectors() {
     check(samples::leader_epoch());
     check(samples::delete_records());
     check(find_samples::find_records());
+    check_version("find_records_1", 1, find_samples::find_records_1());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use fastrand::Rng;
 use thalweg_protocol::access::*;
 use thalweg_protocol::batch::Record;
-use thalweg_protocol::filter::RecordFilter;
+use thalweg_protocol::filter::{FieldComparison, Operator, RecordFilter};
 use thalweg_protocol::frame::{
     FrameReader, decode_body, decode_request_header, decode_response_header, error_frame,
     request_frame, response_frame,
@@ -189,10 +189,14 @@ impl Sample for RecordFilter {
     fn sample(rng: &mut Rng) -> Self {
         let mut filter = Self::new();
         (filter.key, filter.texts) = (Sample::sample(rng), Sample::sample(rng));
-        filter.passes_framed = rng.bool();
+        filter.key_part = Sample::sample(rng);
+        (filter.passes_framed, filter.decodes_key) = (rng.bool(), rng.bool());
         for _ in 0..rng.usize(0..3) {
             filter = filter.header(String::sample(rng), Bytes::sample(rng));
             filter = filter.field(String::sample(rng), String::sample(rng));
+            let operator = *rng.choice(&[Operator::Equal, Operator::GreaterOrEqual]).unwrap();
+            let comparison = FieldComparison::new(String::sample(rng), operator, "1");
+            filter = filter.compare(comparison.or_field("a", String::sample(rng)));
         }
         filter
     }
@@ -300,7 +304,7 @@ messages! {
     FindRecordsRequest {
         topic, partition, leader_epoch, isolation, start, end, hits_max, bytes_max, filter
     }
-    FindRecordsResponse { start, end, resume, bytes_read, damaged, hits }
+    FindRecordsResponse { start, end, resume, bytes_read, damaged, hits, undecoded }
     OffsetRange { start, end }
     RemoveBrokerRequest { broker, accept_loss }
     RemoveBrokerResponse { removed, replaced, not_replaced, last_copies }

@@ -33,6 +33,7 @@ fn found(result: SearchResult) -> Reply<FindRecordsResponse> {
         bytes_read: result.bytes_read,
         damaged: result.damaged.iter().map(range).collect(),
         hits: result.hits,
+        undecoded: result.undecoded,
     };
     let searched_bytes = usize::try_from(result.bytes_read).unwrap_or(usize::MAX);
     Reply::plain(response).with_searched_bytes(searched_bytes)

@@ -49,6 +49,8 @@ pub struct SearchResult {
     pub resume: Offset,
     /// Every match from `resume` on, newest first. The records are copies, so they pin no segment.
     pub hits: Vec<Record>,
+    /// The number of other records that might match if they were decoded with their schema.
+    pub undecoded: u64,
     /// The ranges from `resume` on that may have matches but cannot be read, newest first.
     pub damaged: Vec<BadRange>,
     /// Bytes of segments and key indexes.

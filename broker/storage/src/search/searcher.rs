@@ -41,6 +41,7 @@ impl LogReader {
             offsets: start..end,
             resume: end,
             hits: Vec::new(),
+            undecoded: 0,
             damaged: Vec::new(),
             bytes_read: 0,
             skipped_offsets: 0,
@@ -245,11 +246,16 @@ impl Searcher<'_> {
         let mut newest = VecDeque::new();
         for record in &records {
             let record = record?;
-            if wanted.contains(&record.offset) && request.filter.matches(&record) {
+            if !wanted.contains(&record.offset) {
+                continue;
+            }
+            if request.filter.matches(&record) {
                 if newest.len() == room {
                     newest.pop_front();
                 }
                 newest.push_back(record);
+            } else if request.filter.might_match_decoded(&record) {
+                self.result.undecoded += 1;
             }
         }
         for record in newest.iter().rev() {
