@@ -75,8 +75,10 @@ pub enum OffsetQuery {
     Latest,
     /// The record with the largest timestamp.
     MaxTimestamp,
-    /// The first record with this timestamp or a later one.
+    /// The first record or marker with this timestamp or a later one, as in Kafka.
     AtOrAfter(TimestampMs),
+    /// The same among the records that a consumer gets.
+    RecordAtOrAfter(TimestampMs),
 }
 
 /// An offset found by time; -1 for both if no record is recent enough.
@@ -218,6 +220,9 @@ impl Partition {
             OffsetQuery::Latest => return Ok(end(below)),
             OffsetQuery::MaxTimestamp => self.reader.max_timestamp(below),
             OffsetQuery::AtOrAfter(time) => self.reader.offset_at_time(time, below),
+            OffsetQuery::RecordAtOrAfter(time) => {
+                self.reader.record_at_time(time, below, isolation)
+            }
         };
         if let Err(ReadError::Corrupt { from, .. }) = &found {
             // Record the damage for its repair. The search has failed in any case.
@@ -226,7 +231,9 @@ impl Partition {
         let found = found.map_err(|error| self.read_failed(error))?;
         // The search skips damaged ranges, and one of them may have the record that it should find.
         let skipped_end = match (query, found) {
-            (OffsetQuery::AtOrAfter(_), Some(found)) => found.offset,
+            (OffsetQuery::AtOrAfter(_) | OffsetQuery::RecordAtOrAfter(_), Some(found)) => {
+                found.offset
+            }
             _ => below,
         };
         let mut damaged = self.damage().into_iter().map(|range| range.from);

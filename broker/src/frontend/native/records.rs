@@ -195,7 +195,7 @@ impl Translate for native::ListOffsetsRequest {
             native::OffsetQuery::Earliest => OffsetQuery::Earliest,
             native::OffsetQuery::Latest => OffsetQuery::Latest,
             native::OffsetQuery::MaxTimestamp => OffsetQuery::MaxTimestamp,
-            native::OffsetQuery::AtOrAfter(time) => OffsetQuery::AtOrAfter(time),
+            native::OffsetQuery::AtOrAfter(time) => OffsetQuery::RecordAtOrAfter(time),
         };
         let mut items = Vec::new();
         for topic in self.topics {

@@ -9,13 +9,13 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use thalweg_protocol::batch::Batch;
-use thalweg_protocol::{LeaderEpoch, Offset, TimestampMs};
+use thalweg_protocol::batch::{Batch, BatchHeader};
+use thalweg_protocol::{Isolation, LeaderEpoch, Offset, TimestampMs};
 
 use super::reader::LogReader;
 use super::visit::visit;
 use crate::error::ReadError;
-use crate::segment::{LocatedBatch, Lookup, Segment, total_bytes};
+use crate::segment::{LocatedBatch, Lookup, Segment, Segments, total_bytes};
 
 /// A record that was found by its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,11 +27,42 @@ pub struct TimedOffset {
 }
 
 impl LogReader {
-    /// The first record below `below` with a timestamp of `time` or later, if any. May block on the disk.
+    /// The first record or marker below `below` with a timestamp of `time` or later, if any. May block on the disk.
     pub fn offset_at_time(
         &self,
         time: TimestampMs,
         below: Offset,
+    ) -> Result<Option<TimedOffset>, ReadError> {
+        self.first_at_time(time, below, &|_, _| Ok(true))
+    }
+
+    /// Like [`Self::offset_at_time`], but only among the records that a consumer with this isolation gets. A marker has the
+    /// time of its commit, which may be far later than the times of the records after it.
+    pub fn record_at_time(
+        &self,
+        time: TimestampMs,
+        below: Offset,
+        isolation: Isolation,
+    ) -> Result<Option<TimedOffset>, ReadError> {
+        self.first_at_time(time, below, &|segments, header| {
+            let attributes = header.attributes;
+            if attributes.is_control() {
+                return Ok(false);
+            }
+            if isolation == Isolation::ReadUncommitted || !attributes.is_transactional() {
+                return Ok(true);
+            }
+            let aborts = self.aborts_between(segments, header.base_offset, header.next_offset())?;
+            Ok(!aborts.iter().any(|abort| abort.producer == header.producer))
+        })
+    }
+
+    /// Searches only the batches for which `counts` returns true.
+    fn first_at_time(
+        &self,
+        time: TimestampMs,
+        below: Offset,
+        counts: &dyn Fn(&Segments, &BatchHeader) -> Result<bool, ReadError>,
     ) -> Result<Option<TimedOffset>, ReadError> {
         let (log_start, log_end) = (self.log_start(), self.log_end());
         let segments = self.segments();
@@ -60,7 +91,12 @@ impl LogReader {
             }
             let wanted =
                 |offset, timestamp| offset >= log_start && offset < below && timestamp >= time;
-            match first_record(segment, found, wanted) {
+            // `first_record` verifies the header on which `counts` relies.
+            let counted = first_record(segment, found, wanted).and_then(|record| match record {
+                Some(_) if !counts(&segments, &found.header)? => Ok(None),
+                record => Ok(record),
+            });
+            match counted {
                 Ok(None) => ControlFlow::Continue(()),
                 other => {
                     answer = other;
