@@ -87,7 +87,9 @@ pub use thalweg_protocol::access;
 pub use thalweg_protocol::batch::{
     Compression, HeaderRef, Headers, HeadersIter, HeadersRef, Record as FoundRecord, RecordRef,
 };
-pub use thalweg_protocol::filter::{FieldCondition, FilterError, HeaderCondition, RecordFilter};
+pub use thalweg_protocol::filter::{
+    FieldComparison, FieldCondition, FilterError, HeaderCondition, Operator, RecordFilter,
+};
 pub use thalweg_protocol::native::{
     AccessChange, Acks, ApiError, AssignedTopic, BalancerState,
     CheckClusterResponse as ClusterCheck, ClusterSetting, ConfigSource,
@@ -123,7 +125,7 @@ pub use connection::{ClientStats, ConnectionEvent};
 pub use consumer::{
     AssignedPartition, BatchRecordIter, BatchRecords, CommitError, CommitOffset, Committed,
     Committer, ConsumedBatch, ConsumedRecord, Consumer, ConsumerBuilder, Event, FailedCommit,
-    GroupEvent, GroupPartition, Lag, OnCorrupt, OnOutOfRange, StartAt, Work,
+    GroupEvent, GroupPartition, Lag, OnCorrupt, OnOutOfRange, PartitionRange, StartAt, Work,
 };
 pub use error::{
     AdminError, CallError, ConfigError, ConsumeError, FlushError, SecurityProblem, SendError,

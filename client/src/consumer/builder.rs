@@ -6,9 +6,10 @@ use thalweg_protocol::{Isolation, PartitionIndex, TopicName};
 
 use super::handle::Consumer;
 use super::options::{Assigned, ConsumerOptions, OnCorrupt, OnOutOfRange};
+use super::range::{PartitionRange, RangeLookup};
 use super::start_at::StartAt;
 use crate::client::Client;
-use crate::error::{ConfigError, ConsumeError};
+use crate::error::{AdminError, ConfigError, ConsumeError};
 use crate::record::Partition;
 
 /// Makes a [`Consumer`].
@@ -40,6 +41,35 @@ impl Client {
     pub fn consumer(&self) -> ConsumerBuilder {
         ConsumerBuilder { client: self.clone(), options: ConsumerOptions::default(), mistake: None }
     }
+
+    /// Resolves two positions to the offsets of each partition. Each range also names the requested
+    /// offsets that cannot be read; [`ConsumerBuilder::ranges`] reads the others.
+    ///
+    /// ```no_run
+    /// # async fn example(client: thalweg_client::Client) -> Result<(), Box<dyn std::error::Error>> {
+    /// use thalweg_client::{Isolation, PartitionIndex, StartAt};
+    ///
+    /// let (partitions, isolation) = ([PartitionIndex::new(0)], Isolation::ReadCommitted);
+    /// let ranges = client.ranges("events", &partitions, StartAt::Earliest, StartAt::Latest, isolation).await?;
+    /// if ranges.iter().any(|range| range.held_back().is_some()) {
+    ///     println!("an open transaction holds back records");
+    /// }
+    /// let consumer = client.consumer().ranges(&ranges).build().await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn ranges(
+        &self,
+        topic: &str,
+        partitions: &[PartitionIndex],
+        from: StartAt,
+        until: StartAt,
+        isolation: Isolation,
+    ) -> Result<Vec<PartitionRange>, AdminError> {
+        let topic = &TopicName::new(topic).map_err(ConfigError::from)?;
+        let lookup = RangeLookup { router: self.router(), topic, isolation };
+        lookup.resolve(partitions, from, until).await
+    }
 }
 
 impl ConsumerBuilder {
@@ -62,9 +92,22 @@ impl ConsumerBuilder {
         self
     }
 
+    /// Reads the offsets of these ranges. Use the isolation with which they were resolved.
+    pub fn ranges<'a>(mut self, ranges: impl IntoIterator<Item = &'a PartitionRange>) -> Self {
+        self.options.assigned.extend(ranges.into_iter().map(|range| Assigned {
+            topic: range.topic.clone(),
+            partition: Some(range.partition),
+            start: range.origin,
+            offsets: Some(range.offsets.clone()),
+        }));
+        self
+    }
+
     fn add(&mut self, topic: &str, partition: Option<PartitionIndex>, start: StartAt) {
         match TopicName::new(topic) {
-            Ok(topic) => self.options.assigned.push(Assigned { topic, partition, start }),
+            Ok(topic) => {
+                self.options.assigned.push(Assigned { topic, partition, start, offsets: None })
+            }
             Err(error) => self.mistaken(error.into()),
         }
     }

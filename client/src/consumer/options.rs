@@ -1,9 +1,10 @@
 //! The options of a consumer.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
-use thalweg_protocol::{Isolation, PartitionIndex, TopicName};
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, TopicName};
 
 use super::group::GroupOptions;
 use super::start_at::StartAt;
@@ -50,6 +51,8 @@ pub(crate) struct Assigned {
     /// `None` stands for all partitions, including those added later.
     pub(crate) partition: Option<PartitionIndex>,
     pub(crate) start: StartAt,
+    /// The offsets to read, if they are resolved already.
+    pub(crate) offsets: Option<Range<Offset>>,
 }
 
 /// The options of a consumer.
@@ -142,6 +145,7 @@ mod tests {
             topic: TopicName::new("events").unwrap(),
             partition: partition.map(PartitionIndex::new),
             start: StartAt::Earliest,
+            offsets: None,
         }
     }
 

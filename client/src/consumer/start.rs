@@ -1,7 +1,6 @@
 //! Finds the partitions to read and the start offset of each.
 
 use std::collections::{BTreeMap, HashMap};
-use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use thalweg_protocol::native::{FetchOffsetsRequest, GroupPartitions, OffsetQuery};
@@ -12,7 +11,7 @@ use thalweg_protocol::{
 use super::fetch_buffer::{Activity, PartitionState};
 use super::options::{Assigned, ConsumerOptions};
 use super::start_at::StartAt;
-use crate::clock::{now, wall_clock};
+use crate::clock::now;
 use crate::error::{AdminError, CallError, ConsumeError};
 use crate::router::{Router, UNKNOWN_TOPIC_GRACE};
 
@@ -38,6 +37,9 @@ pub(crate) async fn assigned_partitions(
             let (group, topic) = (group.clone(), state.topic.to_string());
             let partition = state.partition;
             return Err(ConsumeError::NothingCommitted { group, topic, partition });
+        } else if state.stop.is_some() {
+            // The range is resolved already.
+            starts.push(StartAt::Offset(state.begin));
         } else {
             starts.push(origin);
         }
@@ -56,6 +58,11 @@ pub(crate) async fn assigned_partitions(
             lower_stops(router, &mut wanted, options.stop_before, options.isolation).await?;
         }
     }
+    for state in &mut wanted {
+        if state.stop.is_some_and(|stop| state.fetch_offset >= stop) {
+            state.activity = Activity::Finished;
+        }
+    }
     Ok(wanted)
 }
 
@@ -70,9 +77,6 @@ async fn lower_stops(
     let ends = resolve_all(router, states, &positions, isolation).await?;
     for (state, end) in states.iter_mut().zip(ends) {
         state.stop = Some(state.stop.map_or(end, |earlier| earlier.min(end)));
-        if state.fetch_offset >= end {
-            state.activity = Activity::Finished;
-        }
     }
     Ok(())
 }
@@ -183,7 +187,11 @@ async fn partitions(
             partitions: topic.partitions.len(),
         });
     }
-    let state = PartitionState::new(&topic.name, topic.id, partition, Offset::ZERO, start);
+    let mut state = PartitionState::new(&topic.name, topic.id, partition, Offset::ZERO, start);
+    if let Some(offsets) = &assigned.offsets {
+        state.begin_at(offsets.start);
+        state.stop = Some(offsets.end);
+    }
     Ok(vec![state])
 }
 
@@ -195,19 +203,8 @@ pub(crate) async fn resolve(
     start: StartAt,
     isolation: Isolation,
 ) -> Result<Offset, ConsumeError> {
-    look_up(router, topic, partition, start, isolation).await.map_err(consume_error)
-}
-
-/// Like [`resolve`], for callers other than a consumer.
-pub(crate) async fn look_up(
-    router: &Router,
-    topic: &TopicName,
-    partition: PartitionIndex,
-    start: StartAt,
-    isolation: Isolation,
-) -> Result<Offset, AdminError> {
-    let offsets = look_up_all(router, topic, &[partition], start, isolation).await?;
-    Ok(offsets[0])
+    let offsets = look_up_all(router, topic, &[partition], start, isolation).await;
+    Ok(offsets.map_err(consume_error)?[0])
 }
 
 /// Returns one offset for each partition, in their order.
@@ -218,13 +215,12 @@ async fn look_up_all(
     start: StartAt,
     isolation: Isolation,
 ) -> Result<Vec<Offset>, AdminError> {
-    let query = match start {
-        StartAt::Offset(offset) => return Ok(vec![offset; partitions.len()]),
-        StartAt::Earliest => OffsetQuery::Earliest,
-        StartAt::Latest => OffsetQuery::Latest,
-        StartAt::Time(time) => OffsetQuery::AtOrAfter(time.max(EPOCH)),
-        StartAt::Ago(age) => OffsetQuery::AtOrAfter(before(age)),
-        StartAt::Committed => return Err(crate::ConfigError::NoGroup.into()),
+    let query = match (start, start.time()) {
+        (_, Some(time)) => OffsetQuery::AtOrAfter(time),
+        (StartAt::Offset(offset), _) => return Ok(vec![offset; partitions.len()]),
+        (StartAt::Committed, _) => return Err(crate::ConfigError::NoGroup.into()),
+        (StartAt::Earliest, _) => OffsetQuery::Earliest,
+        _ => OffsetQuery::Latest,
     };
     let list = |query| router.list_offsets(topic, partitions, query, isolation);
     if !matches!(query, OffsetQuery::AtOrAfter(_)) {
@@ -252,13 +248,6 @@ pub(crate) async fn end(
         return Ok(end);
     }
     Ok(resolve(router, topic, partition, stop_before, isolation).await?.min(end))
-}
-
-const EPOCH: thalweg_protocol::TimestampMs = thalweg_protocol::TimestampMs::new(0);
-
-fn before(age: Duration) -> thalweg_protocol::TimestampMs {
-    let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
-    wall_clock().plus(age_ms.saturating_neg()).max(EPOCH)
 }
 
 /// Converts an error of a shared lookup to the consumer's error type.

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use thalweg_protocol::{Offset, TimestampMs};
 
+use crate::clock::wall_clock;
+
 /// Where to start reading a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StartAt {
@@ -20,4 +22,19 @@ pub enum StartAt {
     /// The group's committed offset; an error if there is none. Needs
     /// [`ConsumerBuilder::group`](crate::ConsumerBuilder::group).
     Committed,
+}
+
+impl StartAt {
+    /// The time that this position stands for now, if it is a time.
+    pub(super) fn time(self) -> Option<TimestampMs> {
+        let time = match self {
+            Self::Time(time) => time,
+            Self::Ago(age) => {
+                let age_ms = i64::try_from(age.as_millis()).unwrap_or(i64::MAX);
+                wall_clock().plus(age_ms.saturating_neg())
+            }
+            Self::Earliest | Self::Latest | Self::Offset(_) | Self::Committed => return None,
+        };
+        Some(time.max(TimestampMs::new(0)))
+    }
 }

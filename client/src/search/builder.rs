@@ -1,12 +1,14 @@
 //! The options of a search, and its start.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use thalweg_protocol::batch::Record;
 use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::MetadataRequest;
 use thalweg_protocol::{ErrorCode, Isolation, Offset, PartitionIndex, TopicId, TopicName};
+use tokio::time::timeout;
 
 use super::cursor::SearchCursor;
 use super::handle::Search;
@@ -18,6 +20,9 @@ use crate::error::{AdminError, ConfigError};
 use crate::producer::partition_of_key;
 use crate::record::Partition;
 use crate::router::{Router, Target, only};
+
+/// The wait for the ranges of all partitions together, which spares each partition its own lookups.
+const RESOLVE_MAX: Duration = Duration::from_secs(2);
 
 impl Client {
     /// Searches a topic for the records that match `filter`. Needs the right to read the topic.
@@ -132,7 +137,7 @@ impl SearchBuilder {
         self
     }
 
-    /// Checks the options and looks up the topic.
+    /// Checks the options, and looks up the topic and its offsets.
     pub async fn start(self) -> Result<Search, AdminError> {
         let topic = TopicName::new(&self.topic).map_err(ConfigError::from)?;
         self.filter.check().map_err(ConfigError::from)?;
@@ -162,8 +167,19 @@ impl SearchBuilder {
             self;
         let preferred = filter.key.as_ref().map(|key| partition_of_key(key, count));
         let preferred = preferred.and_then(|it| i32::try_from(it).ok()).map(PartitionIndex::new);
-        let query =
-            Query { router, topic, topic_id, filter, isolation, start_at, stop_before, refinement };
+        let query = Query {
+            router,
+            topic,
+            topic_id,
+            filter,
+            isolation,
+            start_at,
+            stop_before,
+            refinement,
+            ranges: Mutex::default(),
+        };
+        // After a failure each partition resolves its own range, so only unavailable partitions fail.
+        drop(timeout(RESOLVE_MAX, query.resolve(&positions)).await);
         Ok(Search::new(query, Plan::new(positions, preferred, limits)))
     }
 

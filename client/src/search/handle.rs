@@ -17,7 +17,7 @@ use crate::error::{AdminError, CallError};
 /// A running search, from [`Client::search`](crate::Client::search). Dropping it cancels it.
 ///
 /// The hits of a partition come newest first; those of different partitions are interleaved. Each
-/// partition is searched up to the end that it has at its first request.
+/// partition is searched up to the end that it has at the start of the search.
 ///
 /// A partition that cannot be searched does not fail the search, so **check
 /// [`is_complete`](Self::is_complete) before concluding that a record does not exist**.
@@ -93,18 +93,28 @@ impl Search {
         self.plan.progress()
     }
 
-    /// Whether every offset of the range was searched, so that no further hit exists.
+    /// Whether every offset of the range was searched, so that no further hit exists. See also
+    /// [`SearchProgress::undecoded`].
     pub fn is_complete(&self) -> bool {
-        self.plan.is_complete()
+        self.plan.is_complete() && self.query.unreadable().is_empty()
     }
 
     /// The offsets that were not searched, by partition and offset.
     pub fn gaps(&self) -> Vec<SearchGap> {
-        self.plan.gaps()
+        let mut gaps = self.plan.gaps();
+        gaps.extend(self.query.unreadable());
+        gaps.sort_by_key(|gap| (gap.partition, gap.start));
+        gaps
     }
 
-    /// The position for [`SearchBuilder::resume`](crate::SearchBuilder::resume): all gaps except
-    /// the damaged ranges. `None` if there are no such gaps.
+    /// The number of offsets below the log starts. They are gaps only if the search begins at an
+    /// offset or a time that reaches them.
+    pub fn deleted_offsets(&self) -> u64 {
+        self.query.deleted_offsets()
+    }
+
+    /// The position for [`SearchBuilder::resume`](crate::SearchBuilder::resume): the gaps that
+    /// were not reached, or whose leader has failed. `None` if there are no such gaps.
     pub fn cursor(&self) -> Option<SearchCursor> {
         let mut cursor = self.plan.cursor()?;
         cursor.topic = Some(self.query.topic_id);

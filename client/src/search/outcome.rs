@@ -29,6 +29,9 @@ pub struct SearchProgress {
     pub bytes_read: u64,
     /// The number of offsets that the search has passed.
     pub offsets_searched: u64,
+    /// The number of other records that might match if they were decoded with their schema; see
+    /// [`RecordFilter::pass_framed`](crate::RecordFilter::pass_framed).
+    pub undecoded: u64,
 }
 
 /// Offsets of a partition that were not searched, and may hold further hits.
@@ -53,8 +56,12 @@ pub enum GapReason {
     NotReached,
     /// The records are damaged on the leader's disk.
     Damaged,
-    /// The leader runs a release that cannot search.
+    /// The leader runs a release that cannot search, or not with this filter.
     OlderBroker,
     /// The partition could not be searched within the API timeout.
     Unavailable(Box<AdminError>),
+    /// The records were deleted; see [`PartitionRange::deleted`](crate::PartitionRange::deleted).
+    Deleted,
+    /// An open transaction holds the records back.
+    OpenTransaction,
 }

@@ -100,8 +100,15 @@ impl Plan {
         partition: PartitionIndex,
         response: FindRecordsResponse,
     ) -> SearchPage {
-        let FindRecordsResponse { start, end, mut resume, bytes_read, damaged, mut hits } =
-            response;
+        let FindRecordsResponse {
+            start,
+            end,
+            mut resume,
+            bytes_read,
+            damaged,
+            mut hits,
+            undecoded,
+        } = response;
         // Concurrent requests may each find as many hits as the limit allows.
         let allowed = self.limits.hits_max.saturating_sub(self.progress.hits);
         let allowed = usize::try_from(allowed).unwrap_or(usize::MAX);
@@ -118,6 +125,7 @@ impl Plan {
         let searched = u64::try_from(end.since(resume)).unwrap_or(0);
         progress.hits += u64::try_from(hits.len()).unwrap_or(0);
         progress.bytes_read = progress.bytes_read.saturating_add(bytes_read);
+        progress.undecoded = progress.undecoded.saturating_add(undecoded);
         progress.offsets_searched = progress.offsets_searched.saturating_add(searched);
 
         self.in_flight -= 1;

@@ -1,7 +1,8 @@
 //! Sends one step of a search to the leader of its partition.
 
+use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -10,8 +11,9 @@ use thalweg_protocol::filter::RecordFilter;
 use thalweg_protocol::native::{ApiError, FindRecordsRequest, FindRecordsResponse};
 use thalweg_protocol::{ErrorCode, Isolation, Offset, PartitionIndex, TopicId, TopicName};
 
+use super::outcome::{GapReason, SearchGap};
 use super::plan::Step;
-use crate::consumer::{StartAt, look_up};
+use crate::consumer::{PartitionRange, RangeLookup, StartAt};
 use crate::error::AdminError;
 use crate::metadata::Topic;
 use crate::pool::Lane;
@@ -33,6 +35,8 @@ pub(super) struct Query {
     pub(super) start_at: StartAt,
     pub(super) stop_before: StartAt,
     pub(super) refinement: Option<Refinement>,
+    /// The ranges that are resolved so far.
+    pub(super) ranges: Mutex<BTreeMap<PartitionIndex, PartitionRange>>,
 }
 
 type Refine = dyn Fn(Vec<Record>) -> BoxFuture<'static, Vec<Record>> + Send + Sync;
@@ -71,6 +75,11 @@ impl Query {
             .router
             .ask_leader_over(ROUTE, &operation, &self.topic, partition, make, judge)
             .await?;
+        if response.start > start
+            && let Some(range) = self.ranges().get_mut(&partition)
+        {
+            range.raise_log_start(response.start);
+        }
         if let Some(Refinement(refine)) = &self.refinement {
             response.hits = refine(response.hits).await;
         }
@@ -82,23 +91,59 @@ impl Query {
         self.router.leader(&self.topic, partition).map(|leader| leader.address)
     }
 
+    /// Resolves the ranges of these partitions, each below its offset if it has one.
+    pub(super) async fn resolve(
+        &self,
+        positions: &[(PartitionIndex, Option<Offset>)],
+    ) -> Result<(), AdminError> {
+        let lookup =
+            RangeLookup { router: &self.router, topic: &self.topic, isolation: self.isolation };
+        let partitions: Vec<_> = positions.iter().map(|(partition, _)| *partition).collect();
+        let ranges = lookup.resolve(&partitions, self.start_at, self.stop_before).await?;
+        for (mut range, (partition, end)) in ranges.into_iter().zip(positions) {
+            if let Some(end) = end {
+                range.stop_before(*end);
+            }
+            self.ranges().insert(*partition, range);
+        }
+        Ok(())
+    }
+
     async fn range(&self, step: Step) -> Result<(Offset, Offset), AdminError> {
         if let (Some(start), Some(end)) = (step.start, step.end) {
             return Ok((start, end));
         }
-        let start = self.offset(step.partition, self.start_at).await?;
-        let end = self.offset(step.partition, self.stop_before).await?;
-        Ok((start, step.end.map_or(end, |resume| resume.min(end))))
+        loop {
+            let known = self.ranges().get(&step.partition).map(|range| range.offsets.clone());
+            match known {
+                Some(offsets) => return Ok((offsets.start, offsets.end)),
+                None => self.resolve(&[(step.partition, step.end)]).await?,
+            }
+        }
     }
 
-    async fn offset(&self, partition: PartitionIndex, at: StartAt) -> Result<Offset, AdminError> {
-        // The leader limits the range to its log, so the ends need no request.
-        let offset = match at {
-            StartAt::Earliest => Offset::ZERO,
-            StartAt::Latest => Offset::new(i64::MAX),
-            _ => look_up(&self.router, &self.topic, partition, at, self.isolation).await?,
-        };
-        Ok(offset.max(Offset::ZERO))
+    /// The requested offsets that no search can read now.
+    pub(super) fn unreadable(&self) -> Vec<SearchGap> {
+        let mut gaps = Vec::new();
+        for (&partition, range) in self.ranges().iter() {
+            let parts = [
+                (range.deleted(), GapReason::Deleted),
+                (range.held_back(), GapReason::OpenTransaction),
+            ];
+            gaps.extend(parts.into_iter().filter_map(|(offsets, reason)| {
+                let (start, end) = offsets.map(|it| (it.start, it.end))?;
+                Some(SearchGap { partition, start: Some(start), end: Some(end), reason })
+            }));
+        }
+        gaps
+    }
+
+    pub(super) fn deleted_offsets(&self) -> u64 {
+        self.ranges().values().map(|range| range.log.start.get().unsigned_abs()).sum()
+    }
+
+    fn ranges(&self) -> MutexGuard<'_, BTreeMap<PartitionIndex, PartitionRange>> {
+        self.ranges.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -19,5 +19,13 @@ pub(super) fn find_records(
     let end = request.end.min(Offset::new(log.log_end));
     let start = request.start.min(end);
     let resume = end.plus(-1).max(start);
-    Ok(FindRecordsResponse { start, end, resume, bytes_read: 1, damaged: vec![], hits: vec![] })
+    Ok(FindRecordsResponse {
+        start,
+        end,
+        resume,
+        bytes_read: 1,
+        damaged: vec![],
+        hits: vec![],
+        undecoded: 0,
+    })
 }

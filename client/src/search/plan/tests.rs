@@ -34,6 +34,7 @@ fn respond(step: Step, count: i64) -> FindRecordsResponse {
         end: Offset::new(DAMAGED.end.min(end)),
     };
     FindRecordsResponse {
+        undecoded: 0,
         start: Offset::ZERO,
         end: Offset::new(end),
         resume: Offset::new(resume),

@@ -1,0 +1,215 @@
+//! Resolves a start, an end and an isolation to the offsets that a reader gets, and to the offsets
+//! that it asked for and does not get.
+//!
+//! ```text
+//!     10 11 12 | 13 14 15 16 | 17 18 19 |
+//!      deleted |   offsets   | held back|
+//!              ^ log start   ^ last     ^ high watermark
+//!                              stable offset
+//! ```
+
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
+
+use futures_util::future::try_join;
+use thalweg_protocol::native::OffsetQuery;
+use thalweg_protocol::{Isolation, Offset, PartitionIndex, TimestampMs, TopicName};
+
+use super::start_at::StartAt;
+use crate::admin::ListedOffset;
+use crate::error::{AdminError, ConfigError};
+use crate::router::Router;
+
+/// An end that no log reaches.
+const NO_END: Offset = Offset::new(i64::MAX);
+
+/// The requested part of one partition at one moment, from
+/// [`Client::ranges`](crate::Client::ranges).
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PartitionRange {
+    /// The topic.
+    pub topic: TopicName,
+    /// The partition.
+    pub partition: PartitionIndex,
+    /// From the log start to the high watermark.
+    pub log: Range<Offset>,
+    /// The requested offsets that can be read.
+    pub offsets: Range<Offset>,
+    /// The timestamp of the first record, if the range starts at a time.
+    pub start_timestamp: Option<TimestampMs>,
+    /// The position that a consumer looks up again if the log start passes it before the first fetch.
+    pub(super) origin: StartAt,
+    /// From the start to the end that were requested, also outside of the log.
+    requested: Range<Offset>,
+    /// The last stable offset, or the high watermark for a reader of all records.
+    readable_end: Offset,
+}
+
+impl PartitionRange {
+    /// The requested offsets that were deleted. For a start at a time, these are all deleted
+    /// offsets, because their times are unknown. [`StartAt::Earliest`] requests none of them.
+    pub fn deleted(&self) -> Option<Range<Offset>> {
+        not_empty(self.requested.start..self.requested.end.min(self.log.start))
+    }
+
+    /// The requested offsets that an open transaction holds back.
+    pub fn held_back(&self) -> Option<Range<Offset>> {
+        let start = self.requested.start.max(self.readable_end);
+        not_empty(start..self.requested.end.min(self.log.end))
+    }
+
+    /// Replaces the start, as for a reader that continues at its position.
+    pub fn start_at(&mut self, offset: Offset) {
+        (self.origin, self.start_timestamp) = (StartAt::Offset(offset), None);
+        self.request(offset..self.requested.end);
+    }
+
+    /// Lowers the end to `offset`, unless the range ends earlier.
+    pub fn stop_before(&mut self, offset: Offset) {
+        self.request(self.requested.start..self.requested.end.min(offset));
+    }
+
+    /// Accounts for records that were deleted after the range was resolved.
+    pub(crate) fn raise_log_start(&mut self, log_start: Offset) {
+        self.log.start = self.log.start.max(log_start);
+        if self.origin == StartAt::Earliest {
+            self.requested.start = self.log.start;
+        }
+    }
+
+    fn whole(
+        topic: &TopicName,
+        partition: PartitionIndex,
+        log: Range<Offset>,
+        readable_end: Offset,
+        origin: StartAt,
+    ) -> Self {
+        let readable_end = readable_end.max(log.start);
+        let (offsets, requested) = (log.start..readable_end, log.start..NO_END);
+        let topic = topic.clone();
+        Self {
+            topic,
+            partition,
+            log,
+            offsets,
+            start_timestamp: None,
+            origin,
+            requested,
+            readable_end,
+        }
+    }
+
+    /// Applies the start and the end. For a time, `first` and `end` are the results of its lookup.
+    fn select(&mut self, first: Option<&ListedOffset>, until: StartAt, end: Option<&ListedOffset>) {
+        let is_found = |listed: &&ListedOffset| listed.offset != Offset::NONE;
+        let (first, end) = (first.filter(is_found), end.filter(is_found));
+        self.start_timestamp = first.map(|record| record.timestamp);
+        let start = match self.origin {
+            StartAt::Earliest => self.log.start,
+            // One offset stands for all partitions, which may end before it.
+            StartAt::Offset(offset) => offset.clamp(Offset::ZERO, self.log.end),
+            _ => first.map_or(self.readable_end, |record| record.offset),
+        };
+        let end = match until {
+            StartAt::Earliest => self.log.start,
+            StartAt::Offset(offset) => offset,
+            _ => end.map_or(NO_END, |record| record.offset),
+        };
+        self.request(start..end);
+    }
+
+    fn request(&mut self, requested: Range<Offset>) {
+        let start = requested.start.max(self.log.start);
+        self.offsets = start..requested.end.min(self.readable_end).max(start);
+        self.requested = requested;
+    }
+}
+
+fn not_empty(range: Range<Offset>) -> Option<Range<Offset>> {
+    (!range.is_empty()).then_some(range)
+}
+
+/// The lookups for the ranges of one topic.
+#[derive(Clone, Copy)]
+pub(crate) struct RangeLookup<'a> {
+    pub(crate) router: &'a Router,
+    pub(crate) topic: &'a TopicName,
+    pub(crate) isolation: Isolation,
+}
+
+impl RangeLookup<'_> {
+    /// One range for each partition, in their order.
+    pub(crate) async fn resolve(
+        self,
+        partitions: &[PartitionIndex],
+        from: StartAt,
+        until: StartAt,
+    ) -> Result<Vec<PartitionRange>, AdminError> {
+        if from == StartAt::Committed || until == StartAt::Committed {
+            return Err(ConfigError::NoGroup.into());
+        }
+        // The ends come first. Later ends would skip the records that arrive during a search by time.
+        let mut ranges = self.logs(partitions, from).await?;
+        let (starts, ends) =
+            try_join(self.by_time(partitions, from), self.by_time(partitions, until)).await?;
+        for (index, range) in ranges.iter_mut().enumerate() {
+            range.select(starts.get(index), until, ends.get(index));
+        }
+        if from.time().is_some() {
+            self.include_deleted(&mut ranges).await?;
+        }
+        Ok(ranges)
+    }
+
+    /// The whole logs.
+    async fn logs(
+        self,
+        partitions: &[PartitionIndex],
+        origin: StartAt,
+    ) -> Result<Vec<PartitionRange>, AdminError> {
+        let list =
+            |query, isolation| self.router.list_offsets(self.topic, partitions, query, isolation);
+        let all = Isolation::ReadUncommitted;
+        let (starts, ends) =
+            try_join(list(OffsetQuery::Earliest, all), list(OffsetQuery::Latest, all)).await?;
+        // After the high watermarks, or new records would seem to be held back.
+        let readable = if self.isolation == all {
+            ends.clone()
+        } else {
+            list(OffsetQuery::Latest, self.isolation).await?
+        };
+        let ranges = starts.iter().zip(ends).zip(readable).map(|((start, end), readable)| {
+            let log = start.offset..end.offset.max(readable.offset).max(start.offset);
+            PartitionRange::whole(self.topic, start.partition, log, readable.offset, origin)
+        });
+        Ok(ranges.collect())
+    }
+
+    /// The first record at `position` in each partition; nothing if the position is no time.
+    async fn by_time(
+        self,
+        partitions: &[PartitionIndex],
+        position: StartAt,
+    ) -> Result<Vec<ListedOffset>, AdminError> {
+        let Some(time) = position.time() else { return Ok(Vec::new()) };
+        let query = OffsetQuery::AtOrAfter(time);
+        self.router.list_offsets(self.topic, partitions, query, self.isolation).await
+    }
+
+    /// If no record of a log is older than the requested time, deleted records may be recent enough, too.
+    async fn include_deleted(self, ranges: &mut [PartitionRange]) -> Result<(), AdminError> {
+        let mut shortened: Vec<_> =
+            ranges.iter_mut().filter(|range| range.log.start > Offset::ZERO).collect();
+        let partitions: Vec<_> = shortened.iter().map(|range| range.partition).collect();
+        let firsts = self.by_time(&partitions, StartAt::Time(TimestampMs::new(0))).await?;
+        for (range, first) in shortened.iter_mut().zip(firsts) {
+            if first.offset == Offset::NONE || first.offset >= range.requested.start {
+                range.request(Offset::ZERO..range.requested.end);
+            }
+        }
+        Ok(())
+    }
+}
