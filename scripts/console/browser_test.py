@@ -14,12 +14,13 @@ from pathlib import Path
 import checks
 from browser import Browser, Failure, chromium
 from cluster import cluster
+from records import RECORD_TASKS
 from scene import Scene, expect, fill
 from tasks import FIVE_TASKS
 
 Step = Callable[[Scene], None]
 
-SHORT: list[Step] = [checks.log_in, *FIVE_TASKS, checks.markup_stays_text]
+SHORT: list[Step] = [checks.log_in, *RECORD_TASKS, *FIVE_TASKS, checks.markup_stays_text]
 WITH_LOGIN: list[Step] = [
     *SHORT,
     checks.foreign_page_reads_and_changes_nothing,
@@ -27,6 +28,7 @@ WITH_LOGIN: list[Step] = [
     checks.another_user_sees_only_its_topics,
 ]
 WITHOUT_LOGIN: list[Step] = [
+    *RECORD_TASKS,
     *FIVE_TASKS,
     checks.live_tail_shows_new_records,
     checks.create_and_delete_a_topic,

@@ -22,6 +22,7 @@ use crate::logging;
 use crate::man;
 use crate::produce::ProduceArgs;
 use crate::ready::ReadyArgs;
+use crate::republish::RepublishArgs;
 use crate::security::SecurityCommand;
 use crate::serve::ServeArgs;
 use crate::top::TopArgs;
@@ -77,6 +78,8 @@ enum Command {
     Consume(Box<ConsumeArgs>),
     /// Find records by key, header, field or text, and the groups that have passed them
     Find(Box<FindArgs>),
+    /// Publish chosen records again to another topic, as for dead letters
+    Republish(Box<RepublishArgs>),
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(GroupCommand),
@@ -142,6 +145,7 @@ impl Cli {
             Command::Produce(args) => args.run(console),
             Command::Consume(args) => args.run(console),
             Command::Find(args) => args.run(console),
+            Command::Republish(args) => args.run(console),
             Command::Group(command) => command.run(console),
             Command::Transaction(command) => command.run(console),
             Command::Cluster(command) => command.run(console),

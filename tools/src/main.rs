@@ -30,6 +30,7 @@ mod private_file;
 mod produce;
 mod reader;
 mod ready;
+mod republish;
 mod runtime;
 mod schema_registry;
 mod security;

@@ -1,4 +1,4 @@
-//! The formats in which `consume` prints a record: its value, a JSON object, or fields in a pattern.
+//! The formats in which `consume` prints a record: its value, a JSON object, a row of CSV, or fields in a pattern.
 
 use std::io::{self, Write};
 use std::str::FromStr;
@@ -6,7 +6,8 @@ use std::str::FromStr;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_client::ConsumedRecord;
-use thalweg_operations::read::{Encoding, JsonRecord};
+use thalweg_operations::Failure;
+use thalweg_operations::read::{Columns, CsvRows, Encoding, JsonRecord};
 use thalweg_operations::timestamp;
 use thalweg_schemas::DecodedRecord;
 
@@ -17,6 +18,8 @@ pub(crate) enum Format {
     Value,
     /// One JSON object per line.
     Json,
+    /// A heading, and a row for each record.
+    Csv(CsvRows),
     /// A user-defined text with fields. A line break is added unless it ends with one, with a NUL or with `\c`.
     Pattern(Vec<Piece>),
 }
@@ -44,7 +47,7 @@ pub(crate) enum Piece {
     Headers,
 }
 
-const EXPECTED: &str = "expected: value; json; or a pattern of %t topic, %p partition, %o offset, \
+const EXPECTED: &str = "expected: value; json; csv; or a pattern of %t topic, %p partition, %o offset, \
      %d date and time, %T the same in ms, %k key, %v value, %h headers, %% a percent sign, \\n a line break, \\t a tab, \
      \\0 a NUL, and at the end \\c for no line break";
 
@@ -55,8 +58,27 @@ impl FromStr for Format {
         match text {
             "value" => Ok(Self::Value),
             "json" => Ok(Self::Json),
+            "csv" => Ok(Self::Csv(CsvRows::default())),
             _ if !text.contains('%') => Err(EXPECTED.to_owned()),
             pattern => pieces(pattern).map(Self::Pattern),
+        }
+    }
+}
+
+impl Format {
+    /// Applies `--columns`, and checks that the options fit.
+    pub(crate) fn with(
+        self,
+        columns: Option<&Columns>,
+        encoding: Encoding,
+    ) -> Result<Self, Failure> {
+        match (self, columns) {
+            (Self::Csv(_), _) if encoding == Encoding::Base64 => {
+                Err(Failure::usage("--format csv prints text; use --format json for Base64"))
+            }
+            (Self::Csv(_), Some(columns)) => Ok(Self::Csv(CsvRows { columns: columns.clone() })),
+            (_, Some(_)) => Err(Failure::usage("--columns needs --format csv")),
+            (format, None) => Ok(format),
         }
     }
 }
@@ -137,6 +159,11 @@ impl Printer {
         Self { format, encoding }
     }
 
+    /// Writes what precedes the records.
+    pub(crate) fn begin(&self, out: &mut dyn Write) -> io::Result<()> {
+        if let Format::Csv(rows) = &self.format { rows.write_heading(out) } else { Ok(()) }
+    }
+
     /// Writes one record.
     pub(crate) fn write(
         &self,
@@ -149,6 +176,7 @@ impl Printer {
                 serde_json::to_writer(&mut *out, &JsonRecord::new(record, decoded, self.encoding))?;
                 out.write_all(b"\n")
             }
+            Format::Csv(rows) => rows.write(out, record, decoded),
             Format::Value => {
                 self.piece(out, &Piece::Value, record, decoded)?;
                 out.write_all(b"\n")

@@ -15,6 +15,7 @@ use thalweg_client::{
     Offset,
 };
 use thalweg_operations::failure::{Failure, trying_on};
+use thalweg_operations::read::End;
 use tokio::time::{Interval, interval, timeout};
 
 use super::format::Printer;
@@ -104,7 +105,14 @@ pub(super) async fn read(
 }
 
 async fn join(args: &ConsumeArgs, group: &str, client: &Client) -> Result<Consumer, ConsumeError> {
-    let builder = args.request().builder(client).group(group);
+    let request = args.request();
+    let builder = request.builder(client).group(group);
+    // A member learns its partitions later, so its consumer resolves their ends.
+    let builder = match request.end {
+        End::Now => builder.stop_at_end(),
+        End::Before(place) => builder.stop_before(place),
+        End::Never => builder,
+    };
     let builder = match args.subject() {
         Subject::Topic(topic) => builder.subscribe([topic]),
         Subject::Pattern(pattern) => builder.subscribe_pattern(pattern),

@@ -8,7 +8,7 @@ use clap::builder::NonEmptyStringValueParser;
 use clap_complete::ArgValueCandidates;
 use thalweg_client::Isolation;
 use thalweg_operations::read::{
-    Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
+    Columns, Encoding, End, EndBefore, IsolationName, ReadRequest, Start, StartFrom,
 };
 use thalweg_operations::values;
 
@@ -65,11 +65,15 @@ pub(crate) struct ConsumeArgs {
     #[arg(short, long)]
     pub(super) follow: bool,
 
-    /// The output format: value, json, or a pattern such as '%k %v' with the fields %t topic, %p partition, %o offset, %d
+    /// The output format: value, json, csv, or a pattern such as '%k %v' with the fields %t topic, %p partition, %o offset, %d
     /// date and time, %T time in ms, %k key, %v value, %h headers. A line break follows each record, unless the
     /// pattern ends with \0 (a NUL) or \c (nothing)
     #[arg(long, value_name = "FORMAT")]
     pub(super) format: Option<Format>,
+
+    /// With --format csv: these fields of JSON values instead of the whole value, such as id,customer.name
+    #[arg(long, value_name = "PATHS", requires = "format")]
+    pub(super) columns: Option<Columns>,
 
     /// How keys, values and headers are printed
     #[arg(long, value_enum, default_value = "text")]

@@ -4,9 +4,9 @@ use std::future::{Future, poll_fn};
 use std::pin::pin;
 use std::task::Poll;
 
-use thalweg_client::{Client, ConsumeError, ConsumedRecord, Isolation, StartAt};
+use thalweg_client::{Client, ConsumeError, ConsumedRecord, StartAt};
 use thalweg_operations::failure::{Failure, trying_on};
-use thalweg_operations::read::{Bounds, Reader, Start};
+use thalweg_operations::read::{Gap, ReadRequest, Reader, Start};
 
 use super::format::{Format, Printer};
 use super::options::{ConsumeArgs, Subject};
@@ -35,38 +35,45 @@ impl ConsumeArgs {
         } else {
             Format::Value
         });
-        let printer = Printer::new(format, self.encoding);
-        let result = match &self.group {
-            Some(group) => {
-                self.check_for_group(&client).await?;
-                super::member::read(&self, group, &client, &printer, decoder, console).await
-            }
-            None => self.read_assigned(&client, &printer, decoder, console).await,
+        let printer =
+            Printer::new(format.with(self.columns.as_ref(), self.encoding)?, self.encoding);
+        let Some(group) = &self.group else {
+            return self.read_assigned(&client, &printer, decoder, console).await;
         };
+        self.check_for_group(&client).await?;
+        printer.begin(console.out())?;
+        let result = super::member::read(&self, group, &client, &printer, decoder, console).await;
         console.flush()?;
-        let subject = self.subject();
-        let is_whole = self.from.0 == StartAt::Earliest && self.until.is_none();
-        match (result?, &self.group) {
-            (0, Some(group)) if !self.follow => console.note(&format!(
-                "note: nothing of {subject} was left for this member; `thalweg group describe {group}` shows where the \
-                 group stands"
-            )),
-            (0, None) if self.follow || self.last == Some(0) => {}
-            (0, None) if self.is_held_back(&client).await => console.note(&format!(
-                "note: an open transaction holds back records of {subject}; `thalweg transaction list` names it"
-            )),
-            (0, None) => {
-                let partition = self.partition.map(|it| format!("partition {it} of "));
-                let read = format!("{}{subject}", partition.unwrap_or_default());
-                console.note(&if is_whole {
-                    format!("note: {read} is empty")
-                } else {
-                    format!("note: {read} has no record there; --from beginning starts at its first")
-                });
-            }
-            _ => {}
+        let records = result?;
+        if !self.follow
+            && !self.note_gaps(console, &self.gaps_of_group(&client, group).await)
+            && records == 0
+        {
+            console.note(&format!(
+                "note: nothing of {} was left for this member; `thalweg group describe {group}` shows where the group stands",
+                self.subject()
+            ));
         }
         Ok(())
+    }
+
+    /// Says which records were left out. Returns whether there are any.
+    fn note_gaps(&self, console: &Console, gaps: &[Gap]) -> bool {
+        let lines = Gap::describe_all(self.topic.as_deref().unwrap_or_default(), gaps);
+        for line in &lines {
+            console.note(&format!("note: not read: {line}"));
+        }
+        !lines.is_empty()
+    }
+
+    fn note_no_record(&self, console: &Console) {
+        let partition = self.partition.map(|it| format!("partition {it} of "));
+        let read = format!("{}{}", partition.unwrap_or_default(), self.subject());
+        console.note(&if self.from.0 == StartAt::Earliest && self.until.is_none() {
+            format!("note: {read} is empty")
+        } else {
+            format!("note: {read} has no record there; --from beginning starts at its first")
+        });
     }
 
     fn client(&self) -> Result<Client, Failure> {
@@ -78,13 +85,12 @@ impl ConsumeArgs {
         Connect::build(builder)
     }
 
-    /// Whether an open transaction hides records from this reader. False if that cannot be found out.
-    async fn is_held_back(&self, client: &Client) -> bool {
-        let topic = self.topic.as_deref().unwrap_or_default();
-        let find = async {
-            Bounds::find(client, topic, self.partition).await?.end_at_stable(client).await
-        };
-        self.isolation() == Isolation::ReadCommitted && find.await.unwrap_or(false)
+    /// The records that the group cannot read from its committed offsets; none if that cannot be found out.
+    async fn gaps_of_group(&self, client: &Client, group: &str) -> Vec<Gap> {
+        let Subject::Topic(_) = self.subject() else { return Vec::new() };
+        let start = Start::Group { name: group.to_owned(), otherwise: self.from.0 };
+        let request = ReadRequest { start, ..self.request() };
+        Gap::in_ranges(&request.ranges(client).await.unwrap_or_default())
     }
 
     /// Reports an unreachable broker or an unknown topic or offset at once, instead of joining the group.
@@ -98,16 +104,22 @@ impl ConsumeArgs {
         request.check(client).await
     }
 
-    /// Prints records without a group; returns how many were printed.
+    /// Prints records without a group.
     async fn read_assigned(
         &self,
         client: &Client,
         printer: &Printer,
         mut decoder: WarningDecoder,
         console: &mut Console,
-    ) -> Result<u64, Failure> {
+    ) -> Result<(), Failure> {
         let mut records = 0;
         let mut reader = Reader::open(client, &self.request()).await?;
+        printer.begin(console.out())?;
+        // A reader that may wait for ever must not keep the reason until its end.
+        let waits = !self.ends();
+        if waits {
+            self.note_gaps(console, reader.gaps());
+        }
         while self.count.is_none_or(|count| records < count) {
             match next(&mut reader, console).await? {
                 None => break,
@@ -126,7 +138,12 @@ impl ConsumeArgs {
                 }
             }
         }
-        Ok(records)
+        console.flush()?;
+        if !waits && !self.note_gaps(console, reader.gaps()) && records == 0 && self.last != Some(0)
+        {
+            self.note_no_record(console);
+        }
+        Ok(())
     }
 }
 

@@ -4,8 +4,8 @@ use bytes::Bytes;
 use clap::{ArgGroup, Args};
 use clap_complete::ArgValueCandidates;
 use thalweg_client::SearchCursor;
-use thalweg_operations::find::{self, FindRequest};
-use thalweg_operations::read::{Encoding, EndBefore, IsolationName, StartFrom};
+use thalweg_operations::find::{self, FieldTest, FindRequest, Key};
+use thalweg_operations::read::{Columns, Encoding, EndBefore, IsolationName, StartFrom};
 use thalweg_operations::values;
 use thalweg_schemas::Decoder;
 
@@ -23,7 +23,8 @@ use crate::schema_registry::RegistryArgs;
     Examples:\n  \
     thalweg find orders --key order-17\n  \
     thalweg find orders --header trace=4bf92f35 --from 1h\n  \
-    thalweg find orders --field customer.id=42 --contains refund --output json"
+    thalweg find orders --field customer.id=42 --contains refund --output json\n  \
+    thalweg find orders --key-contains 4711 --field 'total>100' --format csv --columns id,total"
 )]
 pub(crate) struct FindArgs {
     /// The topic
@@ -38,13 +39,17 @@ pub(crate) struct FindArgs {
     #[arg(long, value_name = "BASE64", group = "condition", conflicts_with = "key", value_parser = find::key_base64)]
     key_base64: Option<Bytes>,
 
+    /// The key contains this text
+    #[arg(long, value_name = "TEXT", group = "condition", conflicts_with_all = ["key", "key_base64"], allow_negative_numbers = true)]
+    key_contains: Option<String>,
+
     /// The record has this header; may be repeated
     #[arg(long, value_name = "NAME=VALUE", group = "condition", value_parser = values::pair)]
     header: Vec<(String, String)>,
 
-    /// The value is JSON with this field, such as customer.id=42 or items.0.sku=A7; may be repeated
-    #[arg(long, value_name = "PATH=VALUE", group = "condition", value_parser = values::pair)]
-    field: Vec<(String, String)>,
+    /// The value is JSON with this field, such as customer.id=42, 'items[].sku!=A7' or 'total>=100'; may be repeated
+    #[arg(long, value_name = "PATH=VALUE", group = "condition")]
+    field: Vec<FieldTest>,
 
     /// The value contains this text; may be repeated
     #[arg(long, value_name = "TEXT", group = "condition", allow_negative_numbers = true)]
@@ -82,9 +87,13 @@ pub(crate) struct FindArgs {
     #[arg(long)]
     no_groups: bool,
 
-    /// Print only the records, as `thalweg consume` does: value, json, or a pattern such as '%p %o %v'
+    /// Print only the records, as `thalweg consume` does: value, json, csv, or a pattern such as '%p %o %v'
     #[arg(long, value_name = "FORMAT")]
     pub(super) format: Option<Format>,
+
+    /// With --format csv: these fields of JSON values instead of the whole value, such as id,customer.name
+    #[arg(long, value_name = "PATHS", requires = "format")]
+    pub(super) columns: Option<Columns>,
 
     /// How keys, values and headers are printed
     #[arg(long, value_enum, default_value = "text")]
@@ -102,7 +111,12 @@ impl FindArgs {
     pub(super) fn request(&self, decoder: Decoder) -> FindRequest {
         FindRequest {
             topic: self.topic.clone(),
-            key: self.key.clone().map(Bytes::from).or_else(|| self.key_base64.clone()),
+            key: self
+                .key
+                .clone()
+                .map(Key::Text)
+                .or_else(|| self.key_base64.clone().map(Key::Bytes)),
+            key_contains: self.key_contains.clone(),
             headers: self.header.clone(),
             fields: self.field.clone(),
             contains: self.contains.clone(),

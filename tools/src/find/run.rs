@@ -46,7 +46,11 @@ impl FindArgs {
     ) -> Result<Ending, Failure> {
         let request = self.request(self.registry.decoder()?);
         let mut decoder = WarningDecoder::new(request.decoder.clone(), self.encoding);
+        let format = self.format.clone().map(|it| it.with(self.columns.as_ref(), self.encoding));
+        let printer = format.transpose()?.map(|format| Printer::new(format, self.encoding));
+        let printer = printer.as_ref();
         let mut finder = Finder::start(&self.connect.client()?, &request).await?;
+        printer.map_or(Ok(()), |printer| printer.begin(console.out()))?;
         let mut signals = EndSignals::watch()?;
         let mut reported: Option<Started> = None;
         let signal = loop {
@@ -56,7 +60,7 @@ impl FindArgs {
                 hits = finder.next() => hits?,
             };
             let Some(hits) = hits else { break None };
-            self.print_hits(console, spinner, &mut decoder, &hits).await?;
+            self.print_hits(console, spinner, printer, &mut decoder, &hits).await?;
             spinner.set_message(finder.progress().to_string());
             let is_due = reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL);
             if is_due && self.prints_json(console) {
@@ -65,7 +69,7 @@ impl FindArgs {
                 reported = Some(Started::now());
             }
         };
-        self.print_hits(console, spinner, &mut decoder, &finder.take_held()).await?;
+        self.print_hits(console, spinner, printer, &mut decoder, &finder.take_held()).await?;
         Ok(Ending { summary: finder.summary(), signal })
     }
 
@@ -73,16 +77,16 @@ impl FindArgs {
         &self,
         console: &mut Console,
         spinner: &ProgressBar,
+        printer: Option<&Printer>,
         decoder: &mut WarningDecoder,
         hits: &[Hit],
     ) -> Result<(), Failure> {
-        let printer = self.format.clone().map(|format| Printer::new(format, self.encoding));
         // `suspend` holds the lock that `is_hidden` takes.
         let is_hidden = spinner.is_hidden();
         for hit in hits {
             let decoded = decoder.decode(&hit.record).await?;
             spinner.suspend(|| {
-                match &printer {
+                match printer {
                     Some(printer) => printer.write(console.out(), &hit.record, &decoded)?,
                     None => self.print_hit(console, hit, &decoded)?,
                 }
@@ -119,10 +123,11 @@ impl FindArgs {
             if let Some(error) = &summary.groups_error {
                 console.note(&format!("warning: groups may be missing: {}", printable(error)));
             }
-            console.note(&text::summary(summary, self.count, signal.is_some()));
+            console.note(&text::summary(&self.topic, summary, self.count, signal.is_some()));
         }
         let failures = text::failures(&self.topic, &summary.gaps);
-        let undecoded = summary.undecoded.as_ref().map(|it| printable(&it.to_string()));
+        let undecoded = summary.undecoded.as_ref().filter(|it| it.is_failure);
+        let undecoded = undecoded.map(|it| printable(&it.to_string()));
         let interruption = signal.map(|signal| format!("ended by {signal}"));
         failures.or(undecoded).or(interruption).map_or(Ok(()), |text| Err(Failure::failed(text)))
     }

@@ -2,14 +2,11 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use thalweg_operations::find::{Gap, GroupPosition, Hit, Reason, Summary};
-use thalweg_operations::read::Encoding;
+use thalweg_operations::find::{GroupPosition, Hit, Summary};
+use thalweg_operations::read::{Encoding, Gap, Reason};
 use thalweg_operations::timestamp;
-use thalweg_operations::values::{grouped, printable};
+use thalweg_operations::values::printable;
 use thalweg_schemas::DecodedRecord;
-
-/// The most gaps that an error names.
-const GAPS_NAMED_MAX: usize = 10;
 
 /// The first line of a hit: its place and time.
 pub(super) fn heading(Hit { record, .. }: &Hit) -> String {
@@ -52,9 +49,20 @@ fn position(position: &GroupPosition) -> String {
 }
 
 /// Says whether the search is complete, and how to continue it.
-pub(super) fn summary(summary: &Summary, hits_max: u64, is_interrupted: bool) -> String {
+pub(super) fn summary(
+    topic: &str,
+    summary: &Summary,
+    hits_max: u64,
+    is_interrupted: bool,
+) -> String {
     let verdict = if summary.complete { "complete" } else { "incomplete" };
     let mut lines = vec![format!("{verdict}: {}", summary.progress)];
+    let ordinary = summary.gaps.iter().filter(|gap| !gap.reason.is_failure());
+    let gaps =
+        Gap::describe_all(topic, ordinary).into_iter().map(|it| format!("not searched: {it}"));
+    let undecoded = summary.undecoded.iter().filter(|it| !it.is_failure).map(ToString::to_string);
+    let notes = gaps.chain(undecoded).chain(summary.hints.iter().cloned());
+    lines.extend(notes.map(|note| format!("note: {}", printable(&note))));
     if !is_interrupted && summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) {
         let option = if summary.progress.hits < hits_max { "--bytes-max" } else { "--count" };
         lines.push(format!("note: the search has stopped at the limit of {option}"));
@@ -65,13 +73,9 @@ pub(super) fn summary(summary: &Summary, hits_max: u64, is_interrupted: bool) ->
     lines.join("\n")
 }
 
-/// Names the gaps that no limit has caused; `None` if there are none.
+/// Names the gaps that a fault has caused; `None` if there are none.
 pub(super) fn failures(topic: &str, gaps: &[Gap]) -> Option<String> {
-    let mut failures = gaps.iter().filter_map(|gap| gap.describe(topic));
-    let mut lines: Vec<String> = failures.by_ref().take(GAPS_NAMED_MAX).collect();
-    if let more @ 1.. = failures.count() {
-        lines.push(format!("and {} more, which --output json lists", grouped(more)));
-    }
+    let lines = Gap::describe_all(topic, gaps.iter().filter(|gap| gap.reason.is_failure()));
     let heading = "these parts were not searched, and may hold further hits:";
     (!lines.is_empty()).then(|| format!("{heading}\n  {}", lines.join("\n  ")))
 }

@@ -1,21 +1,29 @@
-//! Tests the fields and texts of values that have a schema.
+//! Tests the keys and values that have a schema.
 //!
-//! Brokers know no schemas. They test all other conditions and all other values, and send the values in a registry's framing
-//! here.
+//! Brokers know no schemas. They test all other keys and values, and send those in a registry's framing here.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use thalweg_client::{FoundRecord, RecordFilter};
-use thalweg_schemas::{DecodeError, Decoder};
+use serde_json::Value;
+use thalweg_client::{Client, FoundRecord, RecordFilter};
+use thalweg_schemas::{DecodeError, Decoded, Decoder, schema_id};
+use tokio::time::timeout;
 
-/// The values that might be hits, but could not be decoded.
+use super::request::FindRequest;
+
+/// The size and the time of the sample that shows whether a topic's keys have a schema.
+const SAMPLE_RECORDS: u64 = 16;
+const SAMPLE_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// The records that might be hits, but could not be decoded.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Undecoded {
     pub(super) count: u64,
     pub(super) first_error: Option<DecodeError>,
 }
 
-/// The part of a search that runs on decoded values.
+/// The part of a search that runs on decoded keys and values.
 #[derive(Debug)]
 pub(super) struct DecodingFilter {
     decoder: Decoder,
@@ -26,8 +34,7 @@ pub(super) struct DecodingFilter {
 impl DecodingFilter {
     /// `None` if the brokers can run the whole filter.
     pub(super) fn new(decoder: &Decoder, filter: &RecordFilter) -> Option<Arc<Self>> {
-        let tests_values = !filter.fields.is_empty() || !filter.texts.is_empty();
-        (decoder.has_registry() && tests_values).then(|| {
+        (decoder.has_registry() && (filter.tests_values() || filter.decodes_key)).then(|| {
             let (decoder, filter) = (decoder.clone(), filter.clone());
             Arc::new(Self { decoder, filter, undecoded: Mutex::default() })
         })
@@ -37,29 +44,95 @@ impl DecodingFilter {
     pub(super) async fn keep(self: Arc<Self>, records: Vec<FoundRecord>) -> Vec<FoundRecord> {
         let mut hits = Vec::new();
         for record in records {
-            if self.matches(record.value.as_deref()).await {
-                hits.push(record);
+            match self.matches(&record).await {
+                Ok(true) => hits.push(record),
+                Ok(false) => {}
+                Err(error) => {
+                    let mut undecoded = self.undecoded();
+                    undecoded.count += 1;
+                    undecoded.first_error.get_or_insert(error);
+                }
             }
         }
         hits
     }
 
-    async fn matches(&self, value: Option<&[u8]>) -> bool {
-        match self.decoder.decode(value.unwrap_or_default()).await.map(|decoded| decoded.json) {
-            Some(Ok(json)) => self.filter.matches_value(Some(json.as_bytes())),
-            None => self.filter.matches_value(value),
-            // The value may only look as if it had a schema.
-            Some(Err(_)) if self.filter.matches_value(value) => true,
-            Some(Err(error)) => {
-                let mut undecoded = self.undecoded();
-                undecoded.count += 1;
-                undecoded.first_error.get_or_insert(error);
-                false
-            }
+    /// Fails if the result depends on a part that cannot be decoded.
+    async fn matches(&self, record: &FoundRecord) -> Result<bool, DecodeError> {
+        let (filter, key, value) = (&self.filter, record.key.as_deref(), record.value.as_deref());
+        let decoded = self
+            .decoder
+            .record(key.filter(|_| filter.decodes_key), value.filter(|_| filter.tests_values()));
+        let decoded = decoded.await;
+        let key = judge(decoded.key, filter.matches_key(key), |json| matches_key(filter, json));
+        let value = judge(decoded.value, filter.matches_value(value), |json| {
+            filter.matches_value(Some(json.as_bytes()))
+        });
+        match (key, value) {
+            (Ok(false), _) | (_, Ok(false)) => Ok(false),
+            (key, value) => key.and(value),
         }
     }
 
     pub(super) fn undecoded(&self) -> MutexGuard<'_, Undecoded> {
         self.undecoded.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn judge(
+    decoded: Option<Decoded>,
+    bytes_match: bool,
+    test: impl FnOnce(&str) -> bool,
+) -> Result<bool, DecodeError> {
+    match decoded.map(|decoded| decoded.json) {
+        Some(Ok(json)) => Ok(test(&json)),
+        // The bytes may only look as if they had a schema.
+        Some(Err(error)) if !bytes_match => Err(error),
+        _ => Ok(bytes_match),
+    }
+}
+
+/// A key is also found by the content of its string, and by its only field, as Debezium's `{"id":17}` by `17`.
+fn matches_key(filter: &RecordFilter, json: &str) -> bool {
+    let matches = |text: &str| filter.matches_key(Some(text.as_bytes()));
+    let parsed = serde_json::from_str::<Value>(json).unwrap_or_default();
+    let only_field =
+        parsed.as_object().filter(|it| it.len() == 1).and_then(|it| it.values().next());
+    let typed = filter.key.as_deref().and_then(|key| serde_json::from_slice::<Value>(key).ok());
+    matches(json)
+        || match only_field.unwrap_or(&parsed) {
+            Value::String(content) => matches(content),
+            other => matches(&other.to_string()),
+        }
+        || (filter.key_part.is_none() && parsed.is_object() && typed == Some(parsed))
+}
+
+/// Whether the newest keys of the range seem to have a schema; `None` if the sample has failed. The key index knows only
+/// stored bytes, so it would rule out such keys unseen.
+pub(super) async fn has_framed_keys(client: &Client, request: &FindRequest) -> Option<bool> {
+    let sample = async {
+        let search = request.search(client, RecordFilter::new()).hits_max(SAMPLE_RECORDS);
+        let mut search = search.start().await.ok()?;
+        while let Some(page) = search.next().await {
+            if page.ok()?.hits.iter().any(|hit| hit.key.as_deref().and_then(schema_id).is_some()) {
+                return Some(true);
+            }
+        }
+        Some(false)
+    };
+    timeout(SAMPLE_TIME_MAX, sample).await.ok().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn decoded_key_is_found_as_people_type_it() {
+        let finds = |typed: &'static str, json| matches_key(&RecordFilter::new().key(typed), json);
+        assert!(finds("order-17", r#""order-17""#) && finds("\"order-17\"", r#""order-17""#));
+        assert!(finds("17", "17") && finds("17", r#"{"id":17}"#));
+        assert!(finds(r#"{"b": 2, "a": 1}"#, r#"{"a":1,"b":2}"#));
+        assert!(!finds("order", r#""order-17""#) && !finds("1", r#"{"a":1,"b":2}"#));
     }
 }

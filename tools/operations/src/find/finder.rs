@@ -2,16 +2,22 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, Shared};
 use thalweg_client::{
     Admin, Client, ConfigError, ConsumedRecord, FoundRecord, LeaderEpoch, Search, SearchPage,
-    TopicName,
+    StartAt, TopicName,
 };
 
-use super::decoding::{DecodingFilter, Undecoded};
+use super::decoding::{DecodingFilter, Undecoded, has_framed_keys};
 use super::groups::{GroupOffsets, GroupPosition};
 use super::report::{Progress, Summary, UndecodedValues};
 use super::request::FindRequest;
-use crate::Failure;
+use crate::{Failure, values};
+
+/// The reason why records with a schema were not compared.
+const NO_REGISTRY: &str = "keys or values seem to have a schema, and only their bytes were compared; name their registry \
+    with `--schema-registry URL`, or in the broker's `schema_registry.url` for its HTTP API and console";
 
 /// A matching record.
 #[derive(Debug)]
@@ -34,35 +40,77 @@ pub struct Finder {
     groups: Option<GroupOffsets>,
     /// Hits that wait for their groups. The cursor has passed them already.
     held: Vec<Hit>,
+    request: FindRequest,
+    /// For a search by key without a registry. It runs only if the search ends without a hit.
+    sample: Option<Sample>,
+    has_framed_keys: bool,
+}
+
+/// The future of [`has_framed_keys`], kept so that a cancelled step does not begin it again.
+#[derive(Debug)]
+struct Sample(Shared<BoxFuture<'static, Option<bool>>>);
+
+impl Sample {
+    fn new(client: Client, request: FindRequest) -> Self {
+        Self(async move { has_framed_keys(&client, &request).await }.boxed().shared())
+    }
 }
 
 impl Finder {
     /// Checks the request, and finds the partitions to search.
     pub async fn start(client: &Client, request: &FindRequest) -> Result<Self, Failure> {
         let topic = TopicName::new(&request.topic).map_err(ConfigError::from)?;
-        let filter = request.filter();
+        let mut filter = request.filter();
         let decoding = DecodingFilter::new(&request.decoder, &filter);
         let search = match decoding.clone() {
-            Some(decoding) => request
-                .search(client, filter.pass_framed())
-                .refine(move |records| Arc::clone(&decoding).keep(records)),
+            Some(decoding) => {
+                if let Some(text) = request.key_text()
+                    && has_framed_keys(client, request).await != Some(false)
+                {
+                    // Scan instead of using the index. The refinement compares the whole key.
+                    filter.key = None;
+                    filter = filter.key_contains(text);
+                }
+                let keep = move |records| Arc::clone(&decoding).keep(records);
+                request.search(client, filter.pass_framed()).refine(keep)
+            }
             None => request.search(client, filter),
         };
-        let search = search.start().await?;
-        let admin = request.with_groups.then(|| client.admin());
-        Ok(Self { topic, search, decoding, admin, groups: None, held: Vec::new() })
+        let needs_sample = decoding.is_none() && request.key_text().is_some();
+        Ok(Self {
+            topic,
+            search: search.start().await?,
+            decoding,
+            admin: request.with_groups.then(|| client.admin()),
+            groups: None,
+            held: Vec::new(),
+            request: request.clone(),
+            sample: needs_sample.then(|| Sample::new(client.clone(), request.clone())),
+            has_framed_keys: false,
+        })
     }
 
     /// The hits of the next step, possibly none; `None` at the end of the search. Cancel-safe.
     pub async fn next(&mut self) -> Result<Option<Vec<Hit>>, Failure> {
         if self.held.is_empty() {
-            let Some(page) = self.search.next().await.transpose()? else { return Ok(None) };
+            let Some(page) = self.search.next().await.transpose()? else {
+                self.finish_sample().await;
+                return Ok(None);
+            };
             self.hold(page);
         }
         if let (Some(admin), None, false) = (&self.admin, &self.groups, self.held.is_empty()) {
             self.groups = Some(GroupOffsets::fetch(admin, self.topic.as_str()).await);
         }
         Ok(Some(self.take_held()))
+    }
+
+    async fn finish_sample(&mut self) {
+        let progress = self.search.progress();
+        if let (Some(sample), 0, 0) = (&mut self.sample, progress.hits, progress.undecoded) {
+            self.has_framed_keys = (&mut sample.0).await == Some(true);
+        }
+        self.sample = None;
     }
 
     /// The hits that a cancelled [`Self::next`] has left. A search that is given up must return them before its summary.
@@ -99,15 +147,48 @@ impl Finder {
 
     /// The result so far, apart from the hits.
     pub fn summary(&self) -> Summary {
-        let undecoded = self.decoding.as_ref().map(|it| it.undecoded().clone());
-        let Undecoded { count, first_error } = undecoded.unwrap_or_default();
+        let (undecoded, progress) = (self.undecoded(), self.progress());
         Summary {
-            complete: self.search.is_complete() && count == 0,
-            progress: self.progress(),
+            complete: self.search.is_complete() && undecoded.is_none(),
+            progress,
             gaps: self.search.gaps().into_iter().map(Into::into).collect(),
             cursor: self.search.cursor().map(|cursor| cursor.to_string()),
             groups_error: self.groups.as_ref().and_then(|groups| groups.error.clone()),
-            undecoded: first_error.map(|error| UndecodedValues { count, error: error.to_string() }),
+            undecoded,
+            hints: if progress.hits == 0 { self.hints() } else { Vec::new() },
         }
+    }
+
+    fn hints(&self) -> Vec<String> {
+        let mut hints = self.request.hints();
+        let is_bounded =
+            self.request.from != StartAt::Earliest || self.request.until != StartAt::Latest;
+        if is_bounded && self.search.is_complete() && self.search.progress().offsets_searched == 0 {
+            hints.push("the range is empty; a bare number is an offset, and a time is written as 2018-02-01 or @1517443200000".to_owned());
+        }
+        if let (StartAt::Earliest, deleted @ 1..) =
+            (self.request.from, self.search.deleted_offsets())
+        {
+            let offsets = values::count(deleted, "earlier offset");
+            hints.push(format!("the search has begun after {offsets}, whose records were deleted"));
+        }
+        hints
+    }
+
+    fn undecoded(&self) -> Option<UndecodedValues> {
+        if let Some(decoding) = &self.decoding {
+            let Undecoded { count, first_error } = decoding.undecoded().clone();
+            return Some(UndecodedValues {
+                count,
+                error: first_error?.to_string(),
+                is_failure: true,
+            });
+        }
+        let count = self.search.progress().undecoded.max(self.has_framed_keys.into());
+        (count > 0).then(|| UndecodedValues {
+            count,
+            error: NO_REGISTRY.to_owned(),
+            is_failure: false,
+        })
     }
 }

@@ -4,12 +4,14 @@
 //! [`Summary`] that says whether it is complete.
 
 mod decoding;
+mod field;
 mod finder;
 mod groups;
 mod report;
 mod request;
 
+pub use field::FieldTest;
 pub use finder::{Finder, Hit};
 pub use groups::{GroupOffsets, GroupPosition};
-pub use report::{Gap, Line, PROGRESS_INTERVAL, Progress, Reason, Summary, UndecodedValues};
-pub use request::{FindRequest, bytes_max, key_base64};
+pub use report::{Line, PROGRESS_INTERVAL, Progress, Summary, UndecodedValues};
+pub use request::{FindRequest, Key, bytes_max, key_base64};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use thalweg_client::{GapReason, Offset, SearchGap, SearchProgress};
+use thalweg_client::SearchProgress;
 
 use super::groups::GroupPosition;
-use crate::read::JsonRecord;
+use crate::read::{Gap, JsonRecord};
 use crate::values::{count, grouped, size};
 
 /// The shortest time between two lines of progress.
@@ -78,75 +78,41 @@ pub struct Summary {
     /// Present if values were not searched because they could not be decoded with their schema.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undecoded: Option<UndecodedValues>,
+    /// The likely reasons why a search without hits has found nothing; absent if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hints: Vec<String>,
 }
 
-/// Values that could not be decoded with their schema, and may be further hits.
+impl Summary {
+    /// A line for each part of the range that may hold further hits, apart from the limits of the search.
+    pub fn omissions(&self, topic: &str) -> Vec<String> {
+        let mut lines = Gap::describe_all(topic, &self.gaps);
+        lines.extend(self.undecoded.as_ref().map(ToString::to_string));
+        lines
+    }
+}
+
+/// Records whose key or value was not decoded with its schema, and that may be further hits.
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct UndecodedValues {
     pub count: u64,
-    /// The reason for the first of these values.
+    /// The reason for the first of these records.
     pub error: String,
+    /// False if no registry was named, so that nothing has failed.
+    #[serde(skip)]
+    pub is_failure: bool,
 }
 
 impl fmt::Display for UndecodedValues {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let values = count(self.count, "value");
-        write!(f, "{values} could not be decoded, so hits may be missing: {}", self.error)
-    }
-}
-
-/// Offsets that were not searched.
-#[derive(Debug, Serialize, JsonSchema)]
-pub struct Gap {
-    pub partition: i32,
-    pub start: Option<i64>,
-    pub end: Option<i64>,
-    pub reason: Reason,
-    pub error: Option<String>,
-}
-
-impl Gap {
-    /// Names the offsets and the cause; `None` if the search has only stopped before them.
-    pub fn describe(&self, topic: &str) -> Option<String> {
-        let cause = match self.reason {
-            Reason::Limit => return None,
-            Reason::Damaged => {
-                "damaged; `thalweg log verify PATH` on the leader's machine says more"
-            }
-            Reason::OlderBroker => {
-                "its leader runs a release that cannot search; upgrade that broker"
-            }
-            Reason::Unavailable => self.error.as_deref().unwrap_or("unavailable"),
-        };
-        let range = match (self.start, self.end) {
-            (Some(start), Some(end)) => format!(", offsets {start} to {}", end - 1),
-            (None, Some(end)) => format!(", below offset {end}"),
-            (_, None) => String::new(),
-        };
-        Some(format!("{topic}:{}{range}: {cause}", self.partition))
-    }
-}
-
-/// The reason for a gap.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-#[serde(rename_all = "snake_case")]
-pub enum Reason {
-    Limit,
-    Damaged,
-    OlderBroker,
-    Unavailable,
-}
-
-impl From<SearchGap> for Gap {
-    fn from(gap: SearchGap) -> Self {
-        let (reason, error) = match gap.reason {
-            GapReason::NotReached => (Reason::Limit, None),
-            GapReason::Damaged => (Reason::Damaged, None),
-            GapReason::OlderBroker => (Reason::OlderBroker, None),
-            GapReason::Unavailable(error) => (Reason::Unavailable, Some(error.to_string())),
-            _ => (Reason::Unavailable, None),
-        };
-        let (start, end) = (gap.start.map(Offset::get), gap.end.map(Offset::get));
-        Self { partition: gap.partition.get(), start, end, reason, error }
+        if self.is_failure {
+            return write!(
+                f,
+                "{values} could not be decoded, so hits may be missing: {}",
+                self.error
+            );
+        }
+        write!(f, "hits may be missing: {}", self.error)
     }
 }

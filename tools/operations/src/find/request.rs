@@ -6,17 +6,27 @@ use bytes::Bytes;
 use thalweg_client::{Client, Isolation, RecordFilter, SearchBuilder, SearchCursor, StartAt};
 use thalweg_schemas::Decoder;
 
+use super::field::FieldTest;
 use crate::values;
+
+/// The whole key to search for.
+#[derive(Clone, Debug)]
+pub enum Key {
+    /// The stored bytes, or the decoded text of a key with a schema.
+    Text(String),
+    Bytes(Bytes),
+}
 
 /// The conditions, the range and the limits of a search. A record must meet all conditions.
 #[derive(Clone, Debug)]
 pub struct FindRequest {
     pub topic: String,
-    pub key: Option<Bytes>,
+    pub key: Option<Key>,
+    /// A text in the key.
+    pub key_contains: Option<String>,
     /// Names and values.
     pub headers: Vec<(String, String)>,
-    /// Paths in the JSON of a value, and their values.
-    pub fields: Vec<(String, String)>,
+    pub fields: Vec<FieldTest>,
     /// Texts in the value.
     pub contains: Vec<String>,
     pub from: StartAt,
@@ -30,7 +40,7 @@ pub struct FindRequest {
     pub isolation: Isolation,
     /// Whether to look up which groups have passed the hits.
     pub with_groups: bool,
-    /// With a registry, fields and texts are searched in the JSON of values that have a schema.
+    /// With a registry, the conditions apply to the JSON of keys and values that have a schema.
     pub decoder: Decoder,
 }
 
@@ -40,6 +50,7 @@ impl FindRequest {
         Self {
             topic: topic.to_owned(),
             key: None,
+            key_contains: None,
             headers: Vec::new(),
             fields: Vec::new(),
             contains: Vec::new(),
@@ -74,15 +85,45 @@ impl FindRequest {
 
     pub(super) fn filter(&self) -> RecordFilter {
         let mut filter = RecordFilter::new();
-        filter.key.clone_from(&self.key);
+        filter.key = self.key.clone().map(|key| match key {
+            Key::Text(text) => text.into(),
+            Key::Bytes(bytes) => bytes,
+        });
+        filter.key_part.clone_from(&self.key_contains);
+        filter.decodes_key = self.key_text().is_some() || self.key_contains.is_some();
         filter.texts.clone_from(&self.contains);
         for (name, value) in &self.headers {
             filter = filter.header(name, value.clone());
         }
-        for (path, value) in &self.fields {
-            filter = filter.field(path, value);
+        self.fields.iter().fold(filter, |filter, field| field.add_to(filter))
+    }
+
+    pub(super) fn key_text(&self) -> Option<&str> {
+        if let Some(Key::Text(text)) = &self.key { Some(text) } else { None }
+    }
+
+    /// The likely mistakes, if this search finds nothing.
+    pub(super) fn hints(&self) -> Vec<String> {
+        let mut hints: Vec<_> = self.fields.iter().filter_map(FieldTest::hint).collect();
+        let key = self.key_text().unwrap_or_default();
+        if let Ok(number) = key.parse::<i64>() {
+            let mut forms = STANDARD.encode(number.to_be_bytes());
+            if let Ok(short) = i32::try_from(number) {
+                forms = format!(
+                    "{forms} (64 bits) or {} (32 bits)",
+                    STANDARD.encode(short.to_be_bytes())
+                );
+            }
+            hints.push(format!(
+                "{key} was compared with whole keys, as text; search for a part of the key, or for the binary key {forms}"
+            ));
+        } else if key.contains(['*', '%']) {
+            hints.push(
+                "a key is compared as a whole, without patterns; search for a part of the key"
+                    .to_owned(),
+            );
         }
-        filter
+        hints
     }
 }
 

@@ -11,6 +11,7 @@ mod fields;
 mod json;
 mod publisher;
 mod report;
+mod republish;
 mod shape;
 
 pub use body::{Body, Content};
@@ -18,4 +19,5 @@ pub use draft::{Draft, Header};
 pub use fields::FieldPath;
 pub use publisher::Publisher;
 pub use report::{FailedLines, Publication, Published, StoredRecords};
+pub use republish::{Republished, republish};
 pub use shape::{Format, KeySource, Shape, separator};

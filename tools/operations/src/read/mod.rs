@@ -1,22 +1,31 @@
-//! Reads the records of a topic without joining a group: a range, the newest records, a single record, or new records as they
+//! Reads the records of a topic without joining a group: a range, a page of a range, a single record, or new records as they
 //! arrive.
 //!
-//! Owns where reading starts and ends, and the JSON form of a record. Never commits an offset.
+//! Owns where reading starts and ends, the account of the offsets that a reader does not get, and the forms of a record in JSON
+//! and CSV. Never commits an offset.
 
-mod bounds;
+mod column;
+mod export;
+mod gap;
 mod json;
-mod newest;
+mod page;
+mod path;
 mod positions;
 mod reader;
 mod request;
+mod selection;
 mod single;
 mod start;
 
-pub use bounds::Bounds;
+pub use column::{Column, Columns};
+pub use export::CsvRows;
+pub use gap::{Gap, Reason};
 pub use json::{Encoding, JsonRecord};
-pub use newest::{Newest, newest};
+pub use page::{Page, newest, page};
+pub(crate) use path::{parse_path, quoted};
 pub use positions::Positions;
 pub use reader::Reader;
 pub use request::{End, IsolationName, ReadRequest, Start};
-pub use single::record;
+pub use selection::Direction;
+pub use single::{Place, record};
 pub use start::{EndBefore, StartFrom};

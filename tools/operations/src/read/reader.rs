@@ -3,16 +3,15 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use thalweg_client::{
-    Client, ConsumeError, ConsumedRecord, Consumer, ErrorCode, Offset, PartitionIndex, StartAt,
-};
+use thalweg_client::{Client, ConsumeError, ConsumedRecord, Consumer, PartitionRange, StartAt};
 
-use super::bounds::Bounds;
-use super::newest::{WhenFull, select};
+use super::gap::Gap;
+use super::page::{Tolerance, select};
 use super::positions::Positions;
 use super::request::{End, ReadRequest, Start};
+use super::selection::Direction;
 use crate::wording::FROM_OFFSET;
-use crate::{Failure, FailureKind, Reservation, groups, values};
+use crate::{Failure, FailureKind, Reservation, values};
 
 /// Returns the records of a [`ReadRequest`], in order for each partition.
 #[derive(Debug)]
@@ -22,6 +21,7 @@ pub struct Reader {
     /// Held until the backlog is empty.
     memory: Option<Reservation>,
     rest: Rest,
+    gaps: Vec<Gap>,
 }
 
 #[derive(Debug)]
@@ -38,32 +38,22 @@ impl Reader {
     /// Checks the request, and starts to prefetch.
     pub async fn open(client: &Client, request: &ReadRequest) -> Result<Self, Failure> {
         request.check(client).await?;
-        let consumer = match &request.start {
-            Start::Last(count) => return Self::open_newest(client, request, *count).await,
-            Start::At(start) => consumer(client, request, &BTreeMap::new(), *start).await?,
-            Start::Resume(positions) => {
-                consumer(client, request, &positions.0, StartAt::Earliest).await?
-            }
-            Start::Group { name, otherwise } => {
-                let mut committed = groups::offsets(&client.admin(), name).await?;
-                committed.retain(|(topic, _), _| *topic == request.topic);
-                let known = committed.into_iter().map(|((_, at), offset)| (at, offset)).collect();
-                consumer(client, request, &known, *otherwise).await?
-            }
-        };
-        Ok(Self {
-            backlog: VecDeque::new(),
-            memory: None,
-            rest: Rest::Consumer(Box::new(consumer)),
-        })
+        let ranges = request.ranges(client).await?;
+        if let Start::Last(count) = request.start {
+            return Self::open_newest(client, request, &ranges, count).await;
+        }
+        let rest = Rest::Consumer(Box::new(consumer(client, request, &ranges).await?));
+        Ok(Self { backlog: VecDeque::new(), memory: None, rest, gaps: Gap::in_ranges(&ranges) })
     }
 
     async fn open_newest(
         client: &Client,
         request: &ReadRequest,
+        ranges: &[PartitionRange],
         count: usize,
     ) -> Result<Self, Failure> {
-        let newest = select(client, request, count, WhenFull::Stop).await?;
+        let newest =
+            select(client, request, ranges, Direction::Older, count, Tolerance::None).await?;
         if newest.is_cut {
             let limit = values::size(request.newest_bytes_max as u64);
             return Err(Failure::new(
@@ -74,12 +64,22 @@ impl Reader {
             ));
         }
         let rest = if request.end == End::Never {
-            let consumer = consumer(client, request, &newest.ends.0, StartAt::Earliest).await?;
-            Rest::Consumer(Box::new(consumer))
+            let mut later = ranges.to_vec();
+            for range in &mut later {
+                range.start_at(range.offsets.end);
+            }
+            Rest::Consumer(Box::new(consumer(client, request, &later).await?))
         } else {
             Rest::Nothing(newest.ends)
         };
-        Ok(Self { backlog: newest.records.into(), memory: Some(newest.memory), rest })
+        let (backlog, memory) = (newest.records.into(), Some(newest.memory));
+        Ok(Self { backlog, memory, rest, gaps: newest.gaps })
+    }
+
+    /// The requested offsets that could not be read when the reader was opened. A reader that follows the topic gets the
+    /// records behind an open transaction later. Damage is an error of [`Self::next`].
+    pub fn gaps(&self) -> &[Gap] {
+        &self.gaps
     }
 
     /// Waits for the next record; `None` at the end. Cancel-safe. Reading may continue after
@@ -109,53 +109,31 @@ impl Reader {
     }
 }
 
-/// A consumer that starts at the `known` offsets, and at `otherwise` in the other partitions.
+/// A consumer of the ranges, which goes on beyond their ends if the request has no end.
 async fn consumer(
     client: &Client,
     request: &ReadRequest,
-    known: &BTreeMap<PartitionIndex, Offset>,
-    otherwise: StartAt,
+    ranges: &[PartitionRange],
 ) -> Result<Consumer, Failure> {
     let (topic, builder) = (request.topic.as_str(), request.builder(client));
-    if known.is_empty() && !matches!(otherwise, StartAt::Offset(_)) {
-        let builder = match request.partition {
-            Some(partition) => builder.assign([(topic, partition, otherwise)]),
-            None => builder.topic(topic, otherwise),
-        };
-        return Ok(builder.build().await?);
+    if request.end != End::Never {
+        return Ok(builder.ranges(ranges).build().await?);
     }
-    let mut starts = BTreeMap::new();
-    for (partition, range) in Bounds::find(client, topic, request.partition).await?.ranges {
-        let start = match (known.get(&partition), otherwise) {
-            // The end is the high watermark: open transactions do not lower it, and a new leader reports it only once it is known.
-            (Some(offset), _)
-                if *offset > range.end && matches!(request.start, Start::Resume(_)) =>
-            {
-                return Err(Failure::new(
-                    FailureKind::Refused(ErrorCode::OffsetOutOfRange),
-                    format!(
-                        "cannot resume {topic}:{partition} at offset {offset}: its high watermark is {}; the topic may have \
-                         been created again or truncated, so start again without this position",
-                        range.end
-                    ),
-                ));
-            }
-            // Retention may have deleted the next records.
-            (Some(offset), _) => StartAt::Offset(range.start.max(*offset)),
-            // One offset stands for all partitions, which may begin after it or end before it.
-            (None, StartAt::Offset(offset)) => {
-                StartAt::Offset(offset.min(range.end).max(range.start))
-            }
-            (None, start) => start,
-        };
-        starts.insert(partition, start);
-    }
-    if request.end != End::Never || request.partition.is_some() {
-        let starts: Vec<_> = starts.into_iter().map(|(at, start)| (topic, at, start)).collect();
+    // A consumer looks up the earliest offset again if retention passes it before the first fetch.
+    let is_from_earliest = matches!(request.start, Start::At(StartAt::Earliest));
+    let start = |range: &PartitionRange| {
+        if is_from_earliest { StartAt::Earliest } else { StartAt::Offset(range.offsets.start) }
+    };
+    if request.partition.is_some() {
+        let starts = ranges.iter().map(|range| (topic, range.partition, start(range)));
         return Ok(builder.assign(starts).build().await?);
     }
     // Only a consumer of the whole topic also reads partitions that are added later.
+    if is_from_earliest {
+        return Ok(builder.topic(topic, StartAt::Earliest).build().await?);
+    }
     let mut consumer = builder.topic(topic, StartAt::Latest).build().await?;
+    let starts: BTreeMap<_, _> = ranges.iter().map(|it| (it.partition, start(it))).collect();
     for lag in consumer.lag() {
         let start = starts.get(&lag.partition).copied().unwrap_or(StartAt::Earliest);
         consumer.seek(topic, lag.partition, start).await?;

@@ -1,13 +1,16 @@
-//! The description of the records to read, and its check against the topic.
+//! The description of the records to read, its check against the topic, and its offsets.
+
+use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::{
-    Client, ConsumerBuilder, DescribedPartition, ErrorCode, Isolation, Offset, StartAt,
+    Client, ConsumerBuilder, DescribedPartition, ErrorCode, Isolation, Offset, PartitionIndex,
+    PartitionRange, StartAt,
 };
 
 use super::positions::Positions;
-use crate::{Failure, FailureKind, MemoryBudget};
+use crate::{Failure, FailureKind, MemoryBudget, groups};
 
 /// If an offset that the log does not have is at least this large, the user probably meant a time: as seconds since 1970 it
 /// would be in 2001 or later.
@@ -94,7 +97,47 @@ impl ReadRequest {
         }
     }
 
-    /// The builder of a consumer with all options except its partitions and their starts.
+    /// The offsets to read in each partition, as of now.
+    pub async fn ranges(&self, client: &Client) -> Result<Vec<PartitionRange>, Failure> {
+        let (admin, topic) = (client.admin(), &self.topic);
+        // Do not wait for other partitions, which may have no leader.
+        let partitions = if let Some(partition) = self.partition {
+            vec![PartitionIndex::new(partition)]
+        } else {
+            let described = admin.describe_topic_metadata(topic).await?.partitions;
+            described.into_iter().map(|it| it.partition).collect()
+        };
+        let (from, positions) = match &self.start {
+            Start::At(start) => (*start, BTreeMap::new()),
+            Start::Last(_) => (StartAt::Earliest, BTreeMap::new()),
+            Start::Resume(positions) => (StartAt::Earliest, positions.0.clone()),
+            Start::Group { name, otherwise } => {
+                let mut committed = groups::offsets(&admin, name).await?;
+                committed.retain(|(name, _), _| name == topic);
+                (*otherwise, committed.into_iter().map(|((_, at), offset)| (at, offset)).collect())
+            }
+        };
+        let until = if let End::Before(place) = self.end { place } else { StartAt::Latest };
+        let mut ranges = client.ranges(topic, &partitions, from, until, self.isolation).await?;
+        for range in &mut ranges {
+            let Some(&offset) = positions.get(&range.partition) else { continue };
+            // Open transactions do not lower the high watermark, and a new leader reports it only once it is known.
+            if offset > range.log.end && matches!(self.start, Start::Resume(_)) {
+                return Err(Failure::new(
+                    FailureKind::Refused(ErrorCode::OffsetOutOfRange),
+                    format!(
+                        "cannot resume {topic}:{} at offset {offset}: its high watermark is {}; the topic may have been \
+                         created again or truncated, so start again without this position",
+                        range.partition, range.log.end
+                    ),
+                ));
+            }
+            range.start_at(offset);
+        }
+        Ok(ranges)
+    }
+
+    /// The builder of a consumer with all options except its partitions, their starts and their ends.
     pub fn builder(&self, client: &Client) -> ConsumerBuilder {
         let mut builder = client.consumer().isolation(self.isolation);
         if let Some(rack) = &self.rack {
@@ -104,28 +147,25 @@ impl ReadRequest {
             builder =
                 builder.prefetch_bytes_max(bytes).fetch_bytes_max(bytes).partition_bytes_max(bytes);
         }
-        match self.end {
-            End::Now => builder.stop_at_end(),
-            End::Before(place) => builder.stop_before(place),
-            End::Never => builder,
-        }
+        builder
     }
 
     /// Fails if the topic, the partition or an offset does not exist.
     pub async fn check(&self, client: &Client) -> Result<(), Failure> {
-        let topic = &self.topic;
-        let mut partitions = client.admin().describe_topic(topic).await?.partitions;
-        if let Some(partition) = self.partition {
-            let last = partitions.len().saturating_sub(1);
-            partitions.retain(|it| it.partition.get() == partition);
-            if partitions.is_empty() {
-                return Err(Failure::new(
-                    FailureKind::Refused(ErrorCode::UnknownPartition),
-                    format!("topic {topic} has no partition {partition}, only 0 to {last}"),
-                ));
-            }
-        }
-        self.check_offsets(&partitions)
+        self.check_against(&client.admin().describe_topic(&self.topic).await?.partitions)
+    }
+
+    /// The same for a topic that is described already.
+    pub fn check_against(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {
+        let Some(partition) = self.partition else { return self.check_offsets(partitions) };
+        let Some(chosen) = partitions.iter().find(|it| it.partition.get() == partition) else {
+            let (topic, last) = (&self.topic, partitions.len().saturating_sub(1));
+            return Err(Failure::new(
+                FailureKind::Refused(ErrorCode::UnknownPartition),
+                format!("topic {topic} has no partition {partition}, only 0 to {last}"),
+            ));
+        };
+        self.check_offsets(std::slice::from_ref(chosen))
     }
 
     fn check_offsets(&self, partitions: &[DescribedPartition]) -> Result<(), Failure> {

@@ -1,10 +1,38 @@
 //! Reads one record by its partition and offset.
 
-use thalweg_client::{Client, ConsumeError, ConsumedRecord, Isolation, Offset, StartAt};
+use std::fmt;
+use std::str::FromStr;
 
-use super::bounds::Bounds;
+use thalweg_client::{
+    Client, ConsumeError, ConsumedRecord, Isolation, Offset, PartitionRange, StartAt,
+};
+
 use super::request::{End, ReadRequest};
 use crate::{Failure, FailureKind};
+
+/// The partition and the offset of a record, written as `0/4711`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Place {
+    pub partition: i32,
+    pub offset: i64,
+}
+
+impl FromStr for Place {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text.split_once('/').map(|(partition, offset)| (partition.parse(), offset.parse())) {
+            Some((Ok(partition @ 0..), Ok(offset @ 0..))) => Ok(Self { partition, offset }),
+            _ => Err("expected a partition and an offset, such as 0/4711".to_owned()),
+        }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.partition, self.offset)
+    }
+}
 
 /// The record at exactly this offset. If there is none, the failure says why.
 pub async fn record(
@@ -22,43 +50,37 @@ pub async fn record(
         ReadRequest { partition: Some(partition), end, isolation, ..ReadRequest::new(topic) };
     request.check(client).await?;
     let offset = Offset::new(offset);
-    let builder = request.builder(client).assign([(topic, partition, StartAt::Offset(offset))]);
-    match builder.build().await?.next().await {
-        Some(Ok(record)) if record.offset == offset => return Ok(record),
-        None | Some(Ok(_) | Err(ConsumeError::OffsetOutOfRange { .. })) => {}
-        Some(Err(error)) => return Err(error.into()),
+    let mut ranges = request.ranges(client).await?;
+    for range in &mut ranges {
+        range.start_at(offset);
     }
-    let cause = why_missing(client, &request, offset).await?;
+    match request.builder(client).ranges(&ranges).build().await?.next().await {
+        Some(Ok(record)) => return Ok(record),
+        // Retention has just deleted the record.
+        Some(Err(ConsumeError::OffsetOutOfRange { .. })) => ranges = request.ranges(client).await?,
+        Some(Err(error)) => return Err(error.into()),
+        None => {}
+    }
+    let cause: String = ranges.iter().map(|range| why_missing(range, offset, isolation)).collect();
     Err(Failure::new(
         FailureKind::NotFound,
         format!("partition {partition} of topic {topic} has no record at offset {offset}: {cause}"),
     ))
 }
 
-async fn why_missing(
-    client: &Client,
-    request: &ReadRequest,
-    offset: Offset,
-) -> Result<String, Failure> {
-    let mut bounds = Bounds::find(client, &request.topic, request.partition).await?;
-    for range in bounds.ranges.values() {
-        if offset < range.start {
-            return Ok(format!("the records before offset {} were deleted", range.start));
-        }
-        if offset >= range.end {
-            return Ok(format!("the partition ends before offset {}", range.end));
-        }
+fn why_missing(range: &PartitionRange, offset: Offset, isolation: Isolation) -> String {
+    if offset < range.log.start {
+        return format!("the records before offset {} were deleted", range.log.start);
     }
-    if request.isolation == Isolation::ReadUncommitted {
-        return Ok(
-            "compaction has removed it, or the offset holds the marker of a transaction".to_owned()
-        );
+    if offset >= range.log.end {
+        return format!("the partition ends before offset {}", range.log.end);
     }
-    bounds.end_at_stable(client).await?;
-    let cause = if bounds.ranges.values().any(|range| offset >= range.end) {
+    let cause = if range.held_back().is_some() {
         "an open transaction holds it back"
+    } else if isolation == Isolation::ReadUncommitted {
+        "compaction has removed it, or the offset holds the marker of a transaction"
     } else {
         "compaction has removed it, its transaction was aborted, or the offset holds the marker of a transaction"
     };
-    Ok(cause.to_owned())
+    cause.to_owned()
 }

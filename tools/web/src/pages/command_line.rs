@@ -12,12 +12,14 @@ pub(super) struct CommandLine<'a> {
     name: &'a str,
     /// Quoted for the shell.
     options: Vec<String>,
+    /// The words after the name, which need no quotes.
+    operands: Vec<String>,
     input: Vec<String>,
 }
 
 impl<'a> CommandLine<'a> {
     pub(super) const fn new(subcommand: &'static str, name: &'a str) -> Self {
-        Self { subcommand, name, options: Vec::new(), input: Vec::new() }
+        Self { subcommand, name, options: Vec::new(), operands: Vec::new(), input: Vec::new() }
     }
 
     pub(super) fn flag(mut self, flag: &str) -> Self {
@@ -33,6 +35,11 @@ impl<'a> CommandLine<'a> {
         // As a word of its own, such a value would be taken for an option.
         let separator = if value.starts_with('-') { '=' } else { ' ' };
         self.flag(&format!("{option}{separator}{}", ui::quote(value)))
+    }
+
+    pub(super) fn operand(mut self, word: &str) -> Self {
+        self.operands.push(word.to_owned());
+        self
     }
 
     /// Adds a line to the command's standard input.
@@ -58,6 +65,7 @@ impl<'a> CommandLine<'a> {
             words.push(&name);
             words.extend(options);
         }
+        words.extend(self.operands.iter().map(String::as_str));
         words.join(" ")
     }
 

@@ -7,6 +7,7 @@ use std::fmt::Display;
 use axum::response::{Html, Response};
 use maud::{Markup, html};
 use serde::Deserialize;
+use thalweg_operations::read::Columns;
 use thalweg_operations::values;
 
 use super::command_line::CommandLine;
@@ -38,6 +39,10 @@ pub(super) fn partition(text: &str) -> Result<Option<i32>, HttpError> {
         Ok(number @ 0..) => Ok(number),
         _ => Err("expected the number of a partition, such as 0"),
     })
+}
+
+pub(super) fn columns(text: &str) -> Result<Columns, HttpError> {
+    required("columns", text, str::parse)
 }
 
 /// The lines of a text area that are not blank.

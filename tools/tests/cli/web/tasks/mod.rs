@@ -3,7 +3,8 @@
 
 mod full_disk;
 mod groups;
-mod html;
+pub mod html;
+mod listing;
 mod overview;
 mod records;
 mod rights;

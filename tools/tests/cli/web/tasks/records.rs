@@ -123,7 +123,8 @@ fn search_says_whether_it_is_complete_and_continues() {
     assert_eq!(search(&http, &fields).0, [112, 120, 121]);
     let command = http.form("/topics/events/search/command", &fields).good().text();
     assert!(run_shown(&broker, &command).good().stderr.contains("complete: 3 hits"));
-    http.form("/topics/events/search", &[("q", "a"), ("by", "field")]).failed(400, &["key=value"]);
+    http.form("/topics/events/search", &[("q", "a"), ("by", "field")])
+        .failed(400, &["customer.id=42"]);
     http.form("/topics/events/search", &[("q", "a"), ("from", "soon")]).failed(400, &["soon"]);
 }
 

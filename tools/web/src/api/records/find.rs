@@ -3,18 +3,18 @@
 use std::collections::VecDeque;
 
 use axum::response::Response;
-use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use thalweg_client::SearchCursor;
 use thalweg_operations::clock::Started;
 use thalweg_operations::find::{
-    FindRequest, Finder, Hit, Line, PROGRESS_INTERVAL, bytes_max, key_base64,
+    FindRequest, Finder, Hit, Key, Line, PROGRESS_INTERVAL, bytes_max, key_base64,
 };
-use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, StartFrom};
+use thalweg_operations::read::{Encoding, EndBefore, IsolationName, JsonRecord, Reason, StartFrom};
 use thalweg_operations::{Failure, values};
 use thalweg_schemas::Decoder;
 
+use super::download::{Download, FileFormat};
 use super::parameter::{at_most_one, optional, repeated};
 use super::stream::{Chunk, Framing, SILENCE_MAX, Source, respond};
 use crate::caller::Caller;
@@ -28,10 +28,12 @@ pub(super) struct FindQuery {
     key: Option<String>,
     /// The same for a binary key, in Base64.
     key_base64: Option<String>,
+    /// The key contains this text.
+    key_contains: Option<String>,
     /// The record has this header, written as `NAME=VALUE`.
     #[serde(default)]
     header: Vec<String>,
-    /// The value is JSON with this field, such as `customer.id=42`.
+    /// The value is JSON with this field, such as `customer.id=42`, `items[].sku!=A7` or `total>=100`.
     #[serde(default)]
     field: Vec<String>,
     /// The value contains this text.
@@ -45,10 +47,10 @@ pub(super) struct FindQuery {
     /// Search only this partition.
     #[schemars(range(min = 0))]
     partition: Option<i32>,
-    /// Stop after this number of hits; default 100.
+    /// Stop after this number of hits; default 100, and no limit for a download.
     #[schemars(range(min = 1))]
     count: Option<u64>,
-    /// Stop when the brokers have read about this much; default `10GiB`.
+    /// Stop when the brokers have read about this much; default `10GiB`, and no limit for a download.
     bytes_max: Option<String>,
     /// Continue a search with the same parameters at the `cursor` of its last line.
     resume: Option<String>,
@@ -59,16 +61,25 @@ pub(super) struct FindQuery {
     no_groups: bool,
     /// The form of keys, values and headers; default `text`.
     encoding: Option<Encoding>,
+    /// Return a file that has only the records.
+    download: Option<FileFormat>,
+    /// With `download=csv`: these fields of JSON values instead of the whole value, such as `id,customer.name`.
+    columns: Option<String>,
 }
 
 impl FindQuery {
     fn request(self, topic: &str) -> Result<FindRequest, HttpError> {
-        at_most_one(&[("key", self.key.is_some()), ("key_base64", self.key_base64.is_some())])?;
+        at_most_one(&[
+            ("key", self.key.is_some()),
+            ("key_base64", self.key_base64.is_some()),
+            ("key_contains", self.key_contains.is_some()),
+        ])?;
         let binary_key = optional("key_base64", self.key_base64.as_deref(), key_base64)?;
-        let key = self.key.map(Bytes::from).or(binary_key);
-        if key.is_none() && self.header.len() + self.field.len() + self.contains.len() == 0 {
+        let key = self.key.map(Key::Text).or(binary_key.map(Key::Bytes));
+        let has_key = key.is_some() || self.key_contains.is_some();
+        if !has_key && self.header.len() + self.field.len() + self.contains.len() == 0 {
             return Err(HttpError::invalid(
-                "a search needs a condition in its query: key, key_base64, header, field or contains, as in find?key=4711",
+                "a search needs a condition in its query: key, key_base64, key_contains, header, field or contains, as in find?key=4711",
             ));
         }
         if self.count == Some(0) {
@@ -78,11 +89,15 @@ impl FindQuery {
         let from = optional("from", self.from.as_deref(), str::parse)?;
         let until = optional("until", self.until.as_deref(), str::parse)?;
         let limit = optional("bytes_max", self.bytes_max.as_deref(), bytes_max)?;
-        let default = FindRequest::new(topic);
+        let mut default = FindRequest::new(topic);
+        if self.download.is_some() {
+            (default.hits_max, default.bytes_max) = (u64::MAX, u64::MAX);
+        }
         Ok(FindRequest {
             key,
+            key_contains: self.key_contains,
             headers: repeated("header", &self.header, values::pair)?,
-            fields: repeated("field", &self.field, values::pair)?,
+            fields: repeated("field", &self.field, str::parse)?,
             contains: self.contains,
             from: from.map_or(default.from, |StartFrom(start)| start),
             until: until.map_or(default.until, |EndBefore(end)| end),
@@ -91,7 +106,7 @@ impl FindQuery {
             bytes_max: limit.unwrap_or(default.bytes_max),
             resume: optional("resume", self.resume.as_deref(), cursor)?,
             isolation: self.isolation.unwrap_or_default().into(),
-            with_groups: !self.no_groups,
+            with_groups: !self.no_groups && self.download.is_none(),
             ..default
         })
     }
@@ -104,6 +119,7 @@ pub(super) async fn find(
     Query(query): Query<FindQuery>,
 ) -> Result<Response, HttpError> {
     let encoding = query.encoding.unwrap_or_default();
+    let file = Download::requested(&topic, query.download, query.columns.as_deref(), encoding)?;
     let request = FindRequest { decoder: web.decoder().clone(), ..query.request(&topic)? };
     let finder = Finder::start(&caller.own_client()?, &request).await?;
     let search = Search {
@@ -111,10 +127,16 @@ pub(super) async fn find(
         hits: VecDeque::new(),
         decoder: request.decoder,
         encoding,
+        file: file.clone(),
         reported: None,
     };
-    respond(Chunk::new(Framing::Lines), search, SILENCE_MAX, caller.interruption(web.stopping()))
-        .await
+    let opening = file.as_ref().map_or(Ok(Chunk::new(Framing::Lines)), Download::opening)?;
+    let mut response =
+        respond(opening, search, SILENCE_MAX, caller.interruption(web.stopping())).await?;
+    if let Some(file) = file {
+        file.attach(&mut response);
+    }
+    Ok(response)
 }
 
 struct Search {
@@ -123,16 +145,28 @@ struct Search {
     hits: VecDeque<Hit>,
     decoder: Decoder,
     encoding: Encoding,
+    file: Option<Download>,
     /// The time of the last line of progress.
     reported: Option<Started>,
+}
+
+impl Search {
+    fn finish(&self, chunk: &mut Chunk) -> Result<(), Failure> {
+        let summary = self.finder.summary();
+        let Some(file) = &self.file else { return chunk.push(&Line::End(&summary)) };
+        let mut omissions = summary.omissions(file.topic());
+        if summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) {
+            omissions.push("the search has stopped at count or bytes_max".to_owned());
+        }
+        file.finish(chunk, &omissions)
+    }
 }
 
 impl Source for Search {
     async fn fill(&mut self, chunk: &mut Chunk) -> Result<bool, Failure> {
         if self.hits.is_empty() {
             let Some(hits) = self.finder.next().await? else {
-                chunk.push(&Line::End(&self.finder.summary()))?;
-                return Ok(false);
+                return self.finish(chunk).map(|()| false);
             };
             self.hits = hits.into();
         }
@@ -140,10 +174,14 @@ impl Source for Search {
             && let Some(hit) = self.hits.pop_front()
         {
             let decoded = self.encoding.decode(&self.decoder, &hit.record).await;
-            let record = &JsonRecord::new(&hit.record, &decoded, self.encoding);
-            chunk.push(&Line::Hit { record, groups: hit.groups.as_deref() })?;
+            if let Some(file) = &self.file {
+                file.push(chunk, &hit.record, &decoded, self.encoding)?;
+            } else {
+                let record = &JsonRecord::new(&hit.record, &decoded, self.encoding);
+                chunk.push(&Line::Hit { record, groups: hit.groups.as_deref() })?;
+            }
         }
-        if self.reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
+        if self.file.is_none() && self.reported.is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
             chunk.push(&Line::Progress(self.finder.progress()))?;
             self.reported = Some(Started::now());
         }

@@ -1,5 +1,6 @@
 //! The routes that publish, read, follow and find records.
 
+mod download;
 mod find;
 mod parameter;
 mod publish;

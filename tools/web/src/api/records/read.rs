@@ -2,22 +2,25 @@
 //!
 //! No state outlives a request: the id of an event is all that another broker needs to continue the stream.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt;
 use schemars::JsonSchema;
 use serde::Deserialize;
+use serde_json::json;
 use thalweg_client::{ConsumeError, StartAt};
 use thalweg_operations::Failure;
 use thalweg_operations::read::{
-    Encoding, End, EndBefore, IsolationName, JsonRecord, ReadRequest, Reader, Start, StartFrom,
-    record,
+    Encoding, End, EndBefore, Gap, IsolationName, JsonRecord, ReadRequest, Reader, Reason, Start,
+    StartFrom, record,
 };
 use thalweg_schemas::Decoder;
 
+use super::download::{Download, FileFormat};
 use super::parameter::{at_most_one, optional};
 use super::stream::{Chunk, Framing, SILENCE_MAX, Source, respond};
 use crate::caller::Caller;
@@ -61,6 +64,10 @@ pub(super) struct ReadQuery {
     encoding: Option<Encoding>,
     /// Which records of transactions are returned; default `read_committed`.
     isolation: Option<IsolationName>,
+    /// Return a file that has only the records.
+    download: Option<FileFormat>,
+    /// With `download=csv`: these fields of JSON values instead of the whole value, such as `id,customer.name`.
+    columns: Option<String>,
 }
 
 impl ReadQuery {
@@ -70,6 +77,7 @@ impl ReadQuery {
         at_most_one(&[last, ("group", self.group.is_some())])?;
         at_most_one(&[last, ("until", self.until.is_some())])?;
         at_most_one(&[("follow", self.follow), ("until", self.until.is_some())])?;
+        at_most_one(&[("follow", self.follow), ("download", self.download.is_some())])?;
         let end = match optional("until", self.until.as_deref(), str::parse)? {
             Some(EndBefore(place)) => End::Before(place),
             None if self.follow => End::Never,
@@ -113,8 +121,11 @@ pub(super) async fn read(
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
     let request = query.request(web.read_request(&topic), &headers)?;
+    let encoding = query.encoding.unwrap_or_default();
+    let file = Download::requested(&topic, query.download, query.columns.as_deref(), encoding)?;
     let reader = Reader::open(&caller.own_client()?, &request).await?;
-    let (framing, positions) = (Framing::accepted(&headers), reader.positions());
+    let framing = if file.is_some() { Framing::Lines } else { Framing::accepted(&headers) };
+    let (positions, left_out) = (reader.positions(), left_out(reader.gaps()));
     if framing == Framing::Events && positions.0.len() > EVENT_PARTITIONS_MAX {
         return Err(HttpError::invalid(format!(
             "topic {topic} has {} partitions, but the ids of events hold at most {EVENT_PARTITIONS_MAX}: choose a partition, or \
@@ -123,23 +134,44 @@ pub(super) async fn read(
         )));
     }
     // With this id, a client that reconnects before its first record misses nothing.
-    let mut opening = Chunk::new(framing);
+    let mut opening = file.as_ref().map_or(Ok(Chunk::new(framing)), Download::opening)?;
     opening.identify(|| positions.to_string());
     let records = Records {
         reader,
         decoder: web.decoder().clone(),
-        encoding: query.encoding.unwrap_or_default(),
+        encoding,
+        file: file.clone(),
         left: query.count.unwrap_or(u64::MAX),
         follows: query.follow,
     };
     let patience = if query.follow { FOLLOW_PATIENCE } else { SILENCE_MAX };
-    respond(opening, records, patience, caller.interruption(web.stopping())).await
+    let mut response =
+        respond(opening, records, patience, caller.interruption(web.stopping())).await?;
+    if let Some(left_out) = left_out {
+        response.headers_mut().insert("thalweg-left-out", left_out);
+    }
+    if let Some(file) = file {
+        file.attach(&mut response);
+    }
+    Ok(response)
+}
+
+/// The number of offsets for each reason, such as `deleted=900, open_transaction=4`. A list of partitions could outgrow a header.
+fn left_out(gaps: &[Gap]) -> Option<HeaderValue> {
+    let mut offsets: BTreeMap<Reason, i64> = BTreeMap::new();
+    for gap in gaps {
+        *offsets.entry(gap.reason).or_default() += gap.end? - gap.start?;
+    }
+    let entry = |(reason, count)| Some(format!("{}={count}", json!(reason).as_str()?));
+    let entries: Vec<_> = offsets.into_iter().filter_map(entry).collect();
+    HeaderValue::try_from(entries.join(", ")).ok().filter(|value| !value.is_empty())
 }
 
 struct Records {
     reader: Reader,
     decoder: Decoder,
     encoding: Encoding,
+    file: Option<Download>,
     /// The number of records that may still be returned.
     left: u64,
     follows: bool,
@@ -159,7 +191,10 @@ impl Source for Records {
             match next {
                 Some(Ok(record)) => {
                     let decoded = self.encoding.decode(&self.decoder, &record).await;
-                    chunk.push(&JsonRecord::new(&record, &decoded, self.encoding))?;
+                    match &self.file {
+                        Some(file) => file.push(chunk, &record, &decoded, self.encoding)?,
+                        None => chunk.push(&JsonRecord::new(&record, &decoded, self.encoding))?,
+                    }
                     self.left -= 1;
                 }
                 // The reader keeps retrying, and continues after the outage.
@@ -171,7 +206,14 @@ impl Source for Records {
         if self.left < left_before {
             chunk.identify(|| self.reader.positions().to_string());
         }
-        Ok(has_more && self.left > 0)
+        let (goes_on, gaps) = (has_more && self.left > 0, self.reader.gaps());
+        if !goes_on && !gaps.is_empty() {
+            chunk.conclusion = Some(json!({ "gaps": gaps }).to_string());
+            if let Some(file) = &self.file {
+                file.finish(chunk, &Gap::describe_all(file.topic(), gaps))?;
+            }
+        }
+        Ok(goes_on)
     }
 }
 

@@ -5,6 +5,7 @@ use thalweg_operations::find::Line;
 use thalweg_operations::publish::Publication;
 use thalweg_operations::read::JsonRecord;
 
+use super::download::CSV;
 use super::find::{FindQuery, find};
 use super::publish::{PublishQuery, publish};
 use super::read::{ReadQuery, ValueQuery, download, read};
@@ -28,7 +29,8 @@ pub(in crate::api) fn routes() -> Vec<Route> {
             .named("readRecords", "Read records, or follow a topic")
             .query::<ReadQuery>()
             .lines::<JsonRecord<'_>>()
-            .raw_response(EVENTS),
+            .raw_response(EVENTS)
+            .raw_response(CSV),
         Route::get("/v1/topics/{topic}/records/{partition}/{offset}", download)
             .named("downloadValue", "Download the value of one record; 204 if it has no value")
             .query::<ValueQuery>()
@@ -38,6 +40,7 @@ pub(in crate::api) fn routes() -> Vec<Route> {
             .named("findRecords", "Find records by key, header, field or text")
             .query::<FindQuery>()
             .lines::<Line<'_>>()
+            .raw_response(CSV)
             .changes_nothing(),
     ]
 }

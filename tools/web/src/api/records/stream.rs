@@ -53,11 +53,18 @@ impl Framing {
 pub(super) struct Chunk {
     framing: Framing,
     bytes: Vec<u8>,
+    /// The data of the event `end`, if this is the last chunk and the data is not `{}`.
+    pub(super) conclusion: Option<String>,
 }
 
 impl Chunk {
     pub(super) const fn new(framing: Framing) -> Self {
-        Self { framing, bytes: Vec::new() }
+        Self { framing, bytes: Vec::new(), conclusion: None }
+    }
+
+    /// For lines that are no JSON.
+    pub(super) fn out(&mut self) -> &mut dyn io::Write {
+        &mut self.bytes
     }
 
     pub(super) const fn is_full(&self) -> bool {
@@ -90,7 +97,10 @@ impl Chunk {
     fn end(&mut self, result: &Result<(), HttpError>) -> bool {
         let has_events = self.framing == Framing::Events;
         match result {
-            Ok(()) if has_events => self.bytes.extend_from_slice(b"event: end\ndata: {}\n\n"),
+            Ok(()) if has_events => {
+                let data = self.conclusion.as_deref().unwrap_or("{}");
+                self.bytes.extend_from_slice(format!("event: end\ndata: {data}\n\n").as_bytes());
+            }
             Ok(()) => {}
             Err(error) => {
                 if has_events {

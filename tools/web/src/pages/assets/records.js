@@ -48,6 +48,7 @@ async function* jsonLines(response) {
 class RecordTable {
   #form;
   #text = child(document, "#search-text", HTMLInputElement);
+  #columns = child(document, "#search-columns", HTMLInputElement);
   #table = child(document, "#records", HTMLTableElement);
   #rows = this.#table.tBodies[0];
   #status = child(document, "#records-status", HTMLElement);
@@ -62,8 +63,17 @@ class RecordTable {
     form.addEventListener("submit", (event) => {
       if (this.#text.value === "") return;
       event.preventDefault();
-      this.#searchAgain();
+      if (this.#columns.value === this.#columns.defaultValue) return this.#searchAgain();
+      // The server renders the headings of other columns.
+      this.#remember();
+      location.reload();
     });
+    const all = child(this.#table, "#select-all", HTMLInputElement);
+    all.addEventListener("change", () => {
+      for (const box of this.#rows.querySelectorAll("input")) box.checked = all.checked;
+    });
+    // The command below the selection lists the selected records.
+    this.#table.addEventListener("change", () => document.querySelector("#republish")?.dispatchEvent(new Event("input")));
     const by = child(form, "#search-by", HTMLSelectElement);
     by.addEventListener("change", () => {
       this.#text.placeholder = by.selectedOptions[0].dataset.hint ?? "";
@@ -88,10 +98,14 @@ class RecordTable {
     return this.#tail.getAttribute("aria-pressed") === "true";
   }
 
-  #searchAgain() {
+  #remember() {
     this.#searched = fieldsOf(this.#form);
     const filled = [...this.#searched].filter(([, value]) => value !== "");
     history.replaceState({ searched: true }, "", `?${new URLSearchParams(filled)}`);
+  }
+
+  #searchAgain() {
+    this.#remember();
     this.#rows.replaceChildren();
     this.#search("");
   }
@@ -109,6 +123,7 @@ class RecordTable {
 
   #follow() {
     const query = new URLSearchParams({ partition: child(this.#form, "#search-partition", HTMLInputElement).value });
+    query.set("columns", this.#columns.defaultValue);
     let isFirst = true;
     this.#begin("live", "Connecting …");
     this.#read(`${this.#tail.dataset.url}?${query}`, {}, (rows) => {
@@ -128,6 +143,7 @@ class RecordTable {
   #begin(state, text) {
     this.#stream.abort();
     this.#stream = new AbortController();
+    child(this.#table, "#select-all", HTMLInputElement).checked = false;
     this.#table.classList.toggle("hits", state === "searching");
     this.#show(state, text);
   }

@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use thalweg_client::ConsumedRecord;
 use thalweg_operations::find::GroupPosition;
+use thalweg_operations::read::{Columns, Place};
 use thalweg_operations::{timestamp, values};
 use thalweg_schemas::Decoder;
 
@@ -12,43 +13,78 @@ use crate::pages::ui::{self, Icon, links};
 /// The most groups that a row names.
 const GROUPS_MAX: usize = 3;
 
-/// The table for `rows`. The style sheet shows the column of groups only for the hits of a search.
-pub(in crate::pages) fn table(rows: &Markup) -> Markup {
-    html! {
-        div.scroll { table #records {
-            thead { tr {
-                th.time { "Time (UTC)" } th.num.place { "Partition" } th.num.offset { "Offset" }
-                th.key { "Key" } th.value { "Value" } th.num.size.wide { "Size" }
-                th.groups { "Passed by" }
-            } }
-            tbody { (rows) }
-        } }
-    }
+/// Renders records with the whole value, or with chosen fields of the value.
+#[derive(Debug)]
+pub(in crate::pages) struct Table {
+    pub(in crate::pages) decoder: Decoder,
+    pub(in crate::pages) columns: Columns,
 }
 
-pub(in crate::pages) async fn row(
-    decoder: &Decoder,
-    record: &ConsumedRecord,
-    groups: Option<&[GroupPosition]>,
-) -> Markup {
-    let (key, value) = (record.key.as_deref(), record.value.as_deref());
-    let decoded = decoder.record(key, value).await;
-    let (partition, offset) = (record.partition.get(), record.offset.get());
-    let time = timestamp::print(record.timestamp);
-    let (date, clock) = time.split_once('T').unwrap_or(("", &time));
-    html! {
-        tr data-partition=(partition) data-offset=(offset) data-timestamp=(record.timestamp.get()) {
-            td.time.mono {
-                a.record-link href=(links::record(record.topic.as_str(), partition, offset)) {
-                    span.date { (date) " " } (clock.trim_end_matches('Z'))
+impl Table {
+    /// The style sheet shows the column of groups only for the hits of a search.
+    pub(in crate::pages) fn around(&self, rows: &Markup, is_selectable: bool) -> Markup {
+        html! {
+            div.scroll { table #records .selectable[is_selectable] .columns[!self.columns.0.is_empty()] {
+                thead { tr {
+                    th.select { input #select-all type="checkbox" aria-label="Select all records"; }
+                    th.time { "Time (UTC)" } th.num.place { "Partition" } th.num.offset { "Offset" }
+                    th.key { "Key" }
+                    @if self.columns.0.is_empty() { th.value { "Value" } }
+                    @for column in &self.columns.0 { th.value { (ui::name(&column.heading)) } }
+                    th.num.size.wide { "Size" }
+                    th.groups { "Passed by" }
+                } }
+                tbody { (rows) }
+            } }
+        }
+    }
+
+    /// The rows of records, in their order.
+    pub(in crate::pages) async fn rows(&self, records: Vec<&ConsumedRecord>) -> Vec<Markup> {
+        let mut rows = Vec::new();
+        for record in records {
+            rows.push(self.row(record, None).await);
+        }
+        rows
+    }
+
+    pub(in crate::pages) async fn row(
+        &self,
+        record: &ConsumedRecord,
+        groups: Option<&[GroupPosition]>,
+    ) -> Markup {
+        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        let decoded = self.decoder.record(key, value).await;
+        let document = decoded.value_json().map(str::as_bytes).or(value).unwrap_or_default();
+        let (partition, offset) = (record.partition.get(), record.offset.get());
+        let place = Place { partition, offset };
+        let time = timestamp::print(record.timestamp);
+        let (date, clock) = time.split_once('T').unwrap_or(("", &time));
+        html! {
+            tr data-partition=(partition) data-offset=(offset) data-timestamp=(record.timestamp.get()) {
+                td.select {
+                    input type="checkbox" form="republish" name="record" value=(place) aria-label={ "Select " (place) };
                 }
+                td.time.mono {
+                    a.record-link href=(links::record(record.topic.as_str(), partition, offset)) {
+                        span.date { (date) " " } (clock.trim_end_matches('Z'))
+                    }
+                }
+                td.num.place { (partition) }
+                td.num.offset { (offset) }
+                td.key.mono { (Content::new(key, decoded.key.as_ref()).preview()) }
+                @if self.columns.0.is_empty() {
+                    td.value.mono { (Content::new(value, decoded.value.as_ref()).preview()) }
+                }
+                @for column in &self.columns.0 {
+                    td.value.mono {
+                        @if let Some(cell) = column.cell(document) { (Content::new(Some(cell.as_bytes()), None).preview()) }
+                        @else { span.absent title="The value has no such field" { "–" } }
+                    }
+                }
+                td.num.size.dim.wide { (value.map(|it| values::size(it.len() as u64)).unwrap_or_default()) }
+                td.groups { @if let Some(groups) = groups { (readers(groups)) } }
             }
-            td.num.place { (partition) }
-            td.num.offset { (offset) }
-            td.key.mono { (Content::new(key, decoded.key.as_ref()).preview()) }
-            td.value.mono { (Content::new(value, decoded.value.as_ref()).preview()) }
-            td.num.size.dim.wide { (value.map(|it| values::size(it.len() as u64)).unwrap_or_default()) }
-            td.groups { @if let Some(groups) = groups { (readers(groups)) } }
         }
     }
 }

@@ -3,11 +3,12 @@
 mod create;
 mod draft;
 mod frame;
-mod newest;
+mod listing;
 mod page;
 mod partitions;
 mod publish;
 mod readers;
+mod republish;
 mod search;
 mod settings;
 mod tail;

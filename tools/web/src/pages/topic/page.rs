@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use super::frame::{Tab, frame};
 use super::search::Search;
-use super::{create, newest, partitions, publish, readers, search, settings, tail};
+use super::{create, listing, partitions, publish, readers, republish, search, settings, tail};
 use crate::error::HttpError;
 use crate::extract::{Path, Query};
 use crate::pages::viewer::Viewer;
@@ -14,10 +14,18 @@ use crate::route::Route;
 
 pub(in crate::pages) fn routes() -> Vec<Route> {
     let own = vec![Route::get("/topics/{topic}", page)];
-    [own, search::routes(), tail::routes(), publish::routes(), settings::routes(), create::routes()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        own,
+        search::routes(),
+        tail::routes(),
+        publish::routes(),
+        republish::routes(),
+        settings::routes(),
+        create::routes(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -31,6 +39,9 @@ struct Parameters {
     from: String,
     until: String,
     partition: String,
+    columns: String,
+    /// The position of a page of records.
+    cursor: String,
 }
 
 async fn page(
@@ -38,7 +49,7 @@ async fn page(
     Path(name): Path<String>,
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
-    let Parameters { tab, page, q, by, from, until, partition } = query;
+    let Parameters { tab, page, q, by, from, until, partition, columns, cursor } = query;
     if viewer.is_refresh && matches!(tab, Tab::Records | Tab::Settings) {
         // Only the head of these tabs is live.
         return Ok(frame(&viewer, &name, tab, &html! {}));
@@ -46,8 +57,8 @@ async fn page(
     let topic = viewer.client.admin().describe_topic(&name).await?;
     let body = match tab {
         Tab::Records => {
-            let search = Search { q, by, from, until, partition, ..Search::default() };
-            newest::tab(&viewer, &topic, &search).await
+            let search = Search { q, by, from, until, partition, columns, ..Search::default() };
+            listing::tab(&viewer, &topic, &search, &cursor).await
         }
         Tab::Partitions => partitions::tab(&viewer, &topic, page).await,
         Tab::Groups => readers::tab(&viewer, &name, page),

@@ -6,14 +6,13 @@ use axum::response::{Html, Response};
 use futures_util::stream;
 use maud::{Markup, html};
 use serde::Deserialize;
-use thalweg_client::{DescribedTopic, SearchCursor};
-use thalweg_operations::find::{self, FindRequest, Finder, Hit, Reason, Summary};
-use thalweg_operations::read::{EndBefore, StartFrom};
+use thalweg_client::{DescribedTopic, SearchCursor, StartAt};
+use thalweg_operations::find::{self, FindRequest, Finder, Hit, Key, Summary};
+use thalweg_operations::read::{EndBefore, Reason, StartFrom};
 use thalweg_operations::{Failure, values};
-use thalweg_schemas::Decoder;
 use tokio::time::timeout_at;
 
-use super::update::{State, Update, respond};
+use super::update::{State, Update, left_out, respond};
 use crate::caller::Caller;
 use crate::clock;
 use crate::error::HttpError;
@@ -28,9 +27,6 @@ use crate::web::Web;
 /// The time between two reports of progress, while there are no hits.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The most gaps that the result names.
-const GAPS_MAX: usize = 10;
-
 pub(super) fn routes() -> Vec<Route> {
     vec![
         Route::post("/topics/{topic}/search", search).changes_nothing(),
@@ -44,6 +40,7 @@ pub(super) fn routes() -> Vec<Route> {
 pub(super) enum By {
     #[default]
     Key,
+    KeyContains,
     Contains,
     Field,
     Header,
@@ -51,14 +48,18 @@ pub(super) enum By {
 }
 
 impl By {
-    const ALL: [Self; 5] = [Self::Key, Self::Contains, Self::Field, Self::Header, Self::KeyBase64];
+    const ALL: [Self; 6] =
+        [Self::Key, Self::KeyContains, Self::Contains, Self::Field, Self::Header, Self::KeyBase64];
 
     /// The value in the form, the label, and the hint in the empty field.
     const fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Self::Key => ("key", "Key", "Find the records with this key"),
+            Self::KeyContains => {
+                ("key_contains", "Part of key", "Find keys that contain this text")
+            }
             Self::Contains => ("contains", "Text", "Find values that contain this text"),
-            Self::Field => ("field", "JSON field", "customer.id=42"),
+            Self::Field => ("field", "JSON field", "customer.id=42, or total>100"),
             Self::Header => ("header", "Header", "trace=4bf92f35"),
             Self::KeyBase64 => ("key_base64", "Binary key", "The key in Base64"),
         }
@@ -74,6 +75,7 @@ pub(super) struct Search {
     pub(super) from: String,
     pub(super) until: String,
     pub(super) partition: String,
+    pub(super) columns: String,
     /// The cursor of an incomplete search.
     pub(super) resume: String,
     /// Whether the search has left out records before that cursor, which continuing does not return to.
@@ -88,37 +90,81 @@ impl Search {
         let mut request = FindRequest::new(topic);
         let text = self.q.as_str();
         match self.by {
-            By::Key => request.key = Some(self.q.clone().into()),
+            By::Key => request.key = Some(Key::Text(self.q.clone())),
+            By::KeyContains => request.key_contains = Some(self.q.clone()),
             By::Contains => request.contains.push(self.q.clone()),
-            By::Field => request.fields.push(form::required("field", text, values::pair)?),
+            By::Field => request.fields.push(form::required("field", text, str::parse)?),
             By::Header => request.headers.push(form::required("header", text, values::pair)?),
             By::KeyBase64 => {
-                request.key = Some(form::required("key", text.trim(), find::key_base64)?);
+                request.key =
+                    Some(Key::Bytes(form::required("key", text.trim(), find::key_base64)?));
             }
         }
-        if let Some(StartFrom(from)) = form::optional("from", &self.from, str::parse)? {
-            request.from = from;
-        }
-        if let Some(EndBefore(until)) = form::optional("until", &self.until, str::parse)? {
-            request.until = until;
-        }
+        let (from, until) = self.range()?;
+        (request.from, request.until) =
+            (from.unwrap_or(request.from), until.unwrap_or(request.until));
         request.partition = form::partition(&self.partition)?;
         request.resume = form::optional("cursor", &self.resume, str::parse::<SearchCursor>)?;
         Ok(request)
     }
 
+    pub(super) fn range(&self) -> Result<(Option<StartAt>, Option<StartAt>), HttpError> {
+        let from = form::optional("from", &self.from, str::parse)?;
+        let until = form::optional("until", &self.until, str::parse)?;
+        Ok((from.map(|StartFrom(start)| start), until.map(|EndBefore(end)| end)))
+    }
+
     fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
-        let partition = self.partition.trim();
-        if self.q.is_empty() {
-            return CommandLine::new("consume", topic)
-                .option("--partition", partition)
-                .flag("--last 50");
+        let (from, until, columns) = (self.from.trim(), self.until.trim(), self.columns.trim());
+        let command = match (self.q.is_empty(), from.is_empty() && until.is_empty()) {
+            (true, true) => CommandLine::new("consume", topic).flag("--last 50"),
+            (true, false) => CommandLine::new("consume", topic),
+            (false, _) => CommandLine::new("find", topic)
+                .option(&format!("--{}", self.by.words().0.replace('_', "-")), &self.q),
+        };
+        command
+            .option("--from", from)
+            .option("--until", until)
+            .option("--partition", self.partition.trim())
+            .option("--format", if columns.is_empty() { "" } else { "csv" })
+            .option("--columns", columns)
+    }
+
+    /// The buttons that download all hits, or without a search text all records of the range.
+    pub(super) fn downloads(&self, topic: &str) -> Markup {
+        let is_search = !self.q.is_empty();
+        let path =
+            format!("/v1{}/{}", links::topic(topic), if is_search { "find" } else { "records" });
+        let href = |format, columns: &str| {
+            links::with_query(
+                &path,
+                &[
+                    (
+                        self.by.words().0,
+                        if self.by == By::KeyBase64 { self.q.trim() } else { &self.q },
+                    ),
+                    ("from", self.from.trim()),
+                    ("until", self.until.trim()),
+                    ("partition", self.partition.trim()),
+                    ("columns", columns),
+                    ("download", format),
+                ],
+            )
+        };
+        html! {
+            span.downloads {
+                (ui::icon(Icon::Download)) @if is_search { "All hits as" } @else { "The whole range as" }
+                @for (format, label, columns) in [("jsonl", "JSON Lines", ""), ("csv", "CSV", self.columns.trim())] {
+                    @if is_search {
+                        form method="post" action=(href(format, columns)) {
+                            button.quiet id={ "download-" (format) } { (label) }
+                        }
+                    } @else {
+                        a.button.quiet id={ "download-" (format) } href=(href(format, columns)) download { (label) }
+                    }
+                }
+            }
         }
-        CommandLine::new("find", topic)
-            .option(&format!("--{}", self.by.words().0.replace('_', "-")), &self.q)
-            .option("--from", self.from.trim())
-            .option("--until", self.until.trim())
-            .option("--partition", partition)
     }
 
     /// `buttons` follow the fields.
@@ -143,6 +189,8 @@ impl Search {
                     input.bound name="until" value=(self.until) placeholder="Until" aria-label="Until" title=(bound);
                     input #search-partition .bound name="partition" value=(self.partition) type="number" min="0"
                         max=(topic.partitions.len().saturating_sub(1)) placeholder="Partition" aria-label="Partition";
+                    input #search-columns name="columns" value=(self.columns) placeholder="Columns" aria-label="Columns"
+                        title="Fields of JSON values, such as id, customer.name" autocomplete="off" spellcheck="false";
                     button #search-submit .primary { "Search" }
                     (buttons)
                 }
@@ -167,8 +215,10 @@ async fn search(
     Form(search): Form<Search>,
 ) -> Result<Response, HttpError> {
     let request = FindRequest { decoder: web.decoder().clone(), ..search.request(&topic)? };
+    let table =
+        record::Table { decoder: web.decoder().clone(), columns: form::columns(&search.columns)? };
     let finder = Finder::start(&caller.own_client()?, &request).await?;
-    let running = Running { topic, finder, decoder: request.decoder, skipped: search.skipped };
+    let running = Running { topic, search, finder, table };
     let updates = stream::unfold(Some(running), |running| async move {
         let mut running = running?;
         let update = running.next().await.unwrap_or_else(Update::from);
@@ -180,9 +230,9 @@ async fn search(
 
 struct Running {
     topic: String,
+    search: Search,
     finder: Finder,
-    decoder: Decoder,
-    skipped: bool,
+    table: record::Table,
 }
 
 impl Running {
@@ -192,10 +242,10 @@ impl Running {
         while rows.is_empty() && clock::now() < deadline {
             let Ok(step) = timeout_at(deadline, self.finder.next()).await else { break };
             let Some(hits) = step? else {
-                return Ok(result(&self.topic, &self.finder.summary(), self.skipped));
+                return Ok(result(&self.topic, &self.search, &self.finder.summary()));
             };
             for Hit { record, groups, .. } in &hits {
-                rows.push(record::row(&self.decoder, record, groups.as_deref()).await);
+                rows.push(self.table.row(record, groups.as_deref()).await);
             }
         }
         let progress = self.finder.progress();
@@ -210,38 +260,32 @@ impl Running {
 
 /// Says whether the search is complete, and if not, why. The table keeps the earlier hits of a continued search, so the
 /// verdict also covers the records that were `skipped` then.
-fn result(topic: &str, summary: &Summary, skipped: bool) -> Update {
-    let is_damaged = summary.gaps.iter().any(|gap| gap.reason == Reason::Damaged);
-    let has_skipped = skipped || is_damaged || summary.undecoded.is_some();
+fn result(topic: &str, search: &Search, summary: &Summary) -> Update {
+    let skipped = search.skipped;
+    let is_passed =
+        |reason| matches!(reason, Reason::Damaged | Reason::Deleted | Reason::OpenTransaction);
+    let has_skipped = skipped
+        || summary.gaps.iter().any(|gap| is_passed(gap.reason))
+        || summary.undecoded.is_some();
     let (state, badge) = if summary.complete && !skipped {
         (State::Complete, ui::badge(Tone::Good, "Complete"))
     } else {
         (State::Incomplete, ui::badge(Tone::Warn, "Incomplete"))
     };
-    let gaps: Vec<String> = summary.gaps.iter().filter_map(|gap| gap.describe(topic)).collect();
     let status = html! {
         (badge) " " (summary.progress.to_string())
         @if summary.gaps.iter().any(|gap| gap.reason == Reason::Limit) { "; the search has stopped at its limit" }
         @if let Some(cursor) = &summary.cursor {
             " " button #search-more type="button" data-cursor=(cursor) data-skipped=(has_skipped.to_string()) { "Continue" }
         }
+        @if summary.progress.hits > 0 || !search.resume.is_empty() { (search.downloads(topic)) }
         @if skipped {
             (ui::notice(Tone::Warn, &html! {
-                "An earlier part of this search has left out damaged or undecodable records, which may be further hits."
+                "An earlier part of this search has left out records, which may be further hits."
             }))
         }
-        @if !gaps.is_empty() {
-            (ui::notice(Tone::Warn, &html! {
-                "These parts were not searched, and may hold further hits:"
-                ul {
-                    @for gap in gaps.iter().take(GAPS_MAX) { li { (ui::prose(gap)) } }
-                    @if gaps.len() > GAPS_MAX { li { "and " (gaps.len() - GAPS_MAX) " more" } }
-                }
-            }))
-        }
-        @if let Some(undecoded) = &summary.undecoded {
-            (ui::notice(Tone::Warn, &html! { (undecoded.to_string()) }))
-        }
+        (left_out(&summary.omissions(topic)))
+        @for hint in &summary.hints { (ui::notice(Tone::Plain, &html! { "Note: " (ui::name(hint)) })) }
         @if let Some(error) = &summary.groups_error {
             (ui::notice(Tone::Warn, &html! { "Groups may be missing: " (ui::prose(error)) }))
         }

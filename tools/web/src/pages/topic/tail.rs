@@ -8,12 +8,11 @@ use futures_util::{StreamExt, stream};
 use maud::{Markup, html};
 use serde::Deserialize;
 use thalweg_client::{Client, ConsumeError, ConsumedRecord};
-use thalweg_operations::read::{self, End, ReadRequest, Reader, Start};
+use thalweg_operations::read::{self, End, Gap, ReadRequest, Reader, Start};
 use thalweg_operations::{Failure, values};
-use thalweg_schemas::Decoder;
 use tokio::time::{sleep_until, timeout, timeout_at};
 
-use super::update::{SILENCE_MAX, State, Update, respond};
+use super::update::{SILENCE_MAX, State, Update, left_out, respond};
 use crate::caller::Caller;
 use crate::clock;
 use crate::error::HttpError;
@@ -49,15 +48,12 @@ pub(super) fn routes() -> Vec<Route> {
 #[serde(default)]
 struct Parameters {
     partition: String,
+    columns: String,
 }
 
 /// The rows of records that are given oldest first.
-pub(super) async fn rows(decoder: &Decoder, records: &[ConsumedRecord]) -> Vec<Markup> {
-    let mut rows = Vec::new();
-    for record in records.iter().rev() {
-        rows.push(record::row(decoder, record, None).await);
-    }
-    rows
+async fn rows(table: &record::Table, records: &[ConsumedRecord]) -> Vec<Markup> {
+    table.rows(records.iter().rev().collect()).await
 }
 
 async fn follow(
@@ -67,14 +63,17 @@ async fn follow(
     Query(query): Query<Parameters>,
 ) -> Result<Response, HttpError> {
     let (client, decoder) = (caller.own_client()?, web.decoder().clone());
+    let table = record::Table { decoder, columns: form::columns(&query.columns)? };
     let request =
         ReadRequest { partition: form::partition(&query.partition)?, ..web.read_request(&topic) };
     let newest = read::newest(&client, &request, NEWEST_COUNT).await?;
     let request = ReadRequest { start: Start::Resume(newest.ends), end: End::Never, ..request };
     let reader = Reader::open(&client, &request).await?;
-    let rows = rows(&decoder, &newest.records).await;
-    let tail = Tail { client, decoder, request, reader, count: Count::default() };
-    let first = Update { state: State::Live, status: tail.count.status(), rows };
+    let rows = rows(&table, &newest.records).await;
+    let tail = Tail { client, table, request, reader, count: Count::default() };
+    let status =
+        html! { (tail.count.status()) (left_out(&Gap::describe_all(&topic, &newest.gaps))) };
+    let first = Update { state: State::Live, status, rows };
     let later = stream::unfold(Some(tail), |tail| async move {
         let mut tail = tail?;
         let update = tail.next().await.unwrap_or_else(Update::from);
@@ -86,7 +85,7 @@ async fn follow(
 
 struct Tail {
     client: Client,
-    decoder: Decoder,
+    table: record::Table,
     request: ReadRequest,
     reader: Reader,
     count: Count,
@@ -103,7 +102,7 @@ impl Tail {
             let record = match record {
                 Err(error @ ConsumeError::Unreachable { .. }) => {
                     let status = ui::notice(Tone::Warn, &ui::prose(&error.to_string()));
-                    let rows = rows(&self.decoder, kept.make_contiguous()).await;
+                    let rows = rows(&self.table, kept.make_contiguous()).await;
                     return Ok(Update { state: State::Live, status, rows });
                 }
                 other => other?,
@@ -118,7 +117,7 @@ impl Tail {
                 next = timeout_at(deadline, self.reader.next()).await.ok().flatten();
             }
         }
-        let rows = rows(&self.decoder, kept.make_contiguous()).await;
+        let rows = rows(&self.table, kept.make_contiguous()).await;
         Ok(Update { state: State::Live, status: self.count.status(), rows })
     }
 

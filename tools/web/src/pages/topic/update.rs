@@ -76,6 +76,18 @@ impl From<Failure> for Update {
     }
 }
 
+/// Lists the parts of a range that the table lacks, if there are any.
+pub(super) fn left_out(parts: &[String]) -> Markup {
+    html! {
+        @if !parts.is_empty() {
+            div #left-out { (ui::notice(Tone::Warn, &html! {
+                "Records may be missing here:"
+                ul { @for part in parts { li { (ui::prose(part)) } } }
+            })) }
+        }
+    }
+}
+
 pub(super) fn respond(
     interruption: Interruption,
     updates: impl Stream<Item = Update> + Send + 'static,

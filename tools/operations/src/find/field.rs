@@ -1,0 +1,176 @@
+//! Reads a condition on a JSON field, such as `items[].total >= 100`.
+
+use std::str::FromStr;
+
+use thalweg_client::{FieldComparison, Operator, RecordFilter};
+use thalweg_protocol::filter::is_number;
+
+use crate::read::{parse_path, quoted};
+use crate::values;
+
+/// Longer signs come first.
+const OPERATORS: [(&str, Operator); 10] = [
+    ("===", Operator::Equal),
+    ("!==", Operator::NotEqual),
+    ("==", Operator::Equal),
+    ("!=", Operator::NotEqual),
+    ("<>", Operator::NotEqual),
+    ("<=", Operator::LessOrEqual),
+    (">=", Operator::GreaterOrEqual),
+    ("=", Operator::Equal),
+    ("<", Operator::Less),
+    (">", Operator::Greater),
+];
+
+const FORMS: &str = "write a path, one of = != < <= > >=, and a value: customer.id=42 or total>100";
+
+/// A condition on a field.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FieldTest {
+    comparison: FieldComparison,
+    /// The text, split at its first `=`. A member may really have the name `a[0]`, or a value with quotes.
+    literal: Option<(String, String)>,
+}
+
+impl FieldTest {
+    pub(super) fn add_to(&self, filter: RecordFilter) -> RecordFilter {
+        let FieldComparison { path, operator, value, .. } = &self.comparison;
+        let is_plain = *operator == Operator::Equal && !path.split('.').any(|name| name == "*");
+        match self.literal.clone() {
+            // Brokers of earlier releases can test such a field, too.
+            Some(literal) if is_plain && (&literal.0, &literal.1) == (path, value) => {
+                filter.field(path, value)
+            }
+            Some((path, value)) => filter.compare(self.comparison.clone().or_field(path, value)),
+            None => filter.compare(self.comparison.clone()),
+        }
+    }
+
+    /// The likely mistake, if a search with this condition has found nothing.
+    pub(super) fn hint(&self) -> Option<String> {
+        let FieldComparison { path, value, .. } = &self.comparison;
+        let lower = value.to_lowercase();
+        let advice = if ["&&", "||", " and ", " or "].iter().any(|word| lower.contains(word)) {
+            "a condition has one field; repeat the condition to require several fields"
+        } else if value.contains(['*', '%']) || value.starts_with(['~', '{', '[']) {
+            "a field is compared as a whole, without patterns; search for a text to find a part"
+        } else if path.contains(['/', '(', '|']) {
+            "a path has dots between its names, and no functions: customer.id"
+        } else {
+            return None;
+        };
+        Some(format!("the field {path:?} was compared with {value:?}: {advice}"))
+    }
+}
+
+impl FromStr for FieldTest {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let Some((path, operator, written)) = split(text) else {
+            // An open bracket hides the operator.
+            let unclosed = parse_path(text).err().filter(|_| text.contains('['));
+            return Err(unclosed.unwrap_or_else(|| FORMS.to_owned()));
+        };
+        let (path, written) = (parse_path(path)?, written.trim());
+        let value = match quoted(written) {
+            Some((content, "")) => content,
+            _ => check_unquoted(operator, written)?.to_owned(),
+        };
+        let literal =
+            values::pair(text).ok().filter(|(path, _)| !path.split('.').any(str::is_empty));
+        Ok(Self { comparison: FieldComparison::new(path, operator, value), literal })
+    }
+}
+
+/// Splits at the first operator outside of brackets.
+fn split(text: &str) -> Option<(&str, Operator, &str)> {
+    let mut depth = 0_usize;
+    text.char_indices().find_map(|(index, character)| {
+        depth = depth.saturating_sub(usize::from(character == ']')) + usize::from(character == '[');
+        let (path, rest) = text.split_at(index);
+        let mut operators = OPERATORS.iter().filter(|_| depth == 0);
+        operators.find_map(|(sign, operator)| Some((path, *operator, rest.strip_prefix(sign)?)))
+    })
+}
+
+/// Refuses a number that would be ordered as a text, and so would match no number.
+fn check_unquoted(operator: Operator, value: &str) -> Result<&str, String> {
+    let is_order = !matches!(operator, Operator::Equal | Operator::NotEqual);
+    let is_numeric = value.chars().all(|it| it.is_ascii_digit() || "+.,_ ".contains(it));
+    if is_order && is_numeric && !is_number(value) {
+        return Err(format!(
+            "{value:?} is no number; write a number such as 1000 or 0.5, or put a text in quotes"
+        ));
+    }
+    Ok(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ORDER: &str = r#"{"id":7,"state":"paid","total":100.5,"items":[{"sku":"A"},{"sku":"B"}],
+        "a[0]":"name","formula":"=A1","said":"\"yes\"","day":"2024-02-01","x=y":1}"#;
+
+    fn filter(condition: &str) -> RecordFilter {
+        condition.parse::<FieldTest>().unwrap().add_to(RecordFilter::new())
+    }
+
+    fn matches(condition: &str) -> bool {
+        filter(condition).check().unwrap();
+        filter(condition).matches_value(Some(ORDER.as_bytes()))
+    }
+
+    #[test]
+    fn conditions_mean_what_people_expect() {
+        for condition in [
+            "id=7",
+            "id==7",
+            "id === 7",
+            "$.id=7",
+            ".id=7",
+            "state=\"paid\"",
+            "state = 'paid'",
+            "state!=open",
+            "state<>open",
+            "items[1].sku=B",
+            "items[].sku=B",
+            "items.*.sku=B",
+            "total>100",
+            "total <= 100.50",
+            "day>=2024-01-31",
+            "[\"x=y\"]=1",
+        ] {
+            assert!(matches(condition), "{condition}");
+        }
+        for condition in ["id==8", "state!='paid'", "items[0].sku=B", "total>100.5", "none!=1"] {
+            assert!(!matches(condition), "{condition}");
+        }
+    }
+
+    #[test]
+    fn literal_names_and_values_still_match() {
+        assert!(matches("a[0]=name") && matches("formula==A1") && matches("said=\"yes\""));
+        assert_eq!(filter("items.0.sku=A"), RecordFilter::new().field("items.0.sku", "A"));
+    }
+
+    #[test]
+    fn mistakes_get_the_right_form() {
+        for (condition, advice) in [
+            ("state", "customer.id=42"),
+            ("state:paid", "customer.id=42"),
+            ("=7", "empty name"),
+            ("items[0.sku=A", "without its ]"),
+            ("items[?(@.sku=='A')]", "not supported"),
+            ("total>1,000", "such as 1000"),
+            ("total>", "such as 1000"),
+        ] {
+            let error = condition.parse::<FieldTest>().unwrap_err();
+            assert!(error.contains(advice), "{condition}: {error}");
+        }
+        for condition in ["id=7 AND state=paid", "state=pa*", "/items/0/sku=A"] {
+            assert!(condition.parse::<FieldTest>().unwrap().hint().is_some(), "{condition}");
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Chosen fields of JSON values, as the columns of a table.
+
+use std::str::FromStr;
+
+use thalweg_protocol::filter::fields_at;
+
+use super::path::parse_path;
+
+/// Each column costs one pass over each value.
+const COLUMNS_MAX: usize = 32;
+
+/// One field of the values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Column {
+    /// The path as it was typed.
+    pub heading: String,
+    path: String,
+}
+
+impl Column {
+    /// The field of a JSON document: the content of a string, or else its JSON. Several fields become a JSON list.
+    pub fn cell(&self, document: &[u8]) -> Option<String> {
+        let fields = fields_at(document, &self.path);
+        let json = |field: &[u8]| String::from_utf8_lossy(field).into_owned();
+        match fields[..] {
+            [] => None,
+            [field] => Some(serde_json::from_slice(field).unwrap_or_else(|_| json(field))),
+            _ => Some(format!("[{}]", json(&fields.join(&b',')))),
+        }
+    }
+}
+
+/// Paths with commas between them. Without columns, a table shows the whole value.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Columns(pub Vec<Column>);
+
+impl FromStr for Columns {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut depth = 0_usize;
+        let is_separator = |character| {
+            depth =
+                depth.saturating_sub(usize::from(character == ']')) + usize::from(character == '[');
+            character == ',' && depth == 0
+        };
+        let headings = text.split(is_separator).map(str::trim).filter(|it| !it.is_empty());
+        let column = |heading: &str| {
+            parse_path(heading).map(|path| Column { heading: heading.to_owned(), path })
+        };
+        let columns: Vec<_> = headings.map(column).collect::<Result<_, _>>()?;
+        if columns.len() > COLUMNS_MAX {
+            return Err(format!(
+                "these are {} columns; choose at most {COLUMNS_MAX}",
+                columns.len()
+            ));
+        }
+        Ok(Self(columns))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cells_keep_digits_and_decode_strings() {
+        let document =
+            br#"{"id":9007199254740993,"a,b":"M\u00fcller","items":[{"n":1.50},{"n":"x"}]}"#;
+        let Columns(columns) = r#"id, ["a,b"], items[].n, items[0], missing,"#.parse().unwrap();
+        let cells: Vec<_> =
+            columns.iter().map(|it| it.cell(document).unwrap_or_default()).collect();
+        assert_eq!(cells, ["9007199254740993", "Müller", r#"[1.50,"x"]"#, r#"{"n":1.50}"#, ""]);
+    }
+}

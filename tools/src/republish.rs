@@ -1,0 +1,58 @@
+//! `thalweg republish`: publishes chosen records of one topic to another topic.
+
+use clap::Args;
+use clap_complete::ArgValueCandidates;
+use thalweg_operations::Failure;
+use thalweg_operations::publish::{Publisher, Republished, republish};
+use thalweg_operations::read::Place;
+
+use crate::complete;
+use crate::connect::Connect;
+use crate::console::Console;
+use crate::runtime::runtime;
+use crate::table::Table;
+
+/// Options of `thalweg republish`.
+#[derive(Debug, Args)]
+#[command(
+    after_help = "A copy has the key, value, headers and timestamp of its record. It keeps its partition if both topics \
+    have as many partitions.\n\n\
+    Example:\n  \
+    thalweg republish orders.dead 0/17 2/4711 --to orders"
+)]
+pub(crate) struct RepublishArgs {
+    /// The topic of the records
+    #[arg(add = ArgValueCandidates::new(complete::topics))]
+    topic: String,
+
+    /// The records, such as 0/4711
+    #[arg(value_name = "PARTITION/OFFSET", required = true)]
+    records: Vec<Place>,
+
+    /// The topic of the copies
+    #[arg(long, value_name = "TOPIC", add = ArgValueCandidates::new(complete::topics))]
+    to: String,
+
+    #[command(flatten)]
+    connect: Connect,
+}
+
+impl RepublishArgs {
+    pub(crate) fn run(self, console: &mut Console) -> Result<(), Failure> {
+        let Self { topic, records, to, connect } = &self;
+        let copies = runtime()?.block_on(async {
+            republish(&connect.client()?, &Publisher::default(), topic, records, to).await
+        })?;
+        if console.is_json() {
+            return console.json(&copies);
+        }
+        let mut table = Table::new(&["RECORD", "COPY"]);
+        for Republished { source_partition, source_offset, partition, offset } in copies {
+            table.row([
+                format!("{topic} {source_partition}/{source_offset}"),
+                format!("{to} {partition}/{offset}"),
+            ]);
+        }
+        Ok(console.table(&table)?)
+    }
+}

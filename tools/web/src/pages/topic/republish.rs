@@ -1,0 +1,126 @@
+//! Publishes the selected records of the table to another topic.
+
+use axum::response::{Html, Response};
+use maud::{Markup, html};
+use serde::Deserialize;
+use thalweg_operations::publish::{Publisher, Republished, republish};
+use thalweg_operations::read::Place;
+use thalweg_operations::values;
+
+use crate::caller::Caller;
+use crate::error::HttpError;
+use crate::extract::{Form, Path};
+use crate::pages::command_line::CommandLine;
+use crate::pages::form;
+use crate::pages::ui::{self, Icon, Page, Section, Tone, links};
+use crate::pages::viewer::Viewer;
+use crate::route::Route;
+
+pub(super) fn routes() -> Vec<Route> {
+    vec![
+        Route::post("/topics/{topic}/republish", publish),
+        Route::post("/topics/{topic}/republish/command", command).changes_nothing(),
+    ]
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Selected {
+    record: Vec<String>,
+    to: String,
+}
+
+impl Selected {
+    fn places(&self) -> Result<Vec<Place>, HttpError> {
+        self.record.iter().map(|text| form::required("record", text, str::parse)).collect()
+    }
+
+    fn command<'a>(&self, topic: &'a str) -> CommandLine<'a> {
+        let command = CommandLine::new("republish", topic).option("--to", self.to.trim());
+        let places = self.places().unwrap_or_default();
+        places.iter().fold(command, |command, place| command.operand(&place.to_string()))
+    }
+}
+
+/// The form to which the check boxes of the rows belong. The style sheet shows it while a row is selected.
+pub(super) fn bar(topic: &str) -> Markup {
+    html! {
+        form #republish method="post" action=(action(topic)) data-command={ (action(topic)) "/command" } {
+            (controls(""))
+            div.equivalent {}
+        }
+    }
+}
+
+fn action(topic: &str) -> String {
+    format!("{}/republish", links::topic(topic))
+}
+
+fn controls(target: &str) -> Markup {
+    html! {
+        div.toolbar {
+            label for="republish-to" { "Publish the selected records to" }
+            input #republish-to name="to" value=(target) placeholder="topic" required autocomplete="off";
+            button #republish-submit .primary { (ui::icon(Icon::Send)) "Publish" }
+        }
+    }
+}
+
+async fn command(
+    viewer: Viewer,
+    Path(topic): Path<String>,
+    Form(selected): Form<Selected>,
+) -> Html<String> {
+    form::command_fragment(&viewer, &selected.command(&topic))
+}
+
+async fn publish(
+    viewer: Viewer,
+    caller: Caller,
+    Path(topic): Path<String>,
+    Form(selected): Form<Selected>,
+) -> Result<Response, HttpError> {
+    let (places, target, publisher) =
+        (selected.places()?, selected.to.trim(), caller.cached::<Publisher>());
+    let copies = republish(caller.client(), &publisher, &topic, &places, target).await;
+    let copies = copies.map_err(HttpError::from);
+    let body = html! {
+        @match &copies {
+            Ok(copies) => (done(&topic, target, copies)),
+            Err(error) => {
+                form.form method="post" action=(action(&topic)) {
+                    (form::error(Some(error)))
+                    @for place in &places {
+                        label.check { input type="checkbox" name="record" value=(place) checked; (place) }
+                    }
+                    (controls(target))
+                }
+            }
+        }
+        (selected.command(&topic).markup(&viewer))
+    };
+    let page = Page::new(Section::Topics, "Publish to another topic").crumb("Topics", "/topics");
+    let page = viewer.page(page.crumb(&topic, &links::topic(&topic)), &body);
+    Ok(form::with_status(page, copies.as_ref().err()))
+}
+
+fn done(source: &str, target: &str, copies: &[Republished]) -> Markup {
+    let link = |topic, partition, offset| {
+        html! { a href=(links::record(topic, partition, offset)) { (topic) " " (partition) "/" (offset) } }
+    };
+    html! {
+        div #republished {
+            (ui::notice(Tone::Good, &html! {
+                "Published " (values::count(copies.len(), "record")) " to "
+                a href=(links::topic(target)) { (target) } ". The originals stay."
+            }))
+        }
+        div.scroll { table #copies {
+            thead { tr { th { "Record" } th.grow { "Copy" } } }
+            tbody { @for copy in copies { tr {
+                td.mono { (link(source, copy.source_partition, copy.source_offset)) }
+                td.mono { (link(target, copy.partition, copy.offset)) }
+            } } }
+        } }
+    }
+}
