@@ -11,6 +11,7 @@
 )]
 
 mod access;
+mod awkward;
 mod backup;
 mod bench;
 mod command_line;

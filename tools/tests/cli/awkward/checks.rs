@@ -1,0 +1,94 @@
+//! Holds every reader against the model, in the original cluster and in a restored backup.
+
+use super::model::{Days, Omission, State, Topic};
+use super::readers::{READERS, Reach, Read};
+use super::site::Site;
+
+const RANGES: [Days; 4] = [
+    Days { from: None, until: None },
+    Days { from: Some(2), until: None },
+    Days { from: None, until: Some(3) },
+    Days { from: Some(2), until: Some(4) },
+];
+
+#[test]
+#[ignore = "slow: runs real processes"]
+fn every_reader_tells_the_truth() {
+    let original = Site::build();
+    let mut complaints = Vec::new();
+    for (name, site) in [("original", &original), ("restored", &original.restored())] {
+        for topic in &site.topics {
+            let found = [compare_readers(site, topic), compare_keys(site, topic)].concat();
+            complaints.extend(found.iter().map(|it| format!("{name} {}: {it}", topic.name)));
+        }
+    }
+    assert!(complaints.is_empty(), "{}", complaints.join("\n"));
+}
+
+fn compare_readers(site: &Site, topic: &Topic) -> Vec<String> {
+    let mut complaints = Vec::new();
+    for (name, reach, read) in READERS {
+        // The times of damaged records are unknown.
+        let takes_times = !matches!(reach, Reach::WholeUntilDamage | Reach::WholeOrNothing)
+            && !topic.has(State::Damaged);
+        for days in RANGES.into_iter().filter(|days| takes_times || *days == Days::default()) {
+            let complaint = compare(site, topic, days, reach, read).err();
+            complaints.extend(complaint.map(|it| format!("{name}, {days:?}: {it}")));
+        }
+    }
+    complaints
+}
+
+fn compare(site: &Site, topic: &Topic, days: Days, reach: Reach, read: Read) -> Result<(), String> {
+    let (mut offsets, omissions) = topic.expected(days);
+    let damage = topic.offsets_of(State::Damaged).first().copied().unwrap_or(i64::MAX);
+    offsets.retain(|offset| match reach {
+        Reach::All => true,
+        Reach::Values => topic.entry(*offset).value.is_some(),
+        Reach::UntilDamage | Reach::WholeUntilDamage => *offset < damage,
+        Reach::WholeOrNothing => !topic.has(State::Damaged),
+    });
+    let mut seen = read(site, topic, days);
+    seen.records.sort();
+    let found: Vec<_> = seen.records.iter().map(|(offset, _)| *offset).collect();
+    if found != offsets {
+        return Err(format!("expected the offsets {offsets:?}, found {found:?}: {}", seen.words));
+    }
+    for (offset, content) in seen.records {
+        let entry = topic.entry(offset);
+        if content.is_some_and(|content| content != (Some(entry.key.clone()), entry.value.clone()))
+        {
+            return Err(format!("the record at offset {offset} has other bytes"));
+        }
+    }
+    let mut named = Omission::named_in(&seen.words);
+    if found.is_empty() && topic.has(State::Deleted) && !omissions.contains(&Omission::Deleted) {
+        // A search without hits may add that the topic once had more records.
+        named.remove(&Omission::Deleted);
+    }
+    if named != omissions {
+        return Err(format!("expected the reasons {omissions:?}, but it says: {}", seen.words));
+    }
+    Ok(())
+}
+
+/// A search for a key finds its records or is incomplete, also if keys have a schema and no registry is named.
+fn compare_keys(site: &Site, topic: &Topic) -> Vec<String> {
+    let is_wanted = |offset: &i64| topic.entry(*offset).key.ends_with(b"key-1");
+    let expected: Vec<_> =
+        topic.expected(Days::default()).0.into_iter().filter(is_wanted).collect();
+    let mut complaints = Vec::new();
+    for registry in [String::new(), format!("--schema-registry {}", site.registry.url())] {
+        for condition in ["--key key-1", "--key-contains y-1"] {
+            let ran = site.run(&format!("find {} {condition} --format %o {registry}", topic.name));
+            let found: Vec<i64> = ran.stdout.lines().rev().map(|it| it.parse().unwrap()).collect();
+            let is_excused = registry.is_empty()
+                && ran.stderr.starts_with("incomplete")
+                && ran.stderr.contains("--schema-registry");
+            if found != expected && !is_excused {
+                complaints.push(format!("{condition} {registry}: expected {expected:?}: {ran:?}"));
+            }
+        }
+    }
+    complaints
+}

@@ -1,0 +1,177 @@
+//! The content of the awkward topics, and what a reader of committed records must get.
+
+use std::collections::BTreeSet;
+
+use thalweg_harness::schemas::{avro_bytes, framed};
+
+/// The field `city` of every value. Some values have it only behind escapes, or only once they are decoded.
+pub const CITY: &str = "Zürich";
+
+/// The schemas 1 and 2.
+pub const SCHEMAS: [&str; 2] = [
+    r#"{"type": "record", "name": "Visit", "fields": [{"name": "city", "type": "string"}]}"#,
+    r#""string""#,
+];
+
+/// The fate of an offset.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum State {
+    Plain,
+    Committed,
+    Aborted,
+    Open,
+    Marker,
+    Compacted,
+    Deleted,
+    Damaged,
+    Repaired,
+}
+
+#[derive(Clone, Debug)]
+pub struct Entry {
+    pub state: State,
+    /// The day of January 2024 that is its timestamp. A marker has the present time.
+    pub day: i64,
+    pub key: Vec<u8>,
+    pub value: Option<Vec<u8>>,
+}
+
+/// A topic with one partition, and an entry for each offset.
+#[derive(Clone, Debug)]
+pub struct Topic {
+    pub name: &'static str,
+    pub entries: Vec<Entry>,
+}
+
+/// The days from which and until which to read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Days {
+    pub from: Option<i64>,
+    pub until: Option<i64>,
+}
+
+/// A reason for leaving records out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Omission {
+    Deleted,
+    Damaged,
+    OpenTransaction,
+}
+
+impl Omission {
+    /// The reasons that a reader's words name.
+    pub fn named_in(words: &str) -> BTreeSet<Self> {
+        let words = words.to_lowercase().replace(['_', ' '], "");
+        let marks = [
+            ("deleted", Self::Deleted),
+            ("damaged", Self::Damaged),
+            ("corrupt", Self::Damaged),
+            ("opentransaction", Self::OpenTransaction),
+        ];
+        marks.into_iter().filter(|(mark, _)| words.contains(mark)).map(|it| it.1).collect()
+    }
+}
+
+pub const fn timestamp(day: i64) -> i64 {
+    1_704_067_200_000 + (day - 1) * 86_400_000
+}
+
+/// The names of the topics contain no word of [`Omission::named_in`].
+pub fn topics() -> Vec<Topic> {
+    use State::{Aborted, Committed, Compacted, Damaged, Deleted, Marker, Open, Plain, Repaired};
+
+    let mut compacted =
+        topic("compacted", &[(Compacted, 1), (Compacted, 2), (Plain, 3), (Plain, 4), (Plain, 5)]);
+    for (entry, key) in compacted.entries.iter_mut().zip("ababc".bytes()) {
+        entry.key = vec![key];
+    }
+    compacted.entries[3].value = None;
+
+    let mut schemas = topic("schemas", &[(Plain, 1), (Plain, 2)]);
+    for entry in &mut schemas.entries {
+        entry.key = framed(2, &avro_bytes(format!("key-{}", entry.day)));
+        entry.value = Some(framed(1, &avro_bytes(CITY)));
+    }
+
+    let mut bytes = topic("bytes", &[(Plain, 1), (Plain, 2), (Plain, 3)]);
+    bytes.entries[0].value = Some(br#"{"city":"Z\u00fcrich"}"#.to_vec());
+    bytes.entries[1].key = 1_000_000_000_000_i64.to_be_bytes().to_vec();
+    let large = format!(r#"{{"padding":"{}","city":"{CITY}"}}"#, "x".repeat(900_000));
+    bytes.entries[2].value = Some(large.into_bytes());
+
+    let transactions = [
+        (Committed, 1),
+        (Marker, 0),
+        (Aborted, 9),
+        (Marker, 0),
+        (Committed, 2),
+        (Marker, 0),
+        (Plain, 3),
+        (Open, 4),
+        (Plain, 5),
+    ];
+    vec![
+        topic("ledger", &transactions),
+        topic("times", &[(Plain, 1), (Plain, 3), (Plain, 1), (Plain, 4), (Plain, 2)]),
+        topic("shortened", &[(Deleted, 1), (Deleted, 2), (Plain, 3), (Plain, 4)]),
+        topic("broken", &[(Plain, 1), (Damaged, 2), (Plain, 3)]),
+        topic("repaired", &[(Plain, 1), (Repaired, 2), (Plain, 3)]),
+        compacted,
+        schemas,
+        bytes,
+    ]
+}
+
+fn topic(name: &'static str, fates: &[(State, i64)]) -> Topic {
+    let entry = |(offset, &(state, day)): (usize, &(State, i64))| Entry {
+        state,
+        day,
+        key: format!("key-{day}").into_bytes(),
+        value: Some(format!(r#"{{"city":"{CITY}","id":"{name}-{offset}"}}"#).into_bytes()),
+    };
+    Topic { name, entries: fates.iter().enumerate().map(entry).collect() }
+}
+
+impl Topic {
+    pub fn has(&self, state: State) -> bool {
+        self.entries.iter().any(|entry| entry.state == state)
+    }
+
+    pub fn offsets_of(&self, state: State) -> Vec<i64> {
+        (0..).zip(&self.entries).filter(|(_, it)| it.state == state).map(|it| it.0).collect()
+    }
+
+    pub fn entry(&self, offset: i64) -> &Entry {
+        &self.entries[usize::try_from(offset).unwrap()]
+    }
+
+    /// The topic in a restored backup, which aborts open transactions.
+    pub fn restored(mut self) -> Self {
+        for entry in self.entries.iter_mut().filter(|entry| entry.state == State::Open) {
+            entry.state = State::Aborted;
+        }
+        self
+    }
+
+    /// The offsets that a reader gets, and the reasons why it does not get others. A day stands for the first readable
+    /// record of that day or a later day.
+    pub fn expected(&self, days: Days) -> (Vec<i64>, BTreeSet<Omission>) {
+        let stable_end = self.offsets_of(State::Open).first().copied().unwrap_or(i64::MAX);
+        let mut readable = [State::Plain, State::Committed, State::Repaired]
+            .map(|it| self.offsets_of(it))
+            .concat();
+        readable.retain(|offset| *offset < stable_end);
+        readable.sort_unstable();
+        let first_at = |day| readable.iter().copied().find(|offset| self.entry(*offset).day >= day);
+        let start = days.from.map_or(0, |day| first_at(day).unwrap_or(i64::MAX));
+        let end = days.until.and_then(first_at);
+        let reaches_deleted = days.from.is_some() && start == readable[0];
+        let omissions = [
+            (self.has(State::Open) && end.is_none(), Omission::OpenTransaction),
+            (self.has(State::Deleted) && reaches_deleted, Omission::Deleted),
+            (self.has(State::Damaged), Omission::Damaged),
+        ];
+        readable.retain(|offset| (start..end.unwrap_or(i64::MAX)).contains(offset));
+        (readable, omissions.into_iter().filter(|it| it.0).map(|it| it.1).collect())
+    }
+}

@@ -1,0 +1,222 @@
+//! Builds the awkward topics in real brokers.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tempfile::TempDir;
+use thalweg_client::{Client, Record, TimestampMs};
+use thalweg_harness::schemas::Registry;
+use thalweg_harness::{Broker, Ran, run, thalweg, until_async, until_blocking};
+use tokio::runtime::Runtime;
+
+use super::model::{self, Entry, SCHEMAS, State, Topic};
+use crate::web::http::Http;
+
+/// The group that has committed offset 0 of each topic.
+pub const GROUP: &str = "audit";
+
+/// The header of every record, by which a search finds them all.
+pub const HEADER: (&str, &str) = ("model", "yes");
+
+/// A cluster with the topics of a model.
+pub struct Site {
+    pub topics: Vec<Topic>,
+    pub broker: Broker,
+    pub registry: Registry,
+    pub runtime: Runtime,
+    /// The broker with the repaired replica.
+    second: Option<Broker>,
+    folder: TempDir,
+}
+
+impl Site {
+    pub fn build() -> Self {
+        let mut site = Self::start(model::topics(), tempfile::tempdir().unwrap());
+        site.run("cluster set balance=off").good();
+        for topic in site.topics.clone() {
+            let policy = if topic.has(State::Compacted) { "compact" } else { "delete" };
+            site.run(&format!("topic create {} -p 1 -c cleanup.policy={policy}", topic.name))
+                .good();
+            site.run(&format!(
+                "group reset {GROUP} --topic {} --to-earliest --execute",
+                topic.name
+            ))
+            .good();
+        }
+        // The restart for the damage comes first, because it would disturb the open transaction.
+        let (damaged, others): (Vec<_>, Vec<_>) =
+            site.topics.clone().into_iter().partition(|topic| topic.has(State::Damaged));
+        for topic in &damaged {
+            site.publish(topic);
+            assert_eq!(site.broker.stop(), 0);
+            damage(&site.data("first"), topic, State::Damaged);
+            site.broker = start_broker(&site.data("first"), &site.registry);
+        }
+        for topic in &others {
+            site.publish(topic);
+            site.remove_records(topic);
+        }
+        others
+            .iter()
+            .filter(|topic| topic.has(State::Repaired))
+            .for_each(|topic| site.repair(topic));
+        site
+    }
+
+    /// A new cluster from a backup of this cluster. The backup marks the damaged records as lost.
+    pub fn restored(&self) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let backup = folder.path().join("backup");
+        self.broker.run(&["backup", "create", backup.to_str().unwrap(), "--skip-damaged"]).good();
+        let mut restore = thalweg();
+        restore
+            .args(["backup", "restore"])
+            .arg(backup)
+            .arg("--data-dir")
+            .arg(folder.path().join("first"));
+        run(&mut restore, b"").good();
+        Self::start(self.topics.iter().cloned().map(Topic::restored).collect(), folder)
+    }
+
+    fn start(topics: Vec<Topic>, folder: TempDir) -> Self {
+        let registry = Registry::start();
+        for (id, schema) in (1..).zip(SCHEMAS) {
+            registry.add(id, "AVRO", schema);
+        }
+        let broker = start_broker(&folder.path().join("first"), &registry);
+        Self { topics, broker, registry, runtime: Runtime::new().unwrap(), second: None, folder }
+    }
+
+    /// Runs a line of words.
+    pub fn run(&self, words: &str) -> Ran {
+        self.broker.run(&words.split_whitespace().collect::<Vec<_>>())
+    }
+
+    pub fn address_of(&self, broker: i32) -> &str {
+        &self.second.as_ref().filter(|_| broker == 2).unwrap_or(&self.broker).address
+    }
+
+    pub fn http(&self) -> Http {
+        Http::of(&self.broker)
+    }
+
+    pub fn client(&self) -> Client {
+        let _runtime = self.runtime.enter();
+        Client::builder().bootstrap(&self.broker.address).build().unwrap()
+    }
+
+    fn data(&self, name: &str) -> PathBuf {
+        self.folder.path().join(name)
+    }
+
+    /// Gives each entry a batch of its own.
+    fn publish(&self, topic: &Topic) {
+        let client = self.client();
+        self.runtime.block_on(async {
+            let plain = client.producer().build().await.unwrap();
+            for (offset, entry) in (0..).zip(&topic.entries) {
+                match entry.state {
+                    State::Marker => {
+                        let stable_end =
+                            async || client.admin().last_stable_offset(topic.name, 0).await;
+                        until_async("the marker is written", async || {
+                            stable_end().await.unwrap().get() > offset
+                        })
+                        .await;
+                    }
+                    State::Committed | State::Aborted | State::Open => {
+                        transact(&client, topic, entry).await
+                    }
+                    _ => {
+                        let receipt = plain.send(record(topic, entry)).await.unwrap();
+                        assert_eq!(receipt.await.unwrap().offset.get(), offset);
+                    }
+                }
+            }
+        });
+    }
+
+    fn remove_records(&self, topic: &Topic) {
+        if let Some(last) = topic.offsets_of(State::Deleted).last() {
+            self.run(&format!("topic delete-records {} --before {} --yes", topic.name, last + 1))
+                .good();
+        }
+        if topic.has(State::Compacted) {
+            self.run(&format!("topic compact {}", topic.name)).good();
+        }
+    }
+
+    /// Damages a second replica, waits for its repair, and lets it lead.
+    fn repair(&mut self, topic: &Topic) {
+        let (name, data) = (topic.name, self.data("second"));
+        let mut second = Broker::start_set(&data, &[&format!("join={}", self.broker.address)], &[]);
+        let alter = format!("topic alter {name} --replication-factor 2");
+        until_blocking("the second broker gets a replica", || self.run(&alter).code == 0);
+        let elect = || self.run(&format!("cluster elect {name}:0 --leader 2")).code == 0;
+        until_blocking("the second replica is in sync", elect);
+        assert_eq!(second.stop(), 0);
+        let value = damage(&data, topic, State::Repaired);
+        let second = second.restart();
+        until_blocking("the second replica is repaired", || {
+            // A read finds the damage sooner than the scrub.
+            elect()
+                && self.run(&format!("consume {name}")).code == 0
+                && locate(&data, &value).is_some()
+        });
+        until_blocking("the repaired replica leads", elect);
+        self.second = Some(second);
+    }
+}
+
+fn start_broker(data: &Path, registry: &Registry) -> Broker {
+    Broker::start_set(data, &[&format!("schema_registry.url={}", registry.url())], &[])
+}
+
+fn record<'a>(topic: &'a Topic, entry: &'a Entry) -> Record<'a> {
+    let time = TimestampMs::new(model::timestamp(entry.day));
+    let record = Record::to(topic.name).key(&entry.key).header(HEADER.0, HEADER.1).timestamp(time);
+    match &entry.value {
+        Some(value) => record.value(value),
+        None => record,
+    }
+}
+
+async fn transact(client: &Client, topic: &Topic, entry: &Entry) {
+    let builder = client.producer().transaction_timeout(Duration::from_mins(15));
+    let mut producer = builder.transactional("import").await.unwrap();
+    let mut transaction = producer.begin().await.unwrap();
+    transaction.send(record(topic, entry)).await.unwrap();
+    transaction.flush().await.unwrap();
+    match entry.state {
+        State::Committed => transaction.commit().await.unwrap(),
+        State::Aborted => transaction.abort().await.unwrap(),
+        _ => {
+            // Dropping them would abort the transaction.
+            std::mem::forget(transaction);
+            std::mem::forget(producer);
+        }
+    }
+}
+
+/// Changes a byte in the value of the entry with this state, and returns the value.
+fn damage(data: &Path, topic: &Topic, state: State) -> Vec<u8> {
+    let value = topic.entry(topic.offsets_of(state)[0]).value.clone().unwrap();
+    let (segment, position) = locate(data, &value).expect("the value is in a segment");
+    File::options().write(true).open(segment).unwrap().write_all_at(b"#", position).unwrap();
+    value
+}
+
+/// The segment with these bytes, and their position.
+fn locate(data: &Path, bytes: &[u8]) -> Option<(PathBuf, u64)> {
+    let folders = std::fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
+    let files = folders.filter_map(|folder| std::fs::read_dir(folder).ok()).flatten().flatten();
+    let mut segments =
+        files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|it| it == "log"));
+    segments.find_map(|segment| {
+        let position =
+            std::fs::read(&segment).ok()?.windows(bytes.len()).position(|it| it == bytes)?;
+        Some((segment, position as u64))
+    })
+}
