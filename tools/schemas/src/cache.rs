@@ -19,6 +19,9 @@ const BYTES_MAX: usize = 16 * 1024 * 1024;
 const FAILURES_MAX: usize = 1000;
 const FAILURE_LIFETIME: Duration = Duration::from_secs(10);
 
+/// The most requests within the lifetime of a failure for keys that turn out to have no schema.
+const WRONG_GUESSES_MAX: usize = 3;
+
 #[derive(Default)]
 pub(crate) struct Cache {
     schemas: HashMap<SchemaId, Arc<Schema>>,
@@ -28,6 +31,9 @@ pub(crate) struct Cache {
     /// Kept apart, so that binary values with random ids evict no schema. The key `None` stands
     /// for the whole registry.
     failures: HashMap<Option<SchemaId>, (Instant, DecodeError)>,
+    /// The expiry and the number of wrong guesses, by the schema of the records' values. That
+    /// schema stands for the topic, so that integer keys do not use up the guesses of other topics.
+    wrong_guesses: HashMap<Option<SchemaId>, (Instant, usize)>,
 }
 
 impl Cache {
@@ -64,6 +70,20 @@ impl Cache {
         let key = (!matches!(error, DecodeError::Unavailable { .. })).then_some(id);
         self.failures.insert(key, (now + FAILURE_LIFETIME, error));
     }
+
+    /// Whether the registry may be asked for the id in a key that may have no schema.
+    pub(crate) fn may_guess(&self, value_schema: Option<SchemaId>, now: Instant) -> bool {
+        let wrong = self.wrong_guesses.get(&value_schema);
+        wrong.is_none_or(|(expiry, count)| now >= *expiry || *count < WRONG_GUESSES_MAX)
+    }
+
+    pub(crate) fn insert_wrong_guess(&mut self, value_schema: Option<SchemaId>, now: Instant) {
+        self.wrong_guesses.retain(|_, (expiry, _)| now < *expiry);
+        if self.wrong_guesses.len() >= FAILURES_MAX {
+            self.wrong_guesses.clear();
+        }
+        self.wrong_guesses.entry(value_schema).or_insert((now + FAILURE_LIFETIME, 0)).1 += 1;
+    }
 }
 
 #[cfg(test)]
@@ -79,17 +99,28 @@ mod tests {
     fn oldest_schemas_are_evicted_by_count_and_size() {
         let (mut cache, now) = (Cache::default(), Instant::now());
         for number in 1..=SCHEMAS_MAX + 1 {
-            cache.insert(id(number), Arc::new(Schema::Json), 1);
+            cache.insert(id(number), Arc::new(Schema::Json { title: None }), 1);
         }
         assert!(cache.get(id(1), now).is_none() && cache.get(id(2), now).is_some());
-        cache.insert(id(1), Arc::new(Schema::Json), BYTES_MAX - 1);
+        cache.insert(id(1), Arc::new(Schema::Json { title: None }), BYTES_MAX - 1);
         assert_eq!((cache.schemas.len(), cache.bytes), (2, BYTES_MAX));
+    }
+
+    #[test]
+    fn wrong_guesses_pause_only_their_own_topic() {
+        let (mut cache, now) = (Cache::default(), Instant::now());
+        for _ in 0..WRONG_GUESSES_MAX {
+            assert!(cache.may_guess(Some(id(1)), now));
+            cache.insert_wrong_guess(Some(id(1)), now);
+        }
+        assert!(!cache.may_guess(Some(id(1)), now) && cache.may_guess(Some(id(2)), now));
+        assert!(cache.may_guess(Some(id(1)), now + FAILURE_LIFETIME));
     }
 
     #[test]
     fn failures_expire_and_evict_no_schema() {
         let (mut cache, now) = (Cache::default(), Instant::now());
-        cache.insert(id(1), Arc::new(Schema::Json), 1);
+        cache.insert(id(1), Arc::new(Schema::Json { title: None }), 1);
         for number in 2..3 * FAILURES_MAX {
             let error = DecodeError::Missing { schema: id(number), cause: String::new() };
             cache.insert_failure(id(number), error, now);

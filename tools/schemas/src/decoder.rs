@@ -9,6 +9,7 @@ use tokio::time::{Instant, timeout};
 use crate::cache::Cache;
 use crate::error::DecodeError;
 use crate::framing::{self, SchemaId};
+use crate::output::Annotations;
 use crate::registry::{OptionsError, Registry, RegistryOptions};
 use crate::schema::Schema;
 use crate::source::SchemaFormat;
@@ -24,6 +25,8 @@ pub struct Decoded {
     pub format: Option<SchemaFormat>,
     /// One line of JSON, with every digit of its numbers.
     pub json: Result<String, DecodeError>,
+    /// Empty if `json` is an error.
+    pub annotations: Annotations,
 }
 
 /// The key and the value of a record, each if it is in Confluent's framing.
@@ -43,6 +46,11 @@ impl DecodedRecord {
 
     pub fn value_json(&self) -> Option<&str> {
         self.value.as_ref()?.json.as_deref().ok()
+    }
+
+    /// The name of the value's type.
+    pub fn value_type(&self) -> Option<&str> {
+        self.value.as_ref()?.annotations.type_name.as_deref()
     }
 
     /// The value's error, or else the key's.
@@ -77,12 +85,42 @@ impl Decoder {
         self.0.is_some()
     }
 
-    /// Decodes the key and the value of a record; see [`Self::decode`].
+    /// Decodes the key and the value of a record; see [`Self::key`] and [`Self::decode`].
     pub async fn record(&self, key: Option<&[u8]>, value: Option<&[u8]>) -> DecodedRecord {
         DecodedRecord {
-            key: self.decode(key.unwrap_or_default()).await,
+            key: self.key(key.unwrap_or_default(), value).await,
             value: self.decode(value.unwrap_or_default()).await,
         }
+    }
+
+    /// Decodes a key, without decoding the value of its record.
+    ///
+    /// Many keys are integers, which [may resemble](framing::may_be_coincidence) the framing. Such a
+    /// key has a schema only if it fits that schema exactly, and causes only a few requests.
+    pub async fn key(&self, key: &[u8], value: Option<&[u8]>) -> Option<Decoded> {
+        if !framing::may_be_coincidence(key) {
+            return self.decode(key).await;
+        }
+        let (shared, id) = (self.0.as_ref()?, framing::schema_id(key)?);
+        let value_schema = value.and_then(framing::schema_id);
+        // The ids in integer values differ from record to record, and so stand for no topic.
+        let topic = value_schema.filter(|_| !value.is_some_and(framing::may_be_coincidence));
+        let is_guess = shared.cached(id).is_none();
+        if is_guess && !shared.cache().may_guess(topic, Instant::now()) {
+            return None;
+        }
+        let decoded = self.decode(key).await?;
+        let Annotations { type_name, raw_fields, .. } = &decoded.annotations;
+        let has_type_of_value = type_name.is_some() && value_schema == Some(id);
+        let has_schema = match &decoded.json {
+            Ok(_) => raw_fields.is_empty() && !has_type_of_value,
+            // Without the registry, nothing shows that the key is an integer.
+            Err(error) => matches!(error, DecodeError::Unavailable { .. }),
+        };
+        if is_guess && !has_schema {
+            shared.cache().insert_wrong_guess(topic, Instant::now());
+        }
+        has_schema.then_some(decoded)
     }
 
     /// Returns `None` without a registry, and for bytes that are not in Confluent's framing. Waits
@@ -94,10 +132,14 @@ impl Decoder {
         tokio::task::yield_now().await;
         let schema = shared.schema(id).await;
         let format = schema.as_deref().ok().map(Schema::format);
-        let json = schema.and_then(|schema| {
+        let decoded = schema.and_then(|schema| {
             schema.decode(payload).map_err(|cause| DecodeError::BadPayload { schema: id, cause })
         });
-        Some(Decoded { schema: id, format, json })
+        let (json, annotations) = match decoded {
+            Ok((json, annotations)) => (Ok(json), annotations),
+            Err(error) => (Err(error), Annotations::default()),
+        };
+        Some(Decoded { schema: id, format, json, annotations })
     }
 }
 

@@ -7,6 +7,9 @@
 
 use std::fmt;
 
+/// No registry has assigned ids from here on, but most random bytes spell such an id.
+const UNLIKELY_ID_MIN: u32 = 1 << 24;
+
 /// The number under which a registry stores a schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SchemaId(u32);
@@ -26,6 +29,12 @@ impl fmt::Display for SchemaId {
 /// The schema id, if the bytes are in Confluent's framing. Other binary data can look the same.
 pub fn schema_id(bytes: &[u8]) -> Option<SchemaId> {
     split(bytes).map(|(id, _)| id)
+}
+
+/// Whether the bytes may well resemble the framing by chance: as each 64-bit integer from 2^24 to
+/// 2^55 does, and a binary UUID that begins with a zero.
+pub fn may_be_coincidence(bytes: &[u8]) -> bool {
+    schema_id(bytes).is_some_and(|id| bytes.len() == size_of::<i64>() || id.0 >= UNLIKELY_ID_MIN)
 }
 
 /// The schema id and the payload. Registries count from 1, so a small 64-bit integer, which is a

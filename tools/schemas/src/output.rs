@@ -1,8 +1,12 @@
-//! JSON text of bounded size and depth.
+//! JSON text of bounded size and depth, and the facts about it that JSON cannot hold.
 
-use std::io::{self, Write};
+use std::fmt::{Display, Write as _};
 
-use serde_json::ser::Formatter;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde::Serialize;
+
+use crate::error::cause;
 
 /// Names and default values come from the schema, so a few bytes can stand for a lot of text. The
 /// text may have the base size plus a multiple of the payload, up to the maximum.
@@ -10,55 +14,185 @@ const BYTES_BASE: usize = 64 * 1024;
 const GROWTH_MAX: usize = 256;
 const BYTES_MAX: usize = 8 * 1024 * 1024;
 
-pub(crate) const DEPTH_MAX: usize = 64;
+/// The most nested objects and arrays. This limit also bounds the recursion of the readers.
+const DEPTH_MAX: usize = 128;
 
-/// A buffer that refuses to grow beyond its limit.
+/// A list of [`Annotations`] ends with the entry that reaches this size.
+const LIST_BYTES_MAX: usize = 16 * 1024;
+
+/// Facts about a decoded key or value. Paths look like `.items[0].price`, and `.` is the whole.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Annotations {
+    /// The full name of the Avro record or Protobuf message, or the title of the JSON Schema.
+    pub type_name: Option<String>,
+    /// The path and the type of each inner value that is one of several records of an Avro union.
+    pub branches: Vec<(String, String)>,
+    /// The paths of the values that do not fit their type, and so are shown raw.
+    pub raw_fields: Vec<String>,
+}
+
+/// Writes one line of JSON, and fails at a limit.
+#[derive(Default)]
 pub(crate) struct Output {
-    text: Vec<u8>,
+    text: String,
+    /// Also counts the text that [`Self::detach`] has taken.
+    bytes_written: usize,
     bytes_max: usize,
+    /// The path of the value that is being written.
+    path: String,
+    /// For each open object or array, the length of its path.
+    levels: Vec<usize>,
+    annotations: Annotations,
+    branch_bytes: usize,
+    raw_field_bytes: usize,
 }
 
 impl Output {
     pub(crate) fn for_payload(payload: &[u8]) -> Self {
         let bytes_max = payload.len().saturating_mul(GROWTH_MAX).saturating_add(BYTES_BASE);
-        Self { text: Vec::new(), bytes_max: bytes_max.min(BYTES_MAX) }
+        Self { bytes_max: bytes_max.min(BYTES_MAX), ..Self::default() }
     }
 
-    pub(crate) fn into_text(self) -> String {
-        String::from_utf8(self.text).expect("JSON is UTF-8")
+    pub(crate) fn finish(self) -> (String, Annotations) {
+        (self.text, self.annotations)
     }
-}
 
-impl Write for Output {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if self.text.len() + bytes.len() > self.bytes_max {
-            return Err(io::Error::other(format!("the JSON exceeds {} bytes", self.bytes_max)));
+    /// Writes text that is JSON already, such as an integer.
+    pub(crate) fn literal(&mut self, json: impl Display) -> Result<(), String> {
+        let start = self.text.len();
+        _ = write!(self.text, "{json}");
+        self.bytes_written += self.text.len() - start;
+        if self.bytes_written > self.bytes_max {
+            return Err(format!("the JSON exceeds {} bytes", self.bytes_max));
         }
-        self.text.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
-}
 
-/// Compact JSON that fails beyond [`DEPTH_MAX`] nested objects.
-#[derive(Default)]
-pub(crate) struct DepthLimit {
-    depth: usize,
-}
-
-impl Formatter for DepthLimit {
-    fn begin_object<W: ?Sized + Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.depth += 1;
-        if self.depth > DEPTH_MAX {
-            return Err(io::Error::other(format!("more than {DEPTH_MAX} levels are nested")));
-        }
-        writer.write_all(b"{")
+    pub(crate) fn string(&mut self, text: &str) -> Result<(), String> {
+        self.literal(serde_json::to_string(text).map_err(cause)?)
     }
 
-    fn end_object<W: ?Sized + Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        self.depth -= 1;
-        writer.write_all(b"}")
+    /// Writes bytes that should be UTF-8 as a string.
+    pub(crate) fn text(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.with_text(bytes, Self::string)
+    }
+
+    /// Spells each byte that is not UTF-8 as in `M\xfcller`, and then marks the value as raw.
+    fn with_text(
+        &mut self,
+        bytes: &[u8],
+        write: fn(&mut Self, &str) -> Result<(), String>,
+    ) -> Result<(), String> {
+        if let Ok(text) = str::from_utf8(bytes) {
+            return write(self, text);
+        }
+        let mut text = String::new();
+        for chunk in bytes.utf8_chunks() {
+            text.push_str(chunk.valid());
+            text.extend(chunk.invalid().escape_ascii().map(char::from));
+        }
+        write(self, &text)?;
+        self.mark_raw();
+        Ok(())
+    }
+
+    pub(crate) fn bytes(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.string(&STANDARD.encode(bytes))
+    }
+
+    /// JSON has only finite numbers. The others get the names of Protobuf's JSON.
+    pub(crate) fn float(
+        &mut self,
+        number: impl Serialize + Into<f64> + Copy,
+    ) -> Result<(), String> {
+        let wide: f64 = number.into();
+        if wide.is_finite() {
+            self.literal(serde_json::to_string(&number).map_err(cause)?)
+        } else if wide.is_nan() {
+            self.string("NaN")
+        } else {
+            self.string(if wide.is_sign_positive() { "Infinity" } else { "-Infinity" })
+        }
+    }
+
+    /// Begins an object or an array.
+    pub(crate) fn open(&mut self, bracket: char) -> Result<(), String> {
+        if self.levels.len() == DEPTH_MAX {
+            return Err(format!("more than {DEPTH_MAX} levels are nested"));
+        }
+        self.levels.push(self.path.len());
+        self.literal(bracket)
+    }
+
+    pub(crate) fn close(&mut self, bracket: char) -> Result<(), String> {
+        self.path.truncate(self.levels.pop().unwrap_or_default());
+        self.literal(bracket)
+    }
+
+    /// Begins the next member of the open object.
+    pub(crate) fn member(&mut self, name: &str) -> Result<(), String> {
+        self.separate()?;
+        self.path.extend([".", name]);
+        self.string(name)?;
+        self.literal(':')
+    }
+
+    /// The same for the key of a map, whose bytes should be UTF-8.
+    pub(crate) fn key(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.with_text(bytes, Self::member)
+    }
+
+    /// Begins the next item of the open array.
+    pub(crate) fn item(&mut self, index: usize) -> Result<(), String> {
+        self.separate()?;
+        _ = write!(self.path, "[{index}]");
+        Ok(())
+    }
+
+    fn separate(&mut self) -> Result<(), String> {
+        self.path.truncate(self.levels.last().copied().unwrap_or_default());
+        if self.text.ends_with(['{', '[']) { Ok(()) } else { self.literal(',') }
+    }
+
+    /// The position for [`Self::detach`].
+    pub(crate) const fn position(&self) -> usize {
+        self.text.len()
+    }
+
+    /// Takes the member that begins at a position out of the open object, for reordering.
+    pub(crate) fn detach(&mut self, position: usize) -> String {
+        self.text.split_off(position)
+    }
+
+    /// Puts a detached member back.
+    pub(crate) fn attach(&mut self, member: &str) -> Result<(), String> {
+        self.separate()?;
+        self.text.push_str(member);
+        Ok(())
+    }
+
+    /// Notes the type of the next value: always for the whole, and for a part if it has a choice.
+    pub(crate) fn name_type(&mut self, name: &str, has_choice: bool) {
+        if self.levels.is_empty() {
+            self.annotations.type_name = Some(name.to_owned());
+        } else if has_choice && self.branch_bytes < LIST_BYTES_MAX {
+            self.branch_bytes += self.path.len() + name.len();
+            self.annotations.branches.push((self.full_path(), name.to_owned()));
+        }
+    }
+
+    /// Notes that the current value does not fit its type.
+    pub(crate) fn mark_raw(&mut self) {
+        if self.raw_field_bytes < LIST_BYTES_MAX {
+            let path = self.full_path();
+            self.raw_field_bytes += path.len();
+            if self.annotations.raw_fields.last() != Some(&path) {
+                self.annotations.raw_fields.push(path);
+            }
+        }
+    }
+
+    fn full_path(&self) -> String {
+        format!(".{}", self.path.strip_prefix('.').unwrap_or(&self.path))
     }
 }

@@ -65,7 +65,7 @@ struct Document {
     references: Option<Vec<Reference>>,
 }
 
-#[derive(Clone, PartialEq, Eq, Hash, Deserialize)]
+#[derive(Deserialize)]
 struct Reference {
     name: String,
     subject: String,
@@ -90,6 +90,9 @@ impl Registry {
     }
 
     /// Fetches a schema, and its references depth first. The caller sets the deadline.
+    ///
+    /// As in Confluent's clients, the first reference with a name decides its version, and versions
+    /// that were soft-deleted still count.
     pub(crate) async fn fetch(&self, id: SchemaId) -> Result<Source, DecodeError> {
         let root = self.get(id, &format!("schemas/ids/{id}")).await?;
         let format = root.schema_type.unwrap_or_default();
@@ -100,19 +103,20 @@ impl Registry {
             return Ok(source);
         }
         let mut seen = HashSet::new();
-        let mut path = vec![(None, root.references.unwrap_or_default())];
+        let mut path = vec![(None, root.references.unwrap_or_default().into_iter())];
         while let Some((import, mut references)) = path.pop() {
-            let Some(reference) = references.pop() else {
+            let Some(reference) = references.next() else {
                 source.imports.extend(import);
                 continue;
             };
             path.push((import, references));
-            if !seen.insert(reference.clone()) {
+            if !seen.insert(reference.name.clone()) {
                 continue;
             }
             let Reference { name, subject, version } = reference;
             let subject = utf8_percent_encode(&subject, RESERVED).to_string();
-            let document = self.get(id, &format!("subjects/{subject}/versions/{version}")).await?;
+            let location = format!("subjects/{subject}/versions/{version}?deleted=true");
+            let document = self.get(id, &location).await?;
             bytes += document.schema.len();
             if seen.len() > IMPORTS_MAX || bytes > SOURCE_BYTES_MAX {
                 let cause = format!(
@@ -121,7 +125,7 @@ impl Registry {
                 return Err(DecodeError::BadSchema { schema: id, cause });
             }
             let import = Import { name, text: document.schema };
-            path.push((Some(import), document.references.unwrap_or_default()));
+            path.push((Some(import), document.references.unwrap_or_default().into_iter()));
         }
         Ok(source)
     }

@@ -1,6 +1,6 @@
 //! Values with an Avro schema.
 
-use serde_json::json;
+use serde_json::{Value, json};
 use thalweg_harness::schemas::{avro_bytes, avro_long};
 
 use crate::support::Setup;
@@ -77,8 +77,7 @@ async fn shared_references_are_fetched_once() {
     };
     setup.registry.add_document("/schemas/ids/1", &document("A", &["B", "C", "D"]));
     for (name, types) in [("B", &["D"][..]), ("C", &["D", "B"]), ("D", &[])] {
-        let path = format!("/subjects/x%2F{name}/versions/3");
-        setup.registry.add_document(&path, &document(name, types));
+        setup.add_version(&format!("x%2F{name}"), 3, &document(name, types));
     }
     assert_eq!(setup.json(1, &[]).await, r#"{"b":{"d":{}},"c":{"d":{},"b":{"d":{}}},"d":{}}"#);
     assert_eq!(setup.registry.requests(), 4);
@@ -93,11 +92,113 @@ async fn hostile_values_stop_at_a_limit() {
     let big = r#"{"type": "bytes", "logicalType": "big-decimal"}"#;
     let setup = Setup::new("AVRO", &[nulls, list, decimal, big, r#""string""#]);
     let array = |count| [avro_long(count), vec![0]].concat();
-    setup.refuses(1, &array(1 << 40), "allocat").await;
+    setup.refuses(1, &array(1 << 40), "the JSON exceeds").await;
     setup.refuses(1, &array(20_000), "the JSON exceeds").await;
-    setup.refuses(2, &vec![2; 100_000], "recursion").await;
-    setup.refuses(3, &avro_bytes(vec![1; 10_000]), "exceeds 4096 bits").await;
+    setup.refuses(2, &vec![2; 100_000], "more than 128 levels").await;
+    assert_eq!(setup.annotations(3, &vec![1; 10_000]).await.raw_fields, ["."]);
     let tiny = avro_bytes([avro_bytes([7]), avro_long(i64::MAX)].concat());
     assert_eq!(setup.json(4, &tiny).await, "7e-9223372036854775807");
     setup.refuses(5, &avro_bytes(vec![b'a'; 1 << 20]), "exceed the limit").await;
+}
+
+/// A record with one field `id`.
+fn record(name: &str, kind: &Value) -> Value {
+    json!({"type": "record", "name": name, "fields": [{"name": "id", "type": kind}]})
+}
+
+#[tokio::test]
+async fn schemas_that_registries_hold_are_accepted() {
+    let with_field = |field: &str| format!(r#"{{"type":"record","name":"V","fields":[{field}]}}"#);
+    let fields = r#""fields":[{"name":"id","type":"string"}]"#;
+    let schemas = [
+        with_field(r#"{"name":"id","type":"string","default":null,"doc":null,"aliases":["a-b"]}"#),
+        with_field(r#"{"name":"id","type":{"type":"string","logicalType":"uuid"},"default":""}"#),
+        with_field(r#"{"name":"id","type":{"type":{"type":"string"}},"default":NaN,"order":1}"#),
+        with_field(r#"{"name":"id","type":{"type":"string","logicalType":"decimal"}}"#),
+        format!(r#"{{"type":"record","name":"1 é","namespace":"db-1..shop",{fields}}}"#),
+        format!(r#"{{"type":"error","name":"record","namespace":null,{fields}}}"#),
+        format!("/* Licence */ {{\"type\":\"record\", // why\n\"name\":\"V\",{fields}}}"),
+    ];
+    let setup = Setup::new("AVRO", &schemas.each_ref().map(String::as_str));
+    for (id, schema) in (1..).zip(&schemas) {
+        assert_eq!(setup.json(id, b"\x02x").await, r#"{"id":"x"}"#, "{schema}");
+    }
+}
+
+#[tokio::test]
+async fn names_resolve_as_in_java() {
+    let state = json!({"type": "enum", "name": "State", "namespace": "", "symbols": ["on-hold"]});
+    let types = [json!("Later"), state, json!({"type": "State"}), record("Later", &json!("int"))];
+    let field = |(name, kind): (&str, Value)| json!({"name": name, "type": kind});
+    let fields: Vec<_> = ["a-1", "b", "c", "d"].into_iter().zip(types).map(field).collect();
+    let schema = json!({"type": "record", "name": "shop.V", "fields": fields});
+    let unknown = record("shop.V", &json!("Missing"));
+    let setup = Setup::new("AVRO", &[&schema.to_string(), &unknown.to_string()]);
+    let expected = r#"{"a-1":{"id":1},"b":"on-hold","c":"on-hold","d":{"id":2}}"#;
+    assert_eq!(setup.json(1, &[2, 0, 0, 4]).await, expected);
+    setup.refuses(2, &[0], "the type shop.Missing is not defined").await;
+}
+
+#[tokio::test]
+async fn first_version_of_a_reference_counts() {
+    let setup = Setup::new("AVRO", &[]);
+    let document = |schema: Value, references: &[(&str, u32)]| {
+        let reference = |(name, version): &(&str, u32)| json!({"name": name, "subject": name, "version": version});
+        let references: Vec<_> = references.iter().map(reference).collect();
+        json!({"schema": schema.to_string(), "references": references})
+    };
+    for (version, kind, event) in [(1, "string", "Paid"), (2, "int", "Refunded")] {
+        setup.add_version("Money", version, &document(record("Money", &json!(kind)), &[]));
+        let event_schema = record(event, &json!("Money"));
+        setup.add_version(event, 1, &document(event_schema, &[("Money", version)]));
+    }
+    let union = document(json!(["Paid", "Refunded"]), &[("Paid", 1), ("Refunded", 1)]);
+    setup.registry.add_document("/schemas/ids/1", &union);
+    for (payload, name) in [(b"\0\x02x", "Paid"), (b"\x02\x02x", "Refunded")] {
+        assert_eq!(setup.json(1, payload).await, r#"{"id":{"id":"x"}}"#);
+        assert_eq!(setup.annotations(1, payload).await.type_name.unwrap(), name);
+    }
+}
+
+#[tokio::test]
+async fn whole_decimal_has_no_length() {
+    let decimal = r#"{"type": "bytes", "logicalType": "decimal", "precision": 4, "scale": 2}"#;
+    let setup =
+        Setup::new("AVRO", &[decimal, r#"{"type": "bytes", "logicalType": "big-decimal"}"#]);
+    for (unscaled, expected) in [(517_i16, "5.17"), (1234, "12.34"), (-300, "-3.00")] {
+        assert_eq!(setup.json(1, &unscaled.to_be_bytes()).await, expected);
+    }
+    // Read without a length, these bytes would exceed the precision.
+    assert_eq!(setup.json(1, &avro_bytes(517_i16.to_be_bytes())).await, "5.17");
+    assert_eq!(setup.json(2, &[avro_bytes([7]), avro_long(1)].concat()).await, "0.7");
+}
+
+#[tokio::test]
+async fn odd_fields_are_raw_and_spoil_nothing() {
+    let schema = r#"{"type": "record", "name": "R", "fields": [
+        {"name": "names", "type": {"type": "array", "items": "string"}},
+        {"name": "state", "type": {"type": "enum", "name": "S", "symbols": ["A"]}},
+        {"name": "sum", "type": {"type": "bytes", "logicalType": "decimal", "precision": 4}},
+        {"name": "uuid", "type": {"type": "bytes", "logicalType": "uuid"}},
+        {"name": "flag", "type": "boolean"},
+        {"name": "id", "type": "int"}]}"#;
+    let setup = Setup::new("AVRO", &[schema]);
+    let payload = b"\x03\x0c\x02a\x06Zo\xeb\0\x0a\0\x02x\x02\x0e";
+    let expected = r#"{"names":["a","Zo\\xeb"],"state":5,"sum":"","uuid":"eA==","flag":2,"id":7}"#;
+    assert_eq!(setup.json(1, payload).await, expected);
+    let raw_fields = setup.annotations(1, payload).await.raw_fields;
+    assert_eq!(raw_fields, [".names[1]", ".state", ".sum", ".uuid", ".flag"]);
+}
+
+#[tokio::test]
+async fn inner_records_are_named_if_they_have_a_choice() {
+    let int = json!("int");
+    let union =
+        json!(["null", record("Created", &int), record("Deleted", &json!(["null", "Created"]))]);
+    let schema = record("Batch", &json!({"type": "array", "items": union}));
+    let setup = Setup::new("AVRO", &[&schema.to_string()]);
+    let annotations = setup.annotations(1, &[6, 2, 14, 0, 4, 2, 14, 0]).await;
+    assert_eq!(annotations.type_name.unwrap(), "Batch");
+    let branches = [(".id[0]", "Created"), (".id[2]", "Deleted")];
+    assert_eq!(annotations.branches, branches.map(|(path, name)| (path.into(), name.into())));
 }

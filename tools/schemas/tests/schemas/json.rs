@@ -17,6 +17,20 @@ async fn json_keeps_its_digits_and_becomes_one_line() {
 }
 
 #[tokio::test]
+async fn non_finite_numbers_become_strings() {
+    let setup = Setup::new("JSON", &["{}"]);
+    let payload = br#"{"a\"NaN//":NaN,"b\\":[-Infinity,1.10]}"#;
+    assert_eq!(setup.json(1, payload).await, r#"{"a\"NaN//":"NaN","b\\":["-Infinity",1.10]}"#);
+}
+
+#[tokio::test]
+async fn title_names_the_type_unless_there_is_a_choice() {
+    let setup = Setup::new("JSON", &[r#"{"title": "Paid"}"#, r#"{"title": "Any", "oneOf": []}"#]);
+    assert_eq!(setup.annotations(1, b"{}").await.type_name.unwrap(), "Paid");
+    assert_eq!(setup.annotations(2, b"{}").await.type_name, None);
+}
+
+#[tokio::test]
 async fn other_bytes_cause_no_request() {
     let setup = Setup::new("JSON", &["{}"]);
     for bytes in [&b""[..], b"{}", b"\0\0\0\x01", &17_u64.to_be_bytes(), &framed(1 << 31, b"1")] {

@@ -5,6 +5,8 @@
 
 mod avro;
 mod json;
+mod keys;
+mod oracles;
 mod protobuf;
 mod registry;
 mod support;

@@ -2,7 +2,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use prost_reflect::prost::Message as _;
+use prost::Message as _;
 use protox::file::File;
 use serde_json::json;
 use thalweg_harness::schemas::varint;
@@ -78,11 +78,12 @@ async fn imports_come_from_references_or_are_built_in() {
     let document = json!({"schemaType": "PROTOBUF", "schema": schema, "references": references});
     setup.registry.add_document("/schemas/ids/2", &document);
     let import = json!({"schema": "syntax = 'proto3'; message B { bool on = 1; }"});
-    setup.registry.add_document("/subjects/b/versions/1", &import);
+    setup.add_version("b", 1, &import);
     let payload = [vec![0], field(1, [8, 1]), field(2, [0x18, 9])].concat();
     let expected = r#"{"b":{"on":true},"day":{"year":0,"month":0,"day":9}}"#;
     assert_eq!(setup.json(2, &payload).await, expected);
-    setup.refuses(1, &payload, "a/b.proto").await;
+    assert_eq!(setup.json(1, &payload).await, expected.replace(r#"{"on":true}"#, r#""CAE=""#));
+    assert_eq!(setup.annotations(1, &payload).await.raw_fields, [".b"]);
 }
 
 #[tokio::test]
@@ -90,11 +91,11 @@ async fn deep_values_stop_at_a_limit() {
     let setup = Setup::new("PROTOBUF", &[SHOP]);
     let any = |node| field(2, [field(1, "type.googleapis.com/shop.Node"), field(2, node)].concat());
     let chain = (0..1000).fold(Vec::new(), |node, _| field(1, node));
-    setup.refuses(1, &[&[2, 2], &chain[..]].concat(), "recursion limit").await;
+    setup.refuses(1, &[&[2, 2], &chain[..]].concat(), "more than 128 levels").await;
     let anys = (0..1000).fold(Vec::new(), |node, _| any(node));
-    setup.refuses(1, &[&[2, 2], &anys[..]].concat(), "more than 64 levels").await;
+    setup.refuses(1, &[&[2, 2], &anys[..]].concat(), "more than 128 levels").await;
     let both = (0..60).fold(chain, |node, _| any(node));
-    setup.refuses(1, &[&[2, 2], &both[..]].concat(), "recursion limit").await;
+    setup.refuses(1, &[&[2, 2], &both[..]].concat(), "more than 128 levels").await;
 }
 
 #[tokio::test]
@@ -109,6 +110,90 @@ async fn deep_options_do_not_exhaust_the_stack() {
         )
     };
     let setup = Setup::new("PROTOBUF", &[&schema(9990), &schema(100_000)]);
-    setup.refuses(1, &[0], "cannot use schema 1").await;
+    assert_eq!(setup.json(1, &[0]).await, "{}");
     setup.refuses(2, &[0], "more than 10000 brackets").await;
+}
+
+#[tokio::test]
+async fn schemas_that_protoc_refuses_are_accepted() {
+    let schemas = [
+        r#"message V { int32 id = 1 [(confluent.field_meta) = { params: [{ key: "a" }] }]; }"#,
+        r#"import "validate/validate.proto"; option (a.b) = 1; message V { int32 id = 1; }"#,
+        "message V { int32 id = 1; optional int32 i_d = 2; optional int32 iD = 3; reserved 2; }",
+        "message V { int32 id = 1; enum A { NONE = 0; OFF = 0; } enum B { NONE = 0; } }",
+        "message V { int32 id = 1; google.protobuf.Timestamp without_import = 2; }",
+    ]
+    .map(|declarations| format!("syntax = 'proto3'; package shop; {declarations}"));
+    let setup = Setup::new("PROTOBUF", &schemas.each_ref().map(String::as_str));
+    for (id, schema) in (1..).zip(&schemas) {
+        assert_eq!(setup.json(id, &[0, 8, 7]).await, r#"{"id":7}"#, "{schema}");
+    }
+}
+
+#[tokio::test]
+async fn declared_map_entries_count_and_are_maps() {
+    let schema = "syntax = 'proto3'; message V { repeated E counts = 1;
+        message E { option map_entry = true; string key = 1; int32 value = 2; } message N {} }";
+    let setup = Setup::new("PROTOBUF", &[schema]);
+    let payload = [vec![0], field(1, field(1, "a"))].concat();
+    assert_eq!(setup.json(1, &payload).await, r#"{"counts":{"a":0}}"#);
+    assert_eq!(setup.annotations(1, &[4, 0, 2]).await.type_name.unwrap(), "V.N");
+}
+
+#[tokio::test]
+async fn public_import_stands_for_an_empty_file() {
+    let setup = Setup::new("PROTOBUF", &[]);
+    let references = json!([{"name": "shop.proto", "subject": "shop", "version": 1}]);
+    let schema = "syntax = 'proto3'; import public 'shop.proto';";
+    let document = json!({"schemaType": "PROTOBUF", "schema": schema, "references": references});
+    setup.registry.add_document("/schemas/ids/1", &document);
+    setup.add_version("shop", 1, &json!({"schema": SHOP}));
+    assert_eq!(setup.annotations(1, &[2, 2]).await.type_name.unwrap(), "shop.Node");
+}
+
+#[tokio::test]
+async fn prefixes_of_apicurio_name_the_type() {
+    let single = "syntax = 'proto3'; message Item { string sku = 1; }";
+    let setup = Setup::new("PROTOBUF", &[SHOP, single]);
+    let name = |name: &str| [varint(name.len() as u64 + 2), field(1, name)].concat();
+    let indexes = vec![4, 0, 0];
+    let prefixes = [
+        (1, name("Item")),
+        (1, name("shop.Order.Item")),
+        (1, [name("Item"), indexes.clone()].concat()),
+        (1, [indexes, name("Item")].concat()),
+        (2, Vec::new()),
+    ];
+    for (id, prefix) in prefixes {
+        let payload = [prefix, field(1, "A7")].concat();
+        assert_eq!(setup.json(id, &payload).await, r#"{"sku":"A7"}"#, "{payload:?}");
+    }
+    assert_eq!(setup.annotations(1, &name("Node")).await.type_name.unwrap(), "shop.Node");
+    setup.refuses(2, &name("Missing"), r#"no message "Missing""#).await;
+}
+
+#[tokio::test]
+async fn odd_fields_are_raw_and_spoil_nothing() {
+    let schema = "syntax = 'proto3'; import 'google/protobuf/any.proto';
+        import 'google/protobuf/timestamp.proto';
+        message V { string name = 1; google.protobuf.Timestamp at = 2; google.protobuf.Any any = 3;
+            V broken = 4; int32 count = 5; int32 id = 6; }";
+    let setup = Setup::new("PROTOBUF", &[schema]);
+    let payload = [
+        vec![0],
+        field(1, b"Zo\xeb"),
+        field(2, [vec![8], varint(1_517_443_200_000)].concat()),
+        field(3, [field(1, "x/a.B"), field(2, [8, 1])].concat()),
+        field(4, [0xff]),
+        field(5, "x"),
+        vec![0x30, 7, 0x38, 1, 0x38, 2],
+    ]
+    .concat();
+    let expected = concat!(
+        r#"{"name":"Zo\\xeb","at":{"seconds":1517443200000,"nanos":0},"#,
+        r#""any":{"@type":"x/a.B","value":"CAE="},"broken":"/w==","count":"eA==","id":7,"7":[1,2]}"#
+    );
+    assert_eq!(setup.json(1, &payload).await, expected);
+    let raw_fields = setup.annotations(1, &payload).await.raw_fields;
+    assert_eq!(raw_fields, [".name", ".at", ".any.value", ".broken", ".count", ".7[0]", ".7[1]"]);
 }

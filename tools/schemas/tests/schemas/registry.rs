@@ -58,16 +58,16 @@ async fn cycles_and_long_chains_of_references_end() {
     let importing = |version: u32| {
         let references =
             json!([{"name": format!("{version}"), "subject": "s", "version": version}]);
-        let schema = format!("import '{version}';");
+        let schema = format!("import '{version}'; message M {{}}");
         json!({"schemaType": "PROTOBUF", "schema": schema, "references": references})
     };
     for version in 0..200 {
         let next = if version == 0 { 0 } else { version + 1 };
-        setup.registry.add_document(&format!("/subjects/s/versions/{version}"), &importing(next));
+        setup.add_version("s", version, &importing(next));
     }
     setup.registry.add_document("/schemas/ids/1", &importing(0));
     setup.registry.add_document("/schemas/ids/2", &importing(1));
-    setup.refuses(1, &[0], "cycle").await;
+    assert_eq!(setup.json(1, &[0]).await, "{}");
     setup.refuses(2, &[0], "more than 100 schemas").await;
 }
 

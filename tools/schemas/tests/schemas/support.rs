@@ -1,9 +1,10 @@
 //! A decoder with its registry.
 
 use serde::de::IgnoredAny;
+use serde_json::Value;
 use thalweg_harness::schemas::{Registry, framed};
 use thalweg_harness::{mutate, number};
-use thalweg_schemas::{Decoder, RegistryOptions};
+use thalweg_schemas::{Annotations, Decoder, RegistryOptions};
 
 pub(crate) struct Setup {
     pub(crate) registry: Registry,
@@ -32,6 +33,16 @@ impl Setup {
 
     pub(crate) async fn json(&self, id: u32, payload: &[u8]) -> String {
         decode(&self.decoder, id, payload).await.unwrap()
+    }
+
+    pub(crate) async fn annotations(&self, id: u32, payload: &[u8]) -> Annotations {
+        self.decoder.decode(&framed(id, payload)).await.unwrap().annotations
+    }
+
+    /// Serves a version of a subject only to a request that also accepts soft-deleted versions.
+    pub(crate) fn add_version(&self, subject: &str, version: u32, document: &Value) {
+        let path = format!("/subjects/{subject}/versions/{version}?deleted=true");
+        self.registry.add_document(&path, document);
     }
 
     pub(crate) async fn refuses(&self, id: u32, payload: &[u8], cause: &str) {

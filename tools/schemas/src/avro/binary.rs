@@ -1,0 +1,42 @@
+//! The numbers and byte strings of Avro's binary encoding.
+
+use prost::encoding::decode_varint;
+
+const TRUNCATED: &str = "the bytes end inside the Avro value";
+
+/// The bytes that remain to be read.
+pub(super) struct Input<'a>(pub(super) &'a [u8]);
+
+impl<'a> Input<'a> {
+    /// Reads an `int` or a `long`: a zigzag varint.
+    pub(super) fn long(&mut self) -> Result<i64, String> {
+        let zigzag = decode_varint(&mut self.0).map_err(|_| "a number is truncated or too long")?;
+        Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
+    }
+
+    /// Reads a length, and that many bytes.
+    pub(super) fn bytes(&mut self) -> Result<&'a [u8], String> {
+        let length = self.long()?;
+        self.fixed(usize::try_from(length).map_err(|_| format!("a length is {length}"))?)
+    }
+
+    pub(super) fn fixed(&mut self, length: usize) -> Result<&'a [u8], String> {
+        Ok(self.0.split_off(..length).ok_or(TRUNCATED)?)
+    }
+
+    pub(super) fn array<const N: usize>(&mut self) -> Result<[u8; N], String> {
+        let (bytes, rest) = self.0.split_first_chunk().ok_or(TRUNCATED)?;
+        self.0 = rest;
+        Ok(*bytes)
+    }
+
+    /// Reads the number of items in the next block of an array or map; `None` after the last block.
+    pub(super) fn block(&mut self) -> Result<Option<u64>, String> {
+        let count = self.long()?;
+        if count < 0 {
+            // The block's size in bytes follows.
+            self.long()?;
+        }
+        Ok((count != 0).then_some(count.unsigned_abs()))
+    }
+}

@@ -1,0 +1,104 @@
+//! Reads an Avro value along its layout, and writes its JSON.
+//!
+//! A value that does not fit its type is written raw. Only a fault that hides the start of the next
+//! value, such as a wrong length, is an error.
+
+use std::collections::BTreeMap;
+
+use super::binary::Input;
+use super::layout::{Layout, Record, Type, TypeId};
+use crate::output::Output;
+
+pub(super) struct Reader<'a> {
+    pub(super) layout: &'a Layout,
+    pub(super) input: Input<'a>,
+    pub(super) output: &'a mut Output,
+}
+
+impl Reader<'_> {
+    pub(super) fn value(&mut self, id: TypeId) -> Result<(), String> {
+        let layout = self.layout;
+        match &layout[id] {
+            Type::Null => self.output.literal("null"),
+            Type::Boolean => match self.input.array()? {
+                [byte @ (0 | 1)] => self.output.literal(byte == 1),
+                [other] => self.raw_number(other.into()),
+            },
+            Type::Integer => self.output.literal(self.input.long()?),
+            Type::Float => self.output.float(f32::from_le_bytes(self.input.array()?)),
+            Type::Double => self.output.float(f64::from_le_bytes(self.input.array()?)),
+            Type::String => self.output.text(self.input.bytes()?),
+            Type::Bytes(logical) => logical.write(self.input.bytes()?, self.output),
+            Type::Fixed(size, logical) => logical.write(self.input.fixed(*size)?, self.output),
+            Type::Enum(symbols) => {
+                let index = self.input.long()?;
+                match choose(symbols, index) {
+                    Some(symbol) => self.output.string(symbol),
+                    None => self.raw_number(index),
+                }
+            }
+            Type::Array(items) => self.array(*items),
+            Type::Map(values) => self.map(*values),
+            Type::Union(branches) => self.union(branches),
+            Type::Record(record) => self.record(record, false),
+        }
+    }
+
+    fn raw_number(&mut self, number: i64) -> Result<(), String> {
+        self.output.mark_raw();
+        self.output.literal(number)
+    }
+
+    fn union(&mut self, branches: &[TypeId]) -> Result<(), String> {
+        let (layout, index) = (self.layout, self.input.long()?);
+        let branch = *choose(branches, index)
+            .ok_or_else(|| format!("a union of {} types has no branch {index}", branches.len()))?;
+        let Type::Record(record) = &layout[branch] else { return self.value(branch) };
+        let mut records = branches.iter().filter(|it| matches!(layout[**it], Type::Record(_)));
+        self.record(record, records.nth(1).is_some())
+    }
+
+    fn record(&mut self, record: &Record, has_choice: bool) -> Result<(), String> {
+        self.output.name_type(&record.name, has_choice);
+        self.output.open('{')?;
+        for (name, field) in &record.fields {
+            self.output.member(name)?;
+            self.value(*field)?;
+        }
+        self.output.close('}')
+    }
+
+    /// A few bytes can announce billions of nulls; the limit of the output ends that loop.
+    fn array(&mut self, items: TypeId) -> Result<(), String> {
+        self.output.open('[')?;
+        let mut index = 0;
+        while let Some(count) = self.input.block()? {
+            for _ in 0..count {
+                self.output.item(index)?;
+                self.value(items)?;
+                index += 1;
+            }
+        }
+        self.output.close(']')
+    }
+
+    /// Sorts the entries, so that equal maps have equal text.
+    fn map(&mut self, values: TypeId) -> Result<(), String> {
+        self.output.open('{')?;
+        let (start, mut members) = (self.output.position(), BTreeMap::new());
+        while let Some(count) = self.input.block()? {
+            for _ in 0..count {
+                let key = self.input.bytes()?;
+                self.output.key(key)?;
+                self.value(values)?;
+                members.insert(key, self.output.detach(start));
+            }
+        }
+        members.values().try_for_each(|member| self.output.attach(member))?;
+        self.output.close('}')
+    }
+}
+
+fn choose<T>(choices: &[T], index: i64) -> Option<&T> {
+    choices.get(usize::try_from(index).ok()?)
+}

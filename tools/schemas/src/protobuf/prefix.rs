@@ -1,0 +1,84 @@
+//! The bytes before a message that name its type, because a schema is a file with many types.
+//!
+//! ```text
+//! 04 | 02 00               Confluent: a count, and the indexes of nested types, as zigzag varints
+//! 00                       the same for the first type
+//! 07 | 0a 05 "Order"       Apicurio: a length, and a message with the name of the type
+//! ```
+//!
+//! Apicurio's serializer can also write both forms, or neither.
+
+use prost::encoding::decode_varint;
+
+use super::catalog::{Catalog, Message};
+use super::wire::{self, Wire};
+use crate::error::cause;
+
+/// The first byte of a message is at least this key, because fields are numbered from 1.
+const KEY_MIN: u8 = 1 << 3;
+
+/// The type of a payload, and the bytes of its message.
+pub(super) fn split<'c, 'p>(
+    catalog: &'c Catalog,
+    payload: &'p [u8],
+) -> Result<(&'c Message, &'p [u8]), String> {
+    let has_no_prefix = |bytes: &[u8]| bytes.first().is_none_or(|byte| *byte >= KEY_MIN);
+    let named = read_name(payload);
+    if let Some((name, rest)) = named
+        && let Some(message) = find(catalog, name)
+    {
+        let indexed = read_indexes(catalog, rest).filter(|_| !has_no_prefix(rest));
+        return Ok(indexed.unwrap_or((message, rest)));
+    }
+    match (read_indexes(catalog, payload), named, &catalog.roots[..]) {
+        (Some((message, rest)), ..) => {
+            let repeated = read_name(rest).filter(|(name, _)| has_name(message, name));
+            Ok((message, repeated.map_or(rest, |(_, rest)| rest)))
+        }
+        (None, Some((name, _)), _) => Err(cause(format!("the schema has no message {name:?}"))),
+        (None, None, [only]) if has_no_prefix(payload) => Ok((&catalog[*only], payload)),
+        _ => Err("the message indexes name no type of the schema".to_owned()),
+    }
+}
+
+fn read_indexes<'c, 'p>(
+    catalog: &'c Catalog,
+    mut bytes: &'p [u8],
+) -> Option<(&'c Message, &'p [u8])> {
+    let count = read_index(&mut bytes)?;
+    let first = if count == 0 { 0 } else { read_index(&mut bytes)? };
+    let mut message = &catalog[*catalog.roots.get(first)?];
+    for _ in 1..count {
+        message = &catalog[*message.children.get(read_index(&mut bytes)?)?];
+    }
+    Some((message, bytes))
+}
+
+/// Reads a zigzag varint, in which odd numbers are negative.
+fn read_index(bytes: &mut &[u8]) -> Option<usize> {
+    let zigzag = decode_varint(bytes).ok().filter(|zigzag| zigzag.is_multiple_of(2))?;
+    usize::try_from(zigzag / 2).ok()
+}
+
+fn read_name(mut bytes: &[u8]) -> Option<(&str, &[u8])> {
+    let length = usize::try_from(decode_varint(&mut bytes).ok()?).ok()?;
+    let (mut reference, rest) = bytes.split_at_checked(length)?;
+    let (1, Wire::Bytes(name)) = wire::read(&mut reference).ok()? else { return None };
+    Some((str::from_utf8(name).ok().filter(|_| reference.is_empty())?, rest))
+}
+
+/// Apicurio writes the name without its package. Outer types are preferred to nested types.
+fn find<'c>(catalog: &'c Catalog, name: &str) -> Option<&'c Message> {
+    let mut level: Vec<_> = catalog.roots.iter().map(|id| &catalog[*id]).collect();
+    while !level.is_empty() {
+        if let Some(message) = level.iter().find(|message| has_name(message, name)) {
+            return Some(message);
+        }
+        level = level.iter().flat_map(|it| &it.children).map(|id| &catalog[*id]).collect();
+    }
+    None
+}
+
+fn has_name(message: &Message, name: &str) -> bool {
+    message.name.strip_suffix(name).is_some_and(|scope| scope.is_empty() || scope.ends_with('.'))
+}

@@ -1,0 +1,243 @@
+//! Reads a Protobuf message along its type, and writes its JSON.
+//!
+//! Fields have the names of the schema and also appear with default values, so that a search for
+//! `quantity=0` finds them. A field that is unknown or does not fit its type is written raw.
+
+use std::collections::{BTreeMap, HashMap};
+
+use prost_types::field_descriptor_proto::Type;
+
+use super::catalog::{Catalog, Enum, Field, Kind, Message};
+use super::well_known::Form;
+use super::wire::{self, Fields, Wire};
+use crate::error::cause;
+use crate::output::Output;
+
+pub(super) struct Reader<'a> {
+    pub(super) catalog: &'a Catalog,
+    pub(super) output: &'a mut Output,
+}
+
+impl Reader<'_> {
+    pub(super) fn whole(&mut self, message: &Message, bytes: &[u8]) -> Result<(), String> {
+        self.message(message, &collect(message, &[Wire::Bytes(bytes)])?)
+    }
+
+    fn message(&mut self, message: &Message, fields: &Fields<'_>) -> Result<(), String> {
+        match Form::of(&message.name) {
+            Form::Object => return self.object(message, fields),
+            Form::Any if fields.values().all(Vec::is_empty) => return self.output.literal("{}"),
+            Form::Any => {
+                let parts = last_bytes(fields, 1).zip(last_bytes(fields, 2));
+                if let (2, Some((url, bytes))) = (fields.len(), parts) {
+                    return self.any(url, bytes);
+                }
+            }
+            Form::Unwrapped => {
+                let Some((number, values)) = fields.first_key_value() else {
+                    return self.output.literal("null");
+                };
+                if let (1, Some(field)) = (fields.len(), message.fields.get(number)) {
+                    return self.field(field, values);
+                }
+            }
+            Form::Text(text) => {
+                if let Some(text) = text(fields) {
+                    return self.output.string(&text);
+                }
+            }
+        }
+        self.output.mark_raw();
+        self.object(message, fields)
+    }
+
+    fn object(&mut self, message: &Message, fields: &Fields<'_>) -> Result<(), String> {
+        self.output.open('{')?;
+        self.members(message, fields)?;
+        self.output.close('}')
+    }
+
+    fn members(&mut self, message: &Message, fields: &Fields<'_>) -> Result<(), String> {
+        for (number, values) in fields {
+            if let Some(field) = message.fields.get(number) {
+                self.output.member(&field.name)?;
+                self.field(field, values)?;
+            } else {
+                self.output.member(&number.to_string())?;
+                self.raw(values)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn any(&mut self, url: &[u8], bytes: &[u8]) -> Result<(), String> {
+        let (catalog, value) = (self.catalog, [Wire::Bytes(bytes)]);
+        let name = str::from_utf8(url).ok().and_then(|url| url.rsplit('/').next());
+        let message = name.and_then(|name| catalog.message(name));
+        let contained = message.and_then(|it| Some((it, collect(it, &value).ok()?)));
+        self.output.open('{')?;
+        self.output.member("@type")?;
+        self.output.text(url)?;
+        match contained {
+            Some((message, fields)) if Form::is_spread_in_any(&message.name) => {
+                self.members(message, &fields)?;
+            }
+            Some((message, fields)) => {
+                self.output.member("value")?;
+                self.message(message, &fields)?;
+            }
+            None => {
+                self.output.member("value")?;
+                self.raw(&value)?;
+            }
+        }
+        self.output.close('}')
+    }
+
+    fn field(&mut self, field: &Field, values: &[Wire<'_>]) -> Result<(), String> {
+        if !field.is_repeated {
+            return self.single(field.kind, values);
+        }
+        let catalog = self.catalog;
+        let scalar = match field.kind {
+            Kind::Scalar(scalar) => scalar,
+            Kind::Enum(_) => Type::Enum,
+            Kind::Message(id) => match entries(&catalog[id], values) {
+                Some((kind, entries)) => return self.map(kind, &entries),
+                None => Type::Message,
+            },
+            Kind::Unknown => Type::Bytes,
+        };
+        let mut items = Vec::with_capacity(values.len());
+        for value in values {
+            match value.unpack(scalar) {
+                Some(numbers) => items.extend(numbers),
+                None => items.push(*value),
+            }
+        }
+        self.array(field.kind, &items)
+    }
+
+    fn array(&mut self, kind: Kind, items: &[Wire<'_>]) -> Result<(), String> {
+        self.output.open('[')?;
+        for (index, item) in items.iter().enumerate() {
+            self.output.item(index)?;
+            self.single(kind, &[*item])?;
+        }
+        self.output.close(']')
+    }
+
+    fn map(&mut self, kind: Kind, entries: &Entries<'_>) -> Result<(), String> {
+        self.output.open('{')?;
+        for (key, values) in entries {
+            self.output.key(key)?;
+            self.single(kind, values)?;
+        }
+        self.output.close('}')
+    }
+
+    /// Writes one value. Of several occurrences, messages are merged, and otherwise the last counts.
+    fn single(&mut self, kind: Kind, values: &[Wire<'_>]) -> Result<(), String> {
+        let catalog = self.catalog;
+        let last = |scalar| values.last().copied().unwrap_or(Wire::zero(scalar));
+        match kind {
+            Kind::Scalar(scalar) => self.scalar(scalar, last(scalar)),
+            Kind::Enum(id) => self.symbol(&catalog[id], last(Type::Enum)),
+            Kind::Message(id) => match collect(&catalog[id], values) {
+                Ok(fields) => self.message(&catalog[id], &fields),
+                Err(_) => self.raw(values),
+            },
+            Kind::Unknown => self.raw(values),
+        }
+    }
+
+    fn scalar(&mut self, scalar: Type, value: Wire<'_>) -> Result<(), String> {
+        match (scalar, value) {
+            (Type::Bool, Wire::Varint(bits)) => self.output.literal(bits != 0),
+            (Type::Float, Wire::Fixed32(bits)) => self.output.float(f32::from_bits(bits)),
+            (Type::Double, Wire::Fixed64(bits)) => self.output.float(f64::from_bits(bits)),
+            (Type::String, Wire::Bytes(bytes)) => self.output.text(bytes),
+            (Type::Bytes, Wire::Bytes(bytes)) => self.output.bytes(bytes),
+            _ => match value.integer(scalar) {
+                Some(number) => self.output.literal(number),
+                None => self.raw(&[value]),
+            },
+        }
+    }
+
+    /// Enums are open: a number without a name is valid.
+    fn symbol(&mut self, declared: &Enum, value: Wire<'_>) -> Result<(), String> {
+        if declared.name == "google.protobuf.NullValue" {
+            return self.output.literal("null");
+        }
+        let number = value.integer(Type::Int32).and_then(|number| i32::try_from(number).ok());
+        match number.and_then(|number| declared.symbols.get(&number)) {
+            Some(symbol) => self.output.string(symbol),
+            None => self.scalar(Type::Int32, value),
+        }
+    }
+
+    /// Writes values without a type: numbers as unsigned, and the rest in Base64.
+    fn raw(&mut self, values: &[Wire<'_>]) -> Result<(), String> {
+        let [value] = values else { return self.array(Kind::Unknown, values) };
+        self.output.mark_raw();
+        match *value {
+            Wire::Varint(bits) | Wire::Fixed64(bits) => self.output.literal(bits),
+            Wire::Fixed32(bits) => self.output.literal(bits),
+            Wire::Bytes(bytes) => self.output.bytes(bytes),
+        }
+    }
+}
+
+/// Merges the occurrences of a message. An implicit field that is absent gets no values.
+fn collect<'a>(message: &Message, occurrences: &[Wire<'a>]) -> Result<Fields<'a>, String> {
+    let (mut fields, mut chosen) = (Fields::new(), HashMap::new());
+    for occurrence in occurrences {
+        let Wire::Bytes(mut bytes) = *occurrence else {
+            return Err("a number is no message".to_owned());
+        };
+        while !bytes.is_empty() {
+            let (number, value) = wire::read(&mut bytes).map_err(cause)?;
+            if let Some(oneof) = message.fields.get(&number).and_then(|field| field.oneof)
+                && let Some(replaced) = chosen.insert(oneof, number).filter(|it| *it != number)
+            {
+                fields.remove(&replaced);
+            }
+            fields.entry(number).or_default().push(value);
+        }
+    }
+    for number in &message.implicit {
+        fields.entry(*number).or_default();
+    }
+    Ok(fields)
+}
+
+/// The value of a field of the type `string` or `bytes`.
+fn last_bytes<'a>(fields: &Fields<'a>, number: u32) -> Option<&'a [u8]> {
+    match fields.get(&number)?.last() {
+        Some(Wire::Bytes(bytes)) => Some(bytes),
+        Some(_) => None,
+        None => Some(&[]),
+    }
+}
+
+/// The values of a map by the text of their keys. Sorted, so that equal maps have equal text.
+type Entries<'a> = BTreeMap<Vec<u8>, Vec<Wire<'a>>>;
+
+/// The kind of a map's values, and its entries. `None` if the values are not the entries of a map.
+fn entries<'a>(entry: &Message, values: &[Wire<'a>]) -> Option<(Kind, Entries<'a>)> {
+    let key = entry.fields.get(&1).filter(|_| entry.is_map_entry)?;
+    let Kind::Scalar(key_type) = key.kind else { return None };
+    let mut entries = Entries::new();
+    for value in values {
+        let mut fields = collect(entry, &[*value]).ok()?;
+        let key = fields.get(&1).and_then(|keys| keys.last().copied());
+        let key = match (key_type, key.unwrap_or(Wire::zero(key_type))) {
+            (Type::String, Wire::Bytes(text)) => text.to_vec(),
+            (Type::Bool, Wire::Varint(bits)) => (bits != 0).to_string().into_bytes(),
+            (_, number) => number.integer(key_type)?.to_string().into_bytes(),
+        };
+        entries.insert(key, fields.remove(&2).unwrap_or_default());
+    }
+    Some((entry.fields.get(&2)?.kind, entries))
+}

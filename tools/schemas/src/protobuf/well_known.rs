@@ -1,0 +1,87 @@
+//! The types of `google.protobuf` that Protobuf's JSON mapping does not write as objects.
+
+use std::ops::RangeInclusive;
+
+use prost_types::field_descriptor_proto::Type;
+use prost_types::{Duration, Timestamp};
+
+use super::wire::{Fields, Wire};
+
+/// From the year 1 to the year 9999.
+const TIMESTAMP_SECONDS: RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
+
+/// 10,000 years.
+const DURATION_SECONDS_MAX: u64 = 315_576_000_000;
+const NANOS_MAX: u32 = 999_999_999;
+
+/// The JSON form of a message type.
+#[derive(Clone, Copy)]
+pub(super) enum Form {
+    Object,
+    /// An object with the type URL and the fields of the contained message.
+    Any,
+    /// The value of the only field that is set.
+    Unwrapped,
+    /// A string, unless the function returns `None` for fields that are out of range.
+    Text(fn(&Fields<'_>) -> Option<String>),
+}
+
+impl Form {
+    pub(super) fn of(full_name: &str) -> Self {
+        match full_name.strip_prefix("google.protobuf.").unwrap_or_default() {
+            "Any" => Self::Any,
+            "Timestamp" => Self::Text(timestamp),
+            "Duration" => Self::Text(duration),
+            "FieldMask" => Self::Text(field_mask),
+            "Struct" | "Value" | "ListValue" | "BoolValue" | "StringValue" | "BytesValue"
+            | "FloatValue" | "DoubleValue" | "Int32Value" | "Int64Value" | "UInt32Value"
+            | "UInt64Value" => Self::Unwrapped,
+            _ => Self::Object,
+        }
+    }
+
+    /// Whether an `Any` has the fields of this type beside its URL, instead of a member `value`.
+    pub(super) fn is_spread_in_any(full_name: &str) -> bool {
+        matches!(Self::of(full_name), Self::Object) && full_name != "google.protobuf.Empty"
+    }
+}
+
+fn timestamp(fields: &Fields<'_>) -> Option<String> {
+    let (seconds, nanos) = seconds_and_nanos(fields)?;
+    TIMESTAMP_SECONDS.contains(&seconds).then(|| Timestamp { seconds, nanos }.to_string())
+}
+
+fn duration(fields: &Fields<'_>) -> Option<String> {
+    let (seconds, nanos) = seconds_and_nanos(fields)?;
+    let is_valid =
+        seconds.unsigned_abs() <= DURATION_SECONDS_MAX && nanos.unsigned_abs() <= NANOS_MAX;
+    is_valid.then(|| Duration { seconds, nanos }.to_string())
+}
+
+fn seconds_and_nanos(fields: &Fields<'_>) -> Option<(i64, i32)> {
+    let integer = |number: u32, scalar| {
+        fields.get(&number)?.last().map_or(Some(0), |wire| wire.integer(scalar))
+    };
+    let (seconds, nanos) = (integer(1, Type::Int64)?, integer(2, Type::Int32)?);
+    (fields.len() == 2).then_some((seconds.try_into().ok()?, nanos.try_into().ok()?))
+}
+
+fn field_mask(fields: &Fields<'_>) -> Option<String> {
+    let paths = fields.get(&1).filter(|_| fields.len() == 1)?.iter().map(|wire| match wire {
+        Wire::Bytes(path) => camel_case(str::from_utf8(path).ok()?),
+        _ => None,
+    });
+    Some(paths.collect::<Option<Vec<_>>>()?.join(","))
+}
+
+/// `None` if the path could not be restored from the result.
+fn camel_case(path: &str) -> Option<String> {
+    let mut words = path.split('_');
+    let mut camel = words.next()?.to_owned();
+    for word in words {
+        let initial = word.chars().next().filter(char::is_ascii_lowercase)?;
+        camel.push(initial.to_ascii_uppercase());
+        camel.push_str(&word[1..]);
+    }
+    (!path.contains(|char: char| char.is_ascii_uppercase())).then_some(camel)
+}

@@ -1,0 +1,98 @@
+//! The fields of a message as they are encoded, without a schema.
+
+use std::collections::BTreeMap;
+
+use prost::DecodeError;
+use prost::bytes::Buf as _;
+use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, key_len, skip_field};
+use prost_types::field_descriptor_proto::Type;
+
+/// The values of each field number, in the order of the message.
+pub(super) type Fields<'a> = BTreeMap<u32, Vec<Wire<'a>>>;
+
+/// One value of a field.
+#[derive(Clone, Copy)]
+pub(super) enum Wire<'a> {
+    Varint(u64),
+    Fixed32(u32),
+    Fixed64(u64),
+    /// A string, bytes, packed numbers, or the fields of a message or group.
+    Bytes(&'a [u8]),
+}
+
+impl Wire<'_> {
+    /// The encoding of zero or empty.
+    pub(super) const fn zero(scalar: Type) -> Self {
+        match scalar {
+            Type::Float | Type::Fixed32 | Type::Sfixed32 => Self::Fixed32(0),
+            Type::Double | Type::Fixed64 | Type::Sfixed64 => Self::Fixed64(0),
+            Type::String | Type::Bytes | Type::Message | Type::Group => Self::Bytes(&[]),
+            _ => Self::Varint(0),
+        }
+    }
+
+    /// `None` unless the type is an integer with this encoding.
+    #[expect(clippy::cast_possible_truncation, reason = "Protobuf ignores the upper bits")]
+    pub(super) fn integer(self, scalar: Type) -> Option<i128> {
+        let unzigzag = |bits: u64| (bits >> 1).cast_signed() ^ -(bits & 1).cast_signed();
+        Some(match (scalar, self) {
+            (Type::Int32, Self::Varint(bits)) => (bits as u32).cast_signed().into(),
+            (Type::Uint32, Self::Varint(bits)) => (bits as u32).into(),
+            (Type::Sint32, Self::Varint(bits)) => unzigzag((bits as u32).into()).into(),
+            (Type::Sint64, Self::Varint(bits)) => unzigzag(bits).into(),
+            (Type::Fixed32, Self::Fixed32(bits)) => bits.into(),
+            (Type::Sfixed32, Self::Fixed32(bits)) => bits.cast_signed().into(),
+            (Type::Uint64, Self::Varint(bits)) | (Type::Fixed64, Self::Fixed64(bits)) => {
+                bits.into()
+            }
+            (Type::Int64, Self::Varint(bits)) | (Type::Sfixed64, Self::Fixed64(bits)) => {
+                bits.cast_signed().into()
+            }
+            _ => return None,
+        })
+    }
+
+    /// The numbers in a packed value of a repeated field; `None` for any other value.
+    pub(super) fn unpack(self, scalar: Type) -> Option<Vec<Self>> {
+        let Self::Bytes(mut bytes) = self else { return None };
+        let wire_type = match Self::zero(scalar) {
+            Self::Varint(_) => WireType::Varint,
+            Self::Fixed32(_) => WireType::ThirtyTwoBit,
+            Self::Fixed64(_) => WireType::SixtyFourBit,
+            Self::Bytes(_) => return None,
+        };
+        let mut numbers = Vec::new();
+        while !bytes.is_empty() {
+            numbers.push(value(1, wire_type, &mut bytes).ok()?);
+        }
+        Some(numbers)
+    }
+}
+
+/// Reads the number and the value of the next field.
+pub(super) fn read<'a>(bytes: &mut &'a [u8]) -> Result<(u32, Wire<'a>), DecodeError> {
+    let (number, wire_type) = decode_key(bytes)?;
+    Ok((number, value(number, wire_type, bytes)?))
+}
+
+fn value<'a>(
+    number: u32,
+    wire_type: WireType,
+    bytes: &mut &'a [u8],
+) -> Result<Wire<'a>, DecodeError> {
+    let start = *bytes;
+    skip_field(wire_type, number, bytes, DecodeContext::default())?;
+    let mut encoded = &start[..start.len() - bytes.len()];
+    Ok(match wire_type {
+        WireType::Varint => Wire::Varint(decode_varint(&mut encoded)?),
+        WireType::ThirtyTwoBit => Wire::Fixed32(encoded.get_u32_le()),
+        WireType::SixtyFourBit => Wire::Fixed64(encoded.get_u64_le()),
+        WireType::LengthDelimited => {
+            decode_varint(&mut encoded)?;
+            Wire::Bytes(encoded)
+        }
+        WireType::StartGroup | WireType::EndGroup => {
+            Wire::Bytes(&encoded[..encoded.len().saturating_sub(key_len(number))])
+        }
+    })
+}
