@@ -7,7 +7,7 @@ use clap::Args;
 use thalweg_broker::config::BrokerConfig;
 use thalweg_client::ConsumedRecord;
 use thalweg_operations::failure::Failure;
-use thalweg_operations::read::Encoding;
+use thalweg_operations::read::{Encoding, Parts};
 use thalweg_operations::values::printable;
 use thalweg_schemas::{DecodeError, DecodedRecord, Decoder, RegistryOptions, SchemaId};
 
@@ -54,16 +54,23 @@ impl RegistryArgs {
     }
 }
 
-/// Decodes the records that a command prints, and warns once for each schema that fails.
+/// Decodes the records that a command prints, and warns once for each schema that fails or leaves a field raw.
 pub(crate) struct WarningDecoder {
     decoder: Decoder,
     encoding: Encoding,
-    warned: HashSet<SchemaId>,
+    parts: Parts,
+    /// The schemas with a warning, and whether that warning was only about raw fields.
+    warned: HashSet<(SchemaId, bool)>,
 }
 
 impl WarningDecoder {
     pub(crate) fn new(decoder: Decoder, encoding: Encoding) -> Self {
-        Self { decoder, encoding, warned: HashSet::new() }
+        Self { decoder, encoding, parts: Parts::ALL, warned: HashSet::new() }
+    }
+
+    /// Leaves the parts that are not printed undecoded.
+    pub(crate) fn only(self, parts: Parts) -> Self {
+        Self { parts, ..self }
     }
 
     /// Fails if the registry is unavailable: bytes in the place of all JSON would break a pipeline.
@@ -71,19 +78,29 @@ impl WarningDecoder {
         &mut self,
         record: &ConsumedRecord,
     ) -> Result<DecodedRecord, Failure> {
-        let decoded = self.encoding.decode(&self.decoder, record).await;
+        let decoded = self.encoding.decode_parts(&self.decoder, record, self.parts).await;
         for (name, part) in [("key", &decoded.key), ("value", &decoded.value)] {
             let Some(part) = part else { continue };
-            let Err(error) = &part.json else { continue };
-            if matches!(error, DecodeError::Unavailable { .. }) {
-                return Err(Failure::failed(printable(&error.to_string())));
-            }
-            if self.warned.len() < WARNINGS_MAX && self.warned.insert(part.schema) {
+            let problem = match (&part.json, part.annotations.raw_fields.first()) {
+                (Ok(_), None) => continue,
+                (Err(error @ DecodeError::Unavailable { .. }), _) => {
+                    return Err(Failure::failed(printable(&error.to_string())));
+                }
+                (Err(error), _) => {
+                    format!("is printed as bytes, and later records may be too: {error}")
+                }
+                (Ok(_), Some(path)) => format!(
+                    "has a field that is printed raw, and later records may have too: {path} does not fit schema {}",
+                    part.schema
+                ),
+            };
+            if self.warned.len() < WARNINGS_MAX
+                && self.warned.insert((part.schema, part.json.is_ok()))
+            {
                 let ConsumedRecord { topic, partition, offset, .. } = record;
                 note(&format!(
-                    "warning: the {name} at {topic}:{partition} offset {offset} is printed as bytes, and later records may \
-                     be too: {}",
-                    printable(&error.to_string())
+                    "warning: the {name} at {topic}:{partition} offset {offset} {}",
+                    printable(&problem)
                 ));
             }
         }

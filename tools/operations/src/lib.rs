@@ -7,6 +7,7 @@
 
 pub mod access;
 pub mod advertised;
+pub mod binary;
 pub mod broker_state;
 mod budget;
 pub mod clock;

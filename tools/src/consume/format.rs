@@ -6,9 +6,9 @@ use std::str::FromStr;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_client::ConsumedRecord;
-use thalweg_operations::Failure;
-use thalweg_operations::read::{Columns, CsvRows, Encoding, JsonRecord};
-use thalweg_operations::timestamp;
+use thalweg_operations::read::{Columns, CsvRows, Encoding, JsonRecord, Parts};
+use thalweg_operations::values::printable;
+use thalweg_operations::{Failure, binary, timestamp};
 use thalweg_schemas::DecodedRecord;
 
 /// The output format of each record.
@@ -40,30 +40,28 @@ pub(crate) enum Piece {
     /// `%d`
     Date,
     /// `%k`
-    Key,
+    Key(Style),
     /// `%v`
-    Value,
+    Value(Style),
     /// `%h`
-    Headers,
+    Headers(Style),
+    /// `%y`
+    Type,
+}
+
+/// The form of a key, a value or a header in a pattern.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Style {
+    /// The exact bytes, for programs.
+    Raw,
+    /// With `#`, for people: text on one line, a number or hex.
+    Readable,
 }
 
 const EXPECTED: &str = "expected: value; json; csv; or a pattern of %t topic, %p partition, %o offset, \
-     %d date and time, %T the same in ms, %k key, %v value, %h headers, %% a percent sign, \\n a line break, \\t a tab, \
+     %d date and time, %T the same in ms, %k key, %v value, %h headers, %#k, %#v and %#h the same with \
+     binary data as a number or in hex, %y the value's type, %% a percent sign, \\n a line break, \\t a tab, \
      \\0 a NUL, and at the end \\c for no line break";
-
-impl FromStr for Format {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "value" => Ok(Self::Value),
-            "json" => Ok(Self::Json),
-            "csv" => Ok(Self::Csv(CsvRows::default())),
-            _ if !text.contains('%') => Err(EXPECTED.to_owned()),
-            pattern => pieces(pattern).map(Self::Pattern),
-        }
-    }
-}
 
 impl Format {
     /// Applies `--columns`, and checks that the options fit.
@@ -79,6 +77,32 @@ impl Format {
             (Self::Csv(_), Some(columns)) => Ok(Self::Csv(CsvRows { columns: columns.clone() })),
             (_, Some(_)) => Err(Failure::usage("--columns needs --format csv")),
             (format, None) => Ok(format),
+        }
+    }
+
+    /// The parts of a record that this format prints.
+    pub(crate) fn parts(&self) -> Parts {
+        match self {
+            Self::Value => Parts { key: false, value: true },
+            Self::Json | Self::Csv(_) => Parts::ALL,
+            Self::Pattern(pieces) => Parts {
+                key: pieces.iter().any(|piece| matches!(piece, Piece::Key(_))),
+                value: pieces.iter().any(|piece| matches!(piece, Piece::Value(_) | Piece::Type)),
+            },
+        }
+    }
+}
+
+impl FromStr for Format {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        match text {
+            "value" => Ok(Self::Value),
+            "json" => Ok(Self::Json),
+            "csv" => Ok(Self::Csv(CsvRows::default())),
+            _ if !text.contains('%') => Err(EXPECTED.to_owned()),
+            pattern => pieces(pattern).map(Self::Pattern),
         }
     }
 }
@@ -98,6 +122,7 @@ fn pieces(pattern: &str) -> Result<Vec<Piece>, String> {
                 text.push(escaped(chars.next())?);
                 continue;
             }
+            '%' if chars.as_str().starts_with('#') => Some(readable_field(chars.nth(1))?),
             '%' => field(chars.next())?,
             _ => None,
         };
@@ -138,13 +163,23 @@ fn field(char: Option<char>) -> Result<Option<Piece>, String> {
         Some('o') => Piece::Offset,
         Some('T') => Piece::Timestamp,
         Some('d') => Piece::Date,
-        Some('k') => Piece::Key,
-        Some('v') => Piece::Value,
-        Some('h') => Piece::Headers,
+        Some('k') => Piece::Key(Style::Raw),
+        Some('v') => Piece::Value(Style::Raw),
+        Some('h') => Piece::Headers(Style::Raw),
+        Some('y') => Piece::Type,
         Some('%') => return Ok(None),
         Some(other) => return Err(format!("there is no field %{other}; {EXPECTED}")),
         None => return Err(format!("it ends in a lone percent sign; {EXPECTED}")),
     }))
+}
+
+fn readable_field(char: Option<char>) -> Result<Piece, String> {
+    match char {
+        Some('k') => Ok(Piece::Key(Style::Readable)),
+        Some('v') => Ok(Piece::Value(Style::Readable)),
+        Some('h') => Ok(Piece::Headers(Style::Readable)),
+        _ => Err(format!("%# needs k, v or h; {EXPECTED}")),
+    }
 }
 
 /// Prints records.
@@ -178,7 +213,7 @@ impl Printer {
             }
             Format::Csv(rows) => rows.write(out, record, decoded),
             Format::Value => {
-                self.piece(out, &Piece::Value, record, decoded)?;
+                self.piece(out, &Piece::Value(Style::Raw), record, decoded)?;
                 out.write_all(b"\n")
             }
             Format::Pattern(pieces) => {
@@ -201,28 +236,36 @@ impl Printer {
             Piece::Offset => write!(out, "{}", record.offset),
             Piece::Timestamp => write!(out, "{}", record.timestamp),
             Piece::Date => write!(out, "{}", timestamp::print(record.timestamp)),
-            Piece::Key => {
-                self.raw(out, decoded.key_json().map(str::as_bytes).or(record.key.as_deref()))
+            Piece::Key(style) => {
+                let key = decoded.key_json().map(str::as_bytes).or(record.key.as_deref());
+                self.bytes(out, key, *style)
             }
-            Piece::Value => {
-                self.raw(out, decoded.value_json().map(str::as_bytes).or(record.value.as_deref()))
+            Piece::Value(style) => {
+                let value = decoded.value_json().map(str::as_bytes).or(record.value.as_deref());
+                self.bytes(out, value, *style)
             }
-            Piece::Headers => {
+            Piece::Type => write!(out, "{}", printable(decoded.value_type().unwrap_or_default())),
+            Piece::Headers(style) => {
                 for (place, header) in record.headers.iter().enumerate() {
-                    write!(out, "{}{}=", if place > 0 { "," } else { "" }, header.key_text())?;
-                    self.raw(out, header.value)?;
+                    let name = match style {
+                        Style::Raw => header.key_text(),
+                        Style::Readable => binary::readable(header.key).into(),
+                    };
+                    write!(out, "{}{name}=", if place > 0 { "," } else { "" })?;
+                    self.bytes(out, header.value, *style)?;
                 }
                 Ok(())
             }
         }
     }
 
-    /// Writes bytes unchanged or in Base64; writes nothing for `None`.
-    fn raw(&self, out: &mut dyn Write, bytes: Option<&[u8]>) -> io::Result<()> {
+    /// Writes nothing for `None`.
+    fn bytes(&self, out: &mut dyn Write, bytes: Option<&[u8]>, style: Style) -> io::Result<()> {
         let Some(bytes) = bytes else { return Ok(()) };
-        match self.encoding {
-            Encoding::Text => out.write_all(bytes),
-            Encoding::Base64 => out.write_all(STANDARD.encode(bytes).as_bytes()),
+        match (self.encoding, style) {
+            (Encoding::Text, Style::Raw) => out.write_all(bytes),
+            (Encoding::Text, Style::Readable) => out.write_all(binary::readable(bytes).as_bytes()),
+            (Encoding::Base64, _) => out.write_all(STANDARD.encode(bytes).as_bytes()),
         }
     }
 }
@@ -237,7 +280,12 @@ mod tests {
         let text = |text: &str| Piece::Text(text.to_owned());
         assert_eq!(
             parsed,
-            Format::Pattern(vec![Piece::Key, text("\t"), Piece::Value, text(" 100%\n")])
+            Format::Pattern(vec![
+                Piece::Key(Style::Raw),
+                text("\t"),
+                Piece::Value(Style::Raw),
+                text(" 100%\n")
+            ])
         );
         let own_end: Format = "%o\\n".parse().unwrap();
         assert_eq!(own_end, Format::Pattern(vec![Piece::Offset, text("\n")]));
@@ -245,7 +293,7 @@ mod tests {
 
     #[test]
     fn a_bad_format_says_what_is_possible() {
-        for bad in ["xml", "%x", "%k %", "%v\\", "%v\\q", ""] {
+        for bad in ["xml", "%x", "%#", "%#o", "%k %", "%v\\", "%v\\q", ""] {
             let error = bad.parse::<Format>().unwrap_err();
             assert!(error.contains("expected: value; json;"), "{bad}: {error}");
         }

@@ -66,8 +66,8 @@ pub(crate) struct ConsumeArgs {
     pub(super) follow: bool,
 
     /// The output format: value, json, csv, or a pattern such as '%k %v' with the fields %t topic, %p partition, %o offset, %d
-    /// date and time, %T time in ms, %k key, %v value, %h headers. A line break follows each record, unless the
-    /// pattern ends with \0 (a NUL) or \c (nothing)
+    /// date and time, %T time in ms, %k key, %v value, %h headers, %y the type of a value with a schema. %#k, %#v and
+    /// %#h show binary data as a number or in hex. A line break follows each record, unless the pattern ends with \0 (a NUL) or \c (nothing)
     #[arg(long, value_name = "FORMAT")]
     pub(super) format: Option<Format>,
 

@@ -35,6 +35,7 @@ impl ConsumeArgs {
         } else {
             Format::Value
         });
+        let decoder = decoder.only(format.parts());
         let printer =
             Printer::new(format.with(self.columns.as_ref(), self.encoding)?, self.encoding);
         let Some(group) = &self.group else {

@@ -46,6 +46,9 @@ impl FindArgs {
     ) -> Result<Ending, Failure> {
         let request = self.request(self.registry.decoder()?);
         let mut decoder = WarningDecoder::new(request.decoder.clone(), self.encoding);
+        if let Some(format) = &self.format {
+            decoder = decoder.only(format.parts());
+        }
         let format = self.format.clone().map(|it| it.with(self.columns.as_ref(), self.encoding));
         let printer = format.transpose()?.map(|format| Printer::new(format, self.encoding));
         let printer = printer.as_ref();

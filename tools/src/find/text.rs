@@ -4,9 +4,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use thalweg_operations::find::{GroupPosition, Hit, Summary};
 use thalweg_operations::read::{Encoding, Gap, Reason};
-use thalweg_operations::timestamp;
 use thalweg_operations::values::printable;
-use thalweg_schemas::DecodedRecord;
+use thalweg_operations::{binary, timestamp};
+use thalweg_schemas::{Decoded, DecodedRecord};
 
 /// The first line of a hit: its place and time.
 pub(super) fn heading(Hit { record, .. }: &Hit) -> String {
@@ -20,18 +20,27 @@ pub(super) fn details(
     decoded: &DecodedRecord,
     encoding: Encoding,
 ) -> Vec<(&'static str, String)> {
-    let show = |bytes: Option<&[u8]>| match (bytes, encoding) {
+    let show = |bytes: Option<&[u8]>, as_text: fn(&[u8]) -> String| match (bytes, encoding) {
         (None, _) => "(none)".to_owned(),
-        (Some(bytes), Encoding::Text) => escaped(bytes),
+        (Some(bytes), Encoding::Text) => as_text(bytes),
         (Some(bytes), Encoding::Base64) => STANDARD.encode(bytes),
     };
     let key = decoded.key_json().map(str::as_bytes).or(hit.record.key.as_deref());
     let value = decoded.value_json().map(str::as_bytes).or(hit.record.value.as_deref());
-    let mut lines = vec![("key", show(key))];
+    let mut lines = vec![("key", show(key, binary::readable))];
     for header in &hit.record.headers {
-        lines.push(("header", format!("{}={}", escaped(header.key), show(header.value))));
+        let value = show(header.value, binary::readable);
+        lines.push(("header", format!("{}={value}", escaped(header.key))));
     }
-    lines.push(("value", show(value)));
+    if let Some(Decoded { annotations, .. }) = &decoded.value {
+        lines.extend(annotations.type_name.iter().map(|name| ("type", printable(name))));
+        let branches = annotations.branches.iter();
+        lines
+            .extend(branches.map(|(path, name)| ("type", printable(&format!("{name} at {path}")))));
+    }
+    // In a long binary value, the text between the other bytes says more than hex.
+    let is_integer = value.and_then(binary::integer).is_some();
+    lines.push(("value", show(value, if is_integer { binary::readable } else { escaped })));
     lines.extend(hit.groups.iter().flatten().map(|group| ("group", position(group))));
     lines
 }

@@ -168,7 +168,7 @@ fn binary_data_and_large_numbers_survive() {
         assert_eq!(found.stdout, line(&broker, &format!("consume events -n 1 {format}")).stdout);
     }
     let text = line(&broker, "find events --key-base64 /wA=").good().stdout;
-    assert!(text.contains(r"key    \xff\0") && text.contains(r"value  \u{1b}[2J\xff"), "{text}");
+    assert!(text.contains("key    hex ff 00") && text.contains(r"value  \u{1b}[2J\xff"), "{text}");
 
     let json =
         |options: &str| line(&broker, &format!("find events {options} --output json")).good();

@@ -1,13 +1,14 @@
 //! A record as JSON, which keeps every byte.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use thalweg_client::ConsumedRecord;
-use thalweg_schemas::{Decoded, DecodedRecord, Decoder, SchemaFormat};
+use thalweg_schemas::{Annotations, Decoded, DecodedRecord, Decoder, SchemaFormat};
 
 use crate::values::exact;
 
@@ -22,12 +23,37 @@ pub enum Encoding {
     Base64,
 }
 
+/// The parts of a record that are shown, and so are worth decoding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Parts {
+    pub key: bool,
+    pub value: bool,
+}
+
+impl Parts {
+    pub const ALL: Self = Self { key: true, value: true };
+}
+
 impl Encoding {
     /// Decodes a key and a value that have a schema. Base64 asks for the bytes, so then nothing is decoded.
     pub async fn decode(self, decoder: &Decoder, record: &ConsumedRecord) -> DecodedRecord {
-        match self {
-            Self::Text => decoder.record(record.key.as_deref(), record.value.as_deref()).await,
-            Self::Base64 => DecodedRecord::NONE,
+        self.decode_parts(decoder, record, Parts::ALL).await
+    }
+
+    /// The same for some parts. The other parts cause no request to the registry, and no error.
+    pub async fn decode_parts(
+        self,
+        decoder: &Decoder,
+        record: &ConsumedRecord,
+        parts: Parts,
+    ) -> DecodedRecord {
+        if self == Self::Base64 {
+            return DecodedRecord::NONE;
+        }
+        let (key, value) = (record.key.as_deref(), record.value.as_deref());
+        DecodedRecord {
+            key: decoder.key(key.filter(|_| parts.key).unwrap_or_default(), value).await,
+            value: decoder.decode(value.filter(|_| parts.value).unwrap_or_default()).await,
         }
     }
 }
@@ -69,14 +95,27 @@ struct RecordSchema {
     format: Option<&'static str>,
     /// The reason why the bytes were not decoded.
     error: Option<String>,
+    /// The full name of the Avro record or Protobuf message, or the title of the JSON Schema.
+    #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
+    type_name: Option<String>,
+    /// By their paths, the types of the inner values that are one of several records of an Avro union.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    branches: BTreeMap<String, String>,
+    /// The paths of the values that do not fit their type, and so are shown raw.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    raw_fields: Vec<String>,
 }
 
 impl From<&Decoded> for RecordSchema {
     fn from(decoded: &Decoded) -> Self {
+        let Annotations { type_name, branches, raw_fields } = decoded.annotations.clone();
         Self {
             id: decoded.schema.get(),
             format: decoded.format.map(SchemaFormat::name),
             error: decoded.json.as_ref().err().map(ToString::to_string),
+            type_name,
+            branches: branches.into_iter().collect(),
+            raw_fields,
         }
     }
 }
