@@ -65,6 +65,7 @@ def markup_stays_text(scene: Scene) -> None:
             "value_base64": base64.b64encode(b"\xff\x00\x1b[31m").decode(),
         },
         {"key": MARKUP, "value": MARKUP, "headers": [[MARKUP, MARKUP]]},
+        {"key": (17).to_bytes(8, "big").decode(), "value": "integer key"},
     ]
     lines = "\n".join(map(json.dumps, records)).encode()
     cluster.run("produce", "odd", "--format", "json", stdin=lines)
@@ -81,6 +82,8 @@ def markup_stays_text(scene: Scene) -> None:
         see_text(f"#record-{part}")
     scene.open("/topics/odd/0/0")
     browser.see("#record-value", "ff 00 1b")
+    scene.open("/topics/odd/0/2")
+    browser.see("#record-key", "17 int64")
     scene.open("/groups")
     with browser.loading():
         browser.click("#groups a", MARKUP)

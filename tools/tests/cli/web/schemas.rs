@@ -84,8 +84,9 @@ fn consume_prints_json_and_keeps_the_bytes() {
     let ran = setup.decoding("consume orders --format json").good();
     let records = ran.json_lines();
     assert_eq!(records[0]["value"], first);
-    assert_eq!(records[0]["value_schema"], json!({"id": 1, "format": "avro", "error": null}));
-    assert_eq!(names(&records[0]["value_schema"]), documented("key_schema, value_schema"));
+    let schema = json!({"id": 1, "format": "avro", "error": null, "type": "Order"});
+    assert_eq!(records[0]["value_schema"], schema);
+    assert_eq!(records[0]["key_schema"], json!({"id": 2, "format": "avro", "error": null}));
     assert!(records[2]["value_schema"]["error"].as_str().unwrap().contains("404"));
     assert_eq!(Http::of(&setup.broker).get("/v1/topics/orders/records").json_lines(), records);
 
@@ -148,6 +149,68 @@ fn search_with_undecoded_values_is_incomplete() {
     let fields = [("by", "contains"), ("q", "x")];
     let page = Http::of(&setup.broker).form("/topics/orders/search", &fields).good().text();
     assert!(page.contains("Incomplete") && page.contains("2 values could not"), "{page}");
+}
+
+#[test]
+fn types_and_raw_fields_are_named_by_every_tool() {
+    let event = |name: &str| json!({"type": "record", "name": name, "fields": [{"name": "by", "type": "string"}]});
+    let fields = json!([{"name": "event", "type": [event("Created"), event("Deleted")]}]);
+    let envelope = json!({"type": "record", "name": "shop.Envelope", "fields": fields});
+    let setup = Setup::new(&[framed(3, &[vec![2], avro_bytes(b"Zo\xeb")].concat())]);
+    setup.registry.add(3, "AVRO", &envelope.to_string());
+
+    let ran = setup.decoding("consume orders --format %y%v").good();
+    assert_eq!(ran.stdout.trim_end(), r#"shop.Envelope{"event":{"by":"Zo\\xeb"}}"#);
+    assert!(ran.stderr.contains(".event.by does not fit schema 3"), "{ran:?}");
+    let records = setup.decoding("consume orders --format json").good().json_lines();
+    let schema = &records[0]["value_schema"];
+    assert_eq!(schema["branches"], json!({".event": "shop.Deleted"}));
+    assert_eq!(schema["raw_fields"], json!([".event.by"]));
+    assert_eq!(names(schema), documented("key_schema, value_schema"));
+    let hit = setup.decoding("find orders --contains Zo").good().stdout;
+    assert!(hit.contains("type   shop.Deleted at .event"), "{hit}");
+
+    let http = Http::of(&setup.broker);
+    let page = http.get("/topics/orders/0/0").good().text();
+    assert!(page.contains("shop.Deleted") && page.contains("are shown raw"), "{page}");
+    let rows = http.get("/topics/orders").good().text();
+    assert!(rows.contains(r#"<span class="type-name">Deleted "#), "{rows}");
+}
+
+#[test]
+fn parts_that_are_not_printed_are_not_decoded() {
+    let setup = Setup::new(&[order(1, "a")]);
+    setup.registry.respond("/schemas/ids/2", 503, "");
+    for command in
+        ["consume orders", "consume orders --format %v", "find orders --contains a --format %v"]
+    {
+        assert_eq!(setup.decoding(command).good().stdout, "{\"id\":1,\"note\":\"a\"}\n");
+    }
+    let requests = setup.registry.requests();
+    setup.decoding("consume orders --format %o").good();
+    assert_eq!(setup.registry.requests(), requests);
+    setup.decoding("consume orders --format %k").failed(1, &["503"]);
+}
+
+#[test]
+fn integer_keys_and_headers_are_numbers_for_people() {
+    let (setup, key) = (Setup::new(&[order(1, "a")]), 1_000_000_000_000_i64.to_be_bytes());
+    let [key_base64, value, retries] =
+        [&key[..], &order(1, "a"), &3_i32.to_be_bytes()].map(|bytes| STANDARD.encode(bytes));
+    let headers = [["retries", retries.as_str()]];
+    let line = json!({"key": key_base64, "value": value, "headers": headers, "encoding": "base64"});
+    setup.publish("longs", &line.to_string());
+
+    let key = "1000000000000 (int64, hex 00 00 00 e8 d4 a5 10 00)";
+    let header = "retries=3 (int32, hex 00 00 00 03)";
+    let ran = setup.decoding("consume longs --format %#k;%#h").good();
+    assert_eq!((ran.stdout, ran.stderr), (format!("{key};{header}\n"), String::new()));
+    let hit = setup.decoding("find longs --contains note").good().stdout;
+    assert!(hit.contains(key) && hit.contains(header), "{hit}");
+    let record = &setup.decoding("consume longs --format json").good().json_lines()[0];
+    assert_eq!((record.get("key_schema"), &record["key_base64"]), (None, &json!(key_base64)));
+    let page = Http::of(&setup.broker).get("/topics/longs/0/0").good().text();
+    assert!(page.contains(">1000000000000<") && page.contains("int32"), "{page}");
 }
 
 #[test]

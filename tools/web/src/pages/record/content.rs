@@ -1,12 +1,14 @@
-//! Renders the bytes of a key, a value or a header: JSON as a tree, other UTF-8 as text, the rest as hex.
+//! Renders the bytes of a key, a value or a header: JSON as a tree, other text as it is, the rest as an
+//! integer or in hex.
 //!
 //! Never converts a number or reorders a field: the page shows the digits that the producer wrote.
 
 use std::fmt::Write as _;
 
 use maud::{Markup, html};
+use thalweg_operations::binary::{self, Integer, hex};
 use thalweg_operations::values;
-use thalweg_schemas::{Decoded, schema_id};
+use thalweg_schemas::{Annotations, Decoded, SchemaId, may_be_coincidence, schema_id};
 
 use super::json;
 use crate::pages::ui::{self, Tone};
@@ -40,9 +42,22 @@ impl<'a> Content<'a> {
     /// The decoded JSON if there is any, else the bytes if they are text.
     fn text(self) -> Option<&'a str> {
         let json = self.decoded.and_then(|it| it.json.as_deref().ok());
-        // A short value in Confluent's framing is often valid UTF-8 by accident.
-        let plain = self.bytes.filter(|bytes| schema_id(bytes).is_none());
-        json.or_else(|| str::from_utf8(plain?).ok())
+        json.or_else(|| binary::text(self.bytes?))
+    }
+
+    /// The number that the bytes may be, unless they have been decoded.
+    fn integer(self) -> Option<Integer> {
+        binary::integer(self.bytes?).filter(|_| self.text().is_none())
+    }
+
+    /// The schema that the registry was asked for, or that the bytes clearly name.
+    fn schema(self) -> Option<SchemaId> {
+        let named = self.bytes.filter(|bytes| !may_be_coincidence(bytes)).and_then(schema_id);
+        self.decoded.map(|it| it.schema).or(named)
+    }
+
+    fn annotations(self) -> Option<&'a Annotations> {
+        self.decoded.map(|it| &it.annotations)
     }
 
     /// The beginning of the content, on one line.
@@ -54,11 +69,15 @@ impl<'a> Content<'a> {
                 let start = beginning(text, PREVIEW_BYTES_MAX);
                 let is_json = text.starts_with(['{', '[']);
                 html! {
+                    @if let Some(annotations) = self.annotations() { (type_label(annotations)) }
                     @if is_json { (json::line(start)) } @else { (ui::name(start)) }
                     @if start.len() < text.len() { "…" }
                 }
             }
             (Some(bytes), None) => {
+                if let Some(integer) = self.integer() {
+                    return number(integer, bytes);
+                }
                 let start = bytes.get(..PREVIEW_HEX_BYTES_MAX).unwrap_or(bytes);
                 html! { span.hex { (hex(start)) } @if start.len() < bytes.len() { "…" } }
             }
@@ -68,8 +87,7 @@ impl<'a> Content<'a> {
     /// The format and the size, such as `JSON, 712 B`.
     pub(super) fn description(self) -> String {
         let Some(bytes) = self.bytes else { return String::new() };
-        let schema = self.decoded.map(|it| it.schema).or_else(|| schema_id(bytes));
-        let format = match (self.decoded.and_then(|it| it.format), schema, self.text()) {
+        let format = match (self.decoded.and_then(|it| it.format), self.schema(), self.text()) {
             (Some(format), Some(schema), _) => format!("{format}, schema {schema}"),
             (None, Some(schema), _) => format!("schema {schema}"),
             (_, None, Some(text)) if json::is_valid(text) => "JSON".to_owned(),
@@ -87,15 +105,23 @@ impl<'a> Content<'a> {
             (_, Some(text)) => full_text(text),
             (Some(bytes), None) => {
                 let start = bytes.get(..DUMPED_BYTES_MAX).unwrap_or(bytes);
-                html! { pre.code.dump { (dump(start)) } (rest(start.len(), bytes.len())) }
+                html! {
+                    @if let Some(integer) = self.integer() { p.mono { (number(integer, bytes)) } }
+                    pre.code.dump { (dump(start)) } (rest(start.len(), bytes.len()))
+                }
             }
         };
-        html! { (self.schema_notice()) (body) }
+        html! {
+            (self.schema_notice())
+            @if let Some(annotations) = self.annotations() { (types(annotations)) }
+            (body)
+        }
     }
 
     fn schema_notice(self) -> Markup {
-        match (self.decoded.map(|it| &it.json), self.bytes.and_then(schema_id)) {
+        match (self.decoded.map(|it| &it.json), self.schema()) {
             (Some(Err(error)), _) => ui::notice(Tone::Warn, &ui::prose(&error.to_string())),
+            (Some(Ok(_)), _) => self.annotations().map(raw_notice).unwrap_or_default(),
             (None, Some(schema)) => {
                 let hint = format!(
                     "These bytes seem to be written with schema {schema}. To see them as JSON, \
@@ -103,9 +129,50 @@ impl<'a> Content<'a> {
                 );
                 ui::notice(Tone::Plain, &ui::prose(&hint))
             }
-            _ => html! {},
+            (None, None) => html! {},
         }
     }
+}
+
+/// The type in a row, without its namespace. Of an envelope, the type inside says more.
+fn type_label(annotations: &Annotations) -> Markup {
+    let inner = annotations.branches.first().map(|(_, name)| name);
+    let name = inner.or(annotations.type_name.as_ref()).and_then(|it| it.rsplit('.').next());
+    html! {
+        @if let Some(name) = name {
+            span.type-name { (ui::name(beginning(name, PREVIEW_BYTES_MAX))) " " }
+        }
+    }
+}
+
+fn types(annotations: &Annotations) -> Markup {
+    let whole = annotations.type_name.iter().map(|name| (name, None));
+    let inner = annotations.branches.iter().map(|(path, name)| (name, Some(path)));
+    let types: Vec<_> = whole.chain(inner).collect();
+    html! {
+        @if !types.is_empty() {
+            p.mono { @for (index, (name, path)) in types.into_iter().enumerate() {
+                @if index > 0 { ", " }
+                span.type-name { (ui::name(name)) }
+                @if let Some(path) = path { span.dim { " at " (ui::name(path)) } }
+            } }
+        }
+    }
+}
+
+fn raw_notice(annotations: &Annotations) -> Markup {
+    let paths = annotations.raw_fields.join(", ");
+    html! {
+        @if !paths.is_empty() {
+            (ui::notice(Tone::Warn, &html! {
+                "These fields do not fit the schema, and are shown raw: " code { (ui::name(&paths)) }
+            }))
+        }
+    }
+}
+
+fn number(Integer { value, type_name }: Integer, bytes: &[u8]) -> Markup {
+    html! { span.hex title=(hex(bytes)) { (value) } " " span.absent { (type_name) } }
 }
 
 fn absent(word: &str) -> Markup {
@@ -137,10 +204,6 @@ fn rest(shown: usize, all: usize) -> Markup {
 /// At most `bytes_max` bytes of whole characters.
 fn beginning(text: &str, bytes_max: usize) -> &str {
     (0..=bytes_max.min(text.len())).rev().find_map(|end| text.get(..end)).unwrap_or_default()
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(" ")
 }
 
 /// Lines of position, hex digits and printable characters.
@@ -188,6 +251,17 @@ mod tests {
         assert_eq!(content.description(), "binary, 3 B");
         assert!(content.preview().into_string().contains("61 ff 3c"));
         assert!(content.full().into_string().contains(" a.&lt;\n"));
+    }
+
+    #[test]
+    fn integers_are_numbers_and_name_no_schema() {
+        let long = 1_000_000_000_000_i64.to_be_bytes();
+        for (bytes, number) in [(&7_i32.to_be_bytes()[..], ">7<"), (&long[..], ">1000000000000<")] {
+            assert!(plain(bytes).description().starts_with("binary"));
+            for shown in [plain(bytes).preview(), plain(bytes).full()].map(Markup::into_string) {
+                assert!(shown.contains(number) && !shown.contains("schema"), "{shown}");
+            }
+        }
     }
 
     #[test]
