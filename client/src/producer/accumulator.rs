@@ -68,6 +68,8 @@ pub(crate) struct Accumulator {
     is_transactional: bool,
     compression: Compression,
     batch_bytes: usize,
+    /// The limit for a batch with a single record; at least `batch_bytes`.
+    record_bytes_max: usize,
     closed: AtomicBool,
 }
 
@@ -98,6 +100,7 @@ impl Accumulator {
             is_transactional: options.is_transactional(),
             compression: options.compression,
             batch_bytes: options.batch_bytes,
+            record_bytes_max: options.record_bytes_max.max(options.batch_bytes),
             closed: AtomicBool::new(false),
         }
     }
@@ -187,11 +190,11 @@ impl Accumulator {
         let headers = headers.map(|(name, value)| name.len() + length(*value) + 20);
         let bytes = length(record.key) + length(record.value) + headers.sum::<usize>();
         let bytes = bytes + RECORD_OVERHEAD_BYTES;
-        if bytes + thalweg_protocol::batch::HEADER_BYTES > self.batch_bytes {
+        if bytes + thalweg_protocol::batch::HEADER_BYTES > self.record_bytes_max {
             return Err(SendError::RecordTooLarge {
                 topic: record.topic.to_owned(),
                 bytes,
-                bytes_max: self.batch_bytes,
+                bytes_max: self.record_bytes_max,
             });
         }
         Ok(bytes)
@@ -352,7 +355,7 @@ impl Accumulator {
         });
         open.builder
             .try_append(timestamp, record.key, record.value, &record.headers)
-            .expect("an empty batch holds any record within the batch size");
+            .expect("an empty batch holds any record within the limit");
         buffer.backlog.fetch_add(1, Ordering::Relaxed);
         self.notify_sender(buffer, batches);
         Ok(())
@@ -421,6 +424,10 @@ impl Accumulator {
 
     /// Keeps the builder of a batch of `bytes` for later use.
     pub(crate) fn recycle(&self, builder: BatchBuilder, bytes: usize) {
+        // The buffer of a single large record would break the bound on the memory of spare builders.
+        if bytes > 2 * self.batch_bytes {
+            return;
+        }
         self.last_bytes.store(bytes, Ordering::Relaxed);
         let mut spare = lock(&self.spare);
         if spare.len() < self.spare_max {

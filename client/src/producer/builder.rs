@@ -79,6 +79,14 @@ impl ProducerBuilder {
         self
     }
 
+    /// Admits records above [`Self::batch_bytes`], each in a batch of its own, up to this size
+    /// before compression; at most 64 MiB. By default such records are refused. The topic's
+    /// `max.message.bytes` applies in either case.
+    pub const fn record_bytes_max(mut self, bytes: usize) -> Self {
+        self.options.record_bytes_max = bytes;
+        self
+    }
+
     /// The memory limit for undelivered records, in bytes; default 64 MiB. When it is reached,
     /// `send` waits.
     pub const fn memory_bytes_max(mut self, bytes: usize) -> Self {

@@ -16,6 +16,8 @@ pub(crate) struct ProducerOptions {
     pub(crate) compression: Compression,
     pub(crate) linger: Option<Duration>,
     pub(crate) batch_bytes: usize,
+    /// Counts only if it is above `batch_bytes`.
+    pub(crate) record_bytes_max: usize,
     pub(crate) memory_bytes_max: usize,
     pub(crate) delivery_timeout: Duration,
     /// `None` stands for the delivery timeout.
@@ -35,6 +37,7 @@ impl Default for ProducerOptions {
             compression: Compression::None,
             linger: None,
             batch_bytes: 1024 * 1024,
+            record_bytes_max: 0,
             memory_bytes_max: 64 * 1024 * 1024,
             delivery_timeout: Duration::from_mins(2),
             storage_full_timeout: None,
@@ -49,6 +52,8 @@ impl Default for ProducerOptions {
 /// The number of batches of one producer that a partition remembers to detect duplicates. More must
 /// not be in flight.
 const IN_FLIGHT_MAX: usize = 5;
+
+const BATCH_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 /// The longest transactional id that brokers accept.
 const ID_BYTES_MAX: u64 = 1024;
@@ -75,7 +80,8 @@ impl ProducerOptions {
             return Err(ConfigError::IdempotenceNeedsAcksAll { acks });
         }
         let bytes = |bytes: usize| u64::try_from(bytes).unwrap_or(u64::MAX);
-        in_range("batch_bytes", bytes(self.batch_bytes), 1024, 64 * 1024 * 1024)?;
+        in_range("batch_bytes", bytes(self.batch_bytes), 1024, BATCH_BYTES_MAX)?;
+        in_range("record_bytes_max", bytes(self.record_bytes_max), 0, BATCH_BYTES_MAX)?;
         in_range(
             "memory_bytes_max",
             bytes(self.memory_bytes_max),
