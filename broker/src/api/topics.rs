@@ -18,7 +18,7 @@ use crate::cluster::{
     CreatedTopic, Each, Image, MetadataError, NewTopic, OPERATIONS_SINCE, Refusal, TopicChange,
     TopicSelector, TopicSettings,
 };
-use crate::config::{AppliedDefaults, LikelySeconds};
+use crate::config::{AppliedDefaults, LikelySeconds, WantedTopic};
 use crate::partition::refusal_of_all;
 
 /// Topics to create; each succeeds or fails on its own.
@@ -150,6 +150,18 @@ async fn create_once_formed(
     Ok(metadata.create_topics(topics, validate_only, left()).await?)
 }
 
+/// The request for a topic of the setting `create_topics`.
+pub(crate) fn wanted_topic(wanted: &WantedTopic) -> NewTopic {
+    let policy = wanted.cleanup_policy.iter().cloned();
+    NewTopic {
+        name: wanted.name.to_string(),
+        partitions: Some(wanted.partitions),
+        replication_factor: wanted.replication_factor,
+        configs: policy.map(|policy| ("cleanup.policy".to_owned(), policy)).collect(),
+        ..NewTopic::default()
+    }
+}
+
 /// How long other responses of a connection may wait for one that creates topics.
 const DELAY_MAX: Duration = Duration::from_millis(200);
 
@@ -163,11 +175,13 @@ pub(super) async fn create_missing(
 ) -> Vec<(String, Failure)> {
     let context = Context { timeout: context.timeout.min(within), ..context.clone() };
     let deadline = Instant::now() + context.timeout;
-    let topic = |name: &String| NewTopic {
-        name: name.clone(),
+    let topic = |name: &String| {
+        // A client that comes before the start has created this topic must not give it the defaults.
+        let wanted = services.config.create_topics.iter().find(|it| it.name.as_str() == name);
         // Only Kafka's clients create topics in this way.
-        needs_metric_name: true,
-        ..NewTopic::default()
+        let usual =
+            || NewTopic { name: name.clone(), needs_metric_name: true, ..NewTopic::default() };
+        wanted.map_or_else(usual, wanted_topic)
     };
     let request = Create { topics: names.iter().map(topic).collect(), validate_only: false };
     let early_end = context.early_end.clone().unwrap_or_default();

@@ -23,6 +23,7 @@ mod sockets;
 mod standing;
 mod succession;
 mod supervision;
+mod topics;
 mod upgrade;
 
 use std::net::SocketAddr;
@@ -174,6 +175,7 @@ impl Broker {
             compactor.handle(),
             decompressor,
         );
+        parts.create_wanted_topics();
         parts.listening.readiness.ready("start");
         let Parts { listening, membership, table, .. } = parts;
         Ok(Self {

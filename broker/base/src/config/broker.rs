@@ -14,6 +14,7 @@ use super::security::{AccessConfig, AuditConfig, OidcConfig, Text, TlsConfig};
 use super::setting::{Allowed, Key, Raw, Section, Value, settings};
 use super::topic_entries::TopicOverrides;
 use super::transactions::TransactionsConfig;
+use super::wanted_topic::WantedTopic;
 use crate::{ByteSize, Millis};
 
 /// The number of the broker that forms a cluster, if none is configured.
@@ -70,6 +71,10 @@ settings! {
         /// Further host names under which the HTTP API and the console are reached, such as that of a proxy. IP addresses and
         /// localhost are always accepted, and unless `http_api` is "local", the advertised hosts.
         http_hosts: Vec<Text> = Vec::new(), Allowed::Form("a list of names such as \"console.example\"");
+        /// The origins of other web pages that may use the HTTP API, each exactly as browsers send it. The console's cookie does
+        /// not count for them.
+        http_origins: Vec<Text> = Vec::new(),
+            Allowed::Form("a list of origins such as \"https://shop.example\" or \"http://localhost:3000\"");
         /// The rack or zone of this broker; the replicas of a partition are spread over racks.
         rack: Option<String> = None, Allowed::Form("a text of at most 249 characters");
         /// The time without a heartbeat after which a broker is fenced and others lead its partitions.
@@ -110,6 +115,10 @@ settings! {
         /// Whether a Kafka client creates a topic by using it. Thalweg's own clients never do.
         /// `thalweg cluster set auto_create_topics=...` overrides it on all brokers at once.
         auto_create_topics: bool = true, Allowed::Form("true or false");
+        /// Topics that each start creates if they are missing, each `NAME:PARTITIONS[:REPLICAS[:CLEANUP_POLICY]]`. Topics that
+        /// exist stay as they are.
+        create_topics: Vec<WantedTopic> = Vec::new(),
+            Allowed::Form("a list of NAME:PARTITIONS[:REPLICAS[:CLEANUP_POLICY]] such as \"orders:6\" or \"accounts:1:3:compact\"");
         /// How long a broker continues to serve after it gets the signal to stop, while /readyz reports that it is
         /// stopping. Load balancers and Kubernetes need such a delay to send clients elsewhere in time.
         stop_delay_ms: Millis = Millis::new(0), Allowed::Time(Millis::new(0), Millis::hours(1));

@@ -32,6 +32,7 @@ mod topic_resolution;
 mod topic_values;
 mod transactions;
 mod validate;
+mod wanted_topic;
 
 pub use applied_defaults::AppliedDefaults;
 pub use balance::Balance;
@@ -57,3 +58,4 @@ pub use topic_values::{
     CleanupPolicy, Durability, Ratio, SettingType, StoredCompression, TimestampType,
 };
 pub use transactions::TransactionsConfig;
+pub use wanted_topic::WantedTopic;

@@ -27,12 +27,39 @@ pub(super) fn broker(config: &BrokerConfig) -> Vec<String> {
     }
     join(config, &mut wrong);
     listeners(config, &mut wrong);
+    for origin in config.http_origins.iter().filter(|origin| !is_origin(origin)) {
+        wrong.push(format!(
+            "http_origins: {:?} is not an origin as browsers send it; write http://HOST or https://HOST, with :PORT unless \
+             it is the scheme's default, and without a final slash, path or wildcard",
+            origin.0
+        ));
+    }
+    for (index, topic) in config.create_topics.iter().enumerate() {
+        if config.create_topics.iter().take(index).any(|it| it.name == topic.name && it != topic) {
+            wrong.push(format!("create_topics: topic {} is named twice", topic.name));
+        }
+    }
     wrong.extend(config.security_errors());
     let defaults = TopicConfig::resolve(&config.topic_defaults, &super::TopicOverrides::new());
     if let Err(error) = defaults.check() {
         wrong.push(format!("topic_defaults: {error}"));
     }
     wrong
+}
+
+/// Whether a browser could send this text in the header `Origin`.
+fn is_origin(text: &str) -> bool {
+    let (authority, default_port) = match text.split_once("://") {
+        Some(("http", authority)) => (authority, 80),
+        Some(("https", authority)) => (authority, 443),
+        _ => return false,
+    };
+    let parts = authority.rsplit_once(':').filter(|_| !authority.ends_with(']'));
+    let host = parts.map_or(authority, |(host, _)| host);
+    let is_port = |port: &str| port.parse().is_ok_and(|port: u16| port != default_port);
+    !host.is_empty()
+        && host.chars().all(|char| char.is_ascii_alphanumeric() || ".-_[:]".contains(char))
+        && parts.is_none_or(|(_, port)| is_port(port))
 }
 
 fn voters(config: &BrokerConfig, wrong: &mut Vec<String>) {

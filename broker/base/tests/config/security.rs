@@ -47,6 +47,24 @@ fn http_api_is_on_no_network_by_default() {
 }
 
 #[test]
+fn origins_are_written_as_browsers_send_them() {
+    let origins = "http_origins = ['https://a.test', 'http://localhost:3000', 'http://[::1]']";
+    assert_eq!(load(&file(origins)).http_origins.len(), 3);
+    for wrong in [
+        "*",
+        "null",
+        "a.test",
+        "https://*.a.test",
+        "https://a.test/",
+        "https://a.test:443",
+        "http://:1",
+    ] {
+        let error = BrokerConfig::load(&file(&format!("http_origins = ['{wrong}']"))).unwrap_err();
+        assert!(error.to_string().contains("is not an origin"), "{wrong}: {error}");
+    }
+}
+
+#[test]
 fn listener_overrides_mode_and_certificate() {
     let config = load(&file(
         "listeners = ['a:1', 'a:2?tls=off', 'a:3?advertised=b:3&tls=mutual',

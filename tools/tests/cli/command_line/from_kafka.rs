@@ -49,6 +49,34 @@ fn properties_start_a_broker_however_they_were_saved() {
 }
 
 #[test]
+#[ignore = "slow: a start waits for a second broker"]
+fn wanted_topic_waits_for_its_brokers() {
+    let folder = tempfile::tempdir().unwrap();
+    let broker =
+        Broker::start_set(&folder.path().join("first"), &["create_topics=copied:1:2"], &[]);
+    broker.log_until("as many brokers as they have replicas");
+    let join = format!("join={}", broker.address);
+    let _second = Broker::start_set(&folder.path().join("second"), &[&join], &[]);
+    broker.log_until("topic=copied");
+    let copied = broker.run(&["topic", "describe", "copied", "--output", "json"]).good().json();
+    assert_eq!(copied["partitions"][0]["replicas"].as_array().unwrap().len(), 2);
+}
+
+#[test]
+fn topics_of_the_variable_exist_after_the_start() {
+    let folder = tempfile::tempdir().unwrap();
+    let data = folder.path().join("data");
+    let mut command = serve();
+    command.args(["--kafka-env", "--listen", "127.0.0.1:0"]).env("KAFKA_LOG_DIRS", &data);
+    command.env("KAFKA_CREATE_TOPICS", "requests:6:1,accounts:1:1:compact");
+    let broker = Broker::spawn(&mut command, &data);
+    broker.log_until("topic=accounts");
+    let requests = broker.run(&["topic", "describe", "requests", "--output", "json"]).good().json();
+    assert_eq!(requests["partitions"].as_array().unwrap().len(), 6);
+    broker.run_with(&["produce", "accounts"], b"no key").failed(1, &["compact"]);
+}
+
+#[test]
 fn variables_without_the_option_are_pointed_out() {
     let folder = tempfile::tempdir().unwrap();
     let variables = [("KAFKA_LISTENERS", "SSL://:1")];

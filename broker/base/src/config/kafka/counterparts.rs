@@ -40,6 +40,7 @@ pub(super) const COUNTERPARTS: &[Counterpart] = &[
     ("num.partitions", "default_partitions", Same),
     ("default.replication.factor", "default_replication_factor", Same),
     ("auto.create.topics.enable", "auto_create_topics", Same),
+    ("create.topics", "create_topics", Same),
     ("broker.session.timeout.ms", "broker_session_timeout_ms", Limit),
     ("replica.lag.time.max.ms", "replica_lag_ms_max", Limit),
     ("socket.request.max.bytes", "limits.frame_bytes_max", Limit),

@@ -87,7 +87,8 @@ fn each_counterpart_gets_the_value() {
             let config = BrokerConfig::load(&Sources::new().set(format!("{ours}={value}{unit}")));
             config.ok().filter(|config| *config != BrokerConfig::default())
         };
-        let values = ["2", "20000", "2000000", "false", "compact", "gzip", "LogAppendTime", "0.25"];
+        let values =
+            ["2", "20000", "2000000", "false", "compact", "gzip", "LogAppendTime", "0.25", "a:1"];
         let (value, expected) = values.iter().find_map(|it| Some((it, own(it)?))).unwrap();
         let mut found = load(&file(&format!("{kafkas}={value}")));
         // One setting of Kafka limits timestamps in both directions.
@@ -205,4 +206,20 @@ fn broker_without_a_folder_gets_a_warning() {
     let sources = container(&[("KAFKA_LISTENERS", "PLAINTEXT://:9092")]);
     assert!(load(&sources).warnings[0].starts_with("log.dirs is not set"));
     assert_eq!(load(&sources.set("data_dirs=/a")).warnings, [""; 0]);
+}
+
+#[test]
+fn topics_to_create_are_read_with_any_usual_separator() {
+    let topics = |text| container(&[("KAFKA_CREATE_TOPICS", text)]);
+    for text in [
+        "a:6:1,b:1:3:compact,delete,c:2",
+        "a:6:1\nb:1:3:compact,delete\nc:2:\n",
+        "a:6:1; b:1:3:compact,delete|c:2",
+    ] {
+        assert_eq!(joined(&load(&topics(text)).create_topics), "a:6:1 b:1:3:compact,delete c:2");
+    }
+    for wrong in ["a", "a:0:1", "a:1:x", "a:1:1:keep", "a/b:1:1", "a:1:1:compact:1", "a:1,delete"] {
+        is_refused(&topics(wrong), "NAME:PARTITIONS");
+    }
+    is_refused(&topics("a:1,a:2"), "named twice");
 }

@@ -1,0 +1,81 @@
+//! Creates the missing topics of the setting `create_topics`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use thalweg_protocol::ErrorCode;
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+use super::parts::Parts;
+use crate::api::topics::wanted_topic;
+use crate::cluster::{CreatedTopic, MetadataHandle, NewTopic, Refusal};
+
+/// How long a start waits for the topics. They may need brokers that start only after this broker.
+const START_WAIT_MAX: Duration = Duration::from_secs(3);
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The pause before a failed request is repeated.
+const RETRY: Duration = Duration::from_secs(1);
+
+impl Parts {
+    /// Waits briefly, so that the first client finds the topics. A task creates those that take longer.
+    pub(super) fn create_wanted_topics(&self) {
+        let topics: Vec<_> = self.listening.config.create_topics.iter().map(wanted_topic).collect();
+        if topics.is_empty() {
+            return;
+        }
+        let (metadata, (sender, done)) = (self.membership.metadata.clone(), oneshot::channel());
+        self.spawn("create topics", async move {
+            create_all(&metadata, topics).await;
+            // The start may have stopped waiting.
+            _ = sender.send(());
+        });
+        if self.listening.control.block_on(async { timeout(START_WAIT_MAX, done).await }).is_err() {
+            tracing::warn!(
+                "some topics of `create_topics` wait for the controller, or for as many brokers as they have replicas"
+            );
+        }
+    }
+}
+
+async fn create_all(metadata: &MetadataHandle, mut topics: Vec<NewTopic>) {
+    let mut images = metadata.subscribe();
+    loop {
+        let image = Arc::clone(&images.borrow_and_update());
+        topics.retain(|topic| image.topic_named(&topic.name).is_none());
+        if topics.is_empty() {
+            return;
+        }
+        match metadata.create_topics(topics.clone(), false, REQUEST_TIMEOUT).await {
+            Ok(results) => {
+                let results = topics.into_iter().zip(results);
+                let waiting = results.filter(|(topic, result)| needs_brokers(topic, result));
+                topics = waiting.map(|(topic, _)| topic).collect();
+                // The channel closes only when the broker shuts down.
+                if topics.is_empty() || images.changed().await.is_err() {
+                    return;
+                }
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot create the topics of `create_topics`; trying again");
+                sleep(RETRY).await;
+            }
+        }
+    }
+}
+
+/// Whether the request may succeed once brokers have joined. Logs the other outcomes.
+fn needs_brokers(topic: &NewTopic, result: &Result<CreatedTopic, Refusal>) -> bool {
+    match result.as_ref().map_err(|refusal| (refusal.code(), refusal)) {
+        Ok(_) => tracing::info!(topic = %topic.name, "created a topic of `create_topics`"),
+        // Another broker with the same setting was faster.
+        Err((ErrorCode::TopicExists, _)) => {}
+        Err((ErrorCode::LeaderNotAvailable | ErrorCode::InvalidReplicationFactor, _)) => {
+            return true;
+        }
+        Err((_, refusal)) => tracing::error!(%refusal, "cannot create a topic of `create_topics`"),
+    }
+    false
+}
