@@ -154,14 +154,16 @@ impl ServeArgs {
         let listen = broker.addresses().to_vec();
         let secure = self.secure_folder()?;
         let join = add_one::command(&config, &listen, secure.as_ref().map(Folder::path));
-        let security = secure.map(|folder| secure::introduce(&folder, &config, &listen));
+        let (id, cluster) = broker.cluster().unzip();
+        let security = secure.zip(cluster.as_ref()).map(|(folder, image)| {
+            secure::introduce(&folder, &config, &listen, &image.cluster().to_string())
+        });
         if self.container {
             container::check_volumes(&config);
         }
         let clients = self.container.then(|| container::introduce(&config, &listen));
         let web = web::url(&config, broker.http_address());
         let data_dirs = config.data_dirs;
-        let (id, cluster) = broker.cluster().unzip();
         let ready = Ready {
             broker: id.map(BrokerId::get),
             listen,

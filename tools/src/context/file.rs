@@ -15,6 +15,7 @@ use std::env;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
 use thalweg_operations::failure::Failure;
@@ -24,6 +25,8 @@ use super::credentials::Credentials;
 
 /// The address if no option, variable or context specifies one.
 const DEFAULT_BROKER: &str = "127.0.0.1:9092";
+
+const FILE: &str = "contexts.toml";
 
 /// All contexts, by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,22 +51,11 @@ pub(crate) struct Context {
 impl Contexts {
     /// Reads the user's file; without a file there are no contexts.
     pub(super) fn load() -> Result<Self, Failure> {
-        let Some(path) = path().filter(|path| path.exists()) else { return Ok(Self::default()) };
-        let text = text::read_file(&path)?;
-        toml::from_str(&text)
-            .map_err(|error| Failure::failed(format!("{}: {error}", path.display())))
+        load(FILE)
     }
 
-    /// Replaces the user's file atomically.
     pub(super) fn save(&self) -> Result<(), Failure> {
-        let path = path().ok_or_else(|| {
-            Failure::failed(
-                "there is no folder for the file of contexts: set HOME or XDG_CONFIG_HOME",
-            )
-        })?;
-        let text = toml::to_string(self).map_err(|error| Failure::failed(error.to_string()))?;
-        replace(&path, &text)
-            .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))
+        save(FILE, self)
     }
 
     /// Adds or replaces a context. Returns the former one.
@@ -90,6 +82,23 @@ impl Contexts {
     }
 }
 
+/// Reads one of the user's files; a missing file counts as empty.
+pub(super) fn load<T: DeserializeOwned + Default>(name: &str) -> Result<T, Failure> {
+    let Some(path) = path(name).filter(|path| path.exists()) else { return Ok(T::default()) };
+    let text = text::read_file(&path)?;
+    toml::from_str(&text).map_err(|error| Failure::failed(format!("{}: {error}", path.display())))
+}
+
+/// Replaces one of the user's files atomically.
+pub(super) fn save(name: &str, content: &impl Serialize) -> Result<(), Failure> {
+    let path = path(name).ok_or_else(|| {
+        Failure::failed("there is no folder for the file of contexts: set HOME or XDG_CONFIG_HOME")
+    })?;
+    let text = toml::to_string(content).map_err(|error| Failure::failed(error.to_string()))?;
+    replace(&path, &text)
+        .map_err(|error| Failure::failed(format!("cannot write {}: {error}", path.display())))
+}
+
 fn replace(path: &Path, text: &str) -> io::Result<()> {
     let folder = path.parent().unwrap_or(Path::new("."));
     std::fs::create_dir_all(folder)?;
@@ -98,11 +107,11 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
     file.persist(path).map(drop).map_err(|error| error.error)
 }
 
-/// `thalweg/contexts.toml` in the user's configuration folder.
-fn path() -> Option<PathBuf> {
+/// `thalweg/NAME` in the user's configuration folder.
+fn path(name: &str) -> Option<PathBuf> {
     let folder = |name: &str| env::var_os(name).filter(|it| !it.is_empty()).map(PathBuf::from);
     let config = folder("XDG_CONFIG_HOME").or_else(|| Some(folder("HOME")?.join(".config")))?;
-    Some(config.join("thalweg").join("contexts.toml"))
+    Some(config.join("thalweg").join(name))
 }
 
 /// The names of all contexts for completion; none if the file cannot be read.

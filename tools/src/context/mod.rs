@@ -7,8 +7,9 @@ mod adopt;
 mod command;
 mod credentials;
 mod file;
+mod owners;
 
-pub(crate) use adopt::{Adoption, adopt};
+pub(crate) use adopt::{Adoption, adopt, adopt_for_cluster};
 pub(crate) use command::ContextCommand;
 pub(crate) use credentials::{Credentials, Login, Prompt, read_password};
 pub(crate) use file::{Context, in_use, names};

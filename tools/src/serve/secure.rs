@@ -6,13 +6,15 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use thalweg_broker::config::{AccessMode, Address, BrokerConfig, Listener, Protocol, TlsMode};
+use thalweg_broker::config::{
+    AccessMode, Address, BrokerConfig, Listener, LogFormat, Protocol, TlsMode,
+};
 use thalweg_operations::clock;
 use thalweg_operations::failure::Failure;
 use thalweg_sasl::generate_password;
 use thalweg_tls::{Identity, KeyFile};
 
-use crate::context::{self, Adoption};
+use crate::context;
 use crate::private_file;
 use crate::security::{CERTIFICATE_DAYS, Folder};
 
@@ -85,9 +87,18 @@ fn is_copy(folder: &Folder) -> bool {
 
 /// Gives the admin a context and settings for the running broker. Returns lines for its
 /// announcement. A failure only appears in them: a container often has no home folder.
-pub(super) fn introduce(folder: &Folder, config: &BrokerConfig, bound: &[SocketAddr]) -> String {
+pub(super) fn introduce(
+    folder: &Folder,
+    config: &BrokerConfig,
+    bound: &[SocketAddr],
+    cluster: &str,
+) -> String {
     let files =
         format!("\n  security TLS and logins, with the files in {}", folder.path().display());
+    let files = format!(
+        "{files}\n  login    admin, with the password in {}",
+        folder.admin_password().display()
+    );
     if is_copy(folder) || config.join.len() == 1 {
         return files;
     }
@@ -97,14 +108,23 @@ pub(super) fn introduce(folder: &Folder, config: &BrokerConfig, bound: &[SocketA
         listeners.take(1).map(|(it, bound)| it.advertised_at(bound.port()).to_string()).collect()
     };
     let introduce = || {
-        let password = KeyFile::read(&folder.admin_password())?.password()?;
-        folder.write_admin_settings(&address_without(Protocol::Native), &password)?;
         let native = address_without(Protocol::Kafka);
-        if native.is_empty() {
-            return Err(Failure::failed("no listener speaks the protocol of the command line"));
+        let adopted = if native.is_empty() {
+            Err(Failure::failed("no listener speaks the protocol of the command line"))
+        } else {
+            context::adopt_for_cluster(CONTEXT, &folder.admin_context(&native), cluster)
+        };
+        // Like the context, the settings for Kafka's tools stay with their cluster.
+        if !adopted.as_ref().is_ok_and(|it| it.shares_files) {
+            let password = KeyFile::read(&folder.admin_password())?.password()?;
+            folder.write_admin_settings(&address_without(Protocol::Native), &password)?;
         }
-        let adoption = Adoption { replaces: true, may_be_default: true };
-        context::adopt(CONTEXT, &folder.admin_context(&native), adoption)
+        let adopted = adopted?;
+        // A log in JSON has no announcement.
+        if adopted.concerns_other_cluster && config.log.format == LogFormat::Json {
+            tracing::warn!("context {}", adopted.text);
+        }
+        Ok::<_, Failure>(adopted.text)
     };
     match introduce() {
         Ok(context) => format!(

@@ -57,6 +57,28 @@ fn secure_broker_keeps_its_files_and_admits_the_admin() {
 }
 
 #[test]
+fn context_never_changes_its_cluster_silently() {
+    let (desk, port) = (Desk::new(), ClosedPort::reserve());
+    let options =
+        |folder: &str, address: &str| format!("--secure --data-dir {folder} --listen {address}");
+    let mut first = start(&desk, "first", &options("one", &port.address));
+    first.log_until("admin, with the password in ");
+    desk.run("topic create orders").good();
+    let settings = desk.private_files("thalweg-security");
+
+    let second = start(&desk, "second", &options("two", "127.0.0.1:0"));
+    second.log_until("secure-local stays with cluster");
+    desk.run("topic describe orders").good();
+    assert_eq!(desk.private_files("thalweg-security"), settings);
+    let contexts = desk.run("context list --output json").good().json();
+    let own = contexts[1]["context"].as_str().unwrap();
+    desk.run(&format!("topic describe orders --context {own}")).failed(1, &["no topic"]);
+
+    assert_eq!(first.stop(), 0);
+    start(&desk, "third", &options("three", &port.address)).log_until("no longer means cluster");
+}
+
+#[test]
 fn client_id_cannot_forge_a_line_of_the_log() {
     let desk = Desk::new();
     let broker = start(&desk, "broker", "--listen 127.0.0.1:0");
