@@ -66,6 +66,7 @@ impl ConsoleArgs {
             access: Access::Token { token: token.clone(), client },
             read_only: self.read_only.then_some("start `thalweg console` without --read-only"),
             is_local: false,
+            origins: Vec::new(),
             hosts: self.listen.iter().map(|address| address.host.clone()).collect(),
             broker_address: self.connect.in_use()?.broker,
             decoder,

@@ -38,6 +38,7 @@ pub(super) fn routes(
             .then_some("set the broker's http_api to \"write\" to allow them"),
         is_local: config.http_api == HttpApiMode::Local,
         hosts: hosts(config, api),
+        origins: config.http_origins.iter().map(|origin| origin.0.clone()).collect(),
         broker_address: broker_address(config, api),
         decoder,
         stopping: api.stopping(),

@@ -19,6 +19,8 @@ pub struct Options {
     pub is_local: bool,
     /// The names that the header `Host` may have, besides `localhost` and IP addresses.
     pub hosts: Vec<String>,
+    /// The origins of other pages that may use the API.
+    pub origins: Vec<String>,
     /// The value of `--broker` in the commands that pages show.
     pub broker_address: String,
     pub decoder: Decoder,

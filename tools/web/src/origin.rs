@@ -1,13 +1,19 @@
 //! Keeps foreign web pages out. A browser sends their requests from the user's machine, and with the user's cookies.
+//!
+//! The pages of the origins in `http_origins` may use the API, but never with those cookies.
 
 use std::net::IpAddr;
 
 use axum::http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, HOST, ORIGIN, REFERRER_POLICY, X_CONTENT_TYPE_OPTIONS,
+    ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
+    ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_METHOD,
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, HOST, ORIGIN, REFERRER_POLICY, VARY,
+    X_CONTENT_TYPE_OPTIONS,
 };
 use axum::http::request::Parts;
 use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
+use axum::response::{IntoResponse, Response};
 
 use crate::error::HttpError;
 use crate::options::Options;
@@ -18,6 +24,38 @@ const PROXY_HEADERS: [&str; 5] =
 
 const POLICY: &str = "default-src 'self'; img-src 'self' data:; object-src 'none'; base-uri 'none'; \
     form-action 'self'; frame-ancestors 'none'";
+
+/// Another origin that the operator has admitted to the API.
+pub(crate) struct ListedOrigin(HeaderValue);
+
+impl ListedOrigin {
+    pub(crate) fn of(request: &Parts, options: &Options) -> Option<Self> {
+        let origin = request.headers.get(ORIGIN)?;
+        let is_listed = |listed: &String| listed.as_bytes().eq_ignore_ascii_case(origin.as_bytes());
+        let is_for_api =
+            request.uri.path().strip_prefix(API_PREFIX).is_some_and(|it| it.starts_with('/'));
+        (is_for_api && options.origins.iter().any(is_listed)).then(|| Self(origin.clone()))
+    }
+
+    /// The response if a browser asks whether it may send a request (a preflight of CORS).
+    pub(crate) fn preflight(request: &Parts) -> Option<Response> {
+        let allowed = [
+            (ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, PATCH, DELETE"),
+            (ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, last-event-id, *"),
+            (ACCESS_CONTROL_MAX_AGE, "600"),
+        ];
+        let is_preflight = request.method == Method::OPTIONS
+            && request.headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD);
+        is_preflight.then(|| (StatusCode::NO_CONTENT, allowed).into_response())
+    }
+
+    /// Lets the page read a response, unless its request had the browser's own credentials.
+    pub(crate) fn share(self, response: &mut HeaderMap) {
+        response.insert(ACCESS_CONTROL_ALLOW_ORIGIN, self.0);
+        response.insert(ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static("*"));
+        response.append(VARY, HeaderValue::from_static("origin"));
+    }
+}
 
 pub(crate) fn check(request: &Parts, options: &Options) -> Result<(), HttpError> {
     let headers = &request.headers;
@@ -31,13 +69,17 @@ pub(crate) fn check(request: &Parts, options: &Options) -> Result<(), HttpError>
     if let Some(host) = &host {
         check_host(host, options)?;
     }
+    if ListedOrigin::of(request, options).is_some() {
+        return Ok(());
+    }
     if let Some(origin) = headers.get(ORIGIN) {
         let origin = String::from_utf8_lossy(origin.as_bytes());
         // Either scheme, because a proxy may have ended TLS.
         let authority = origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://"));
         if !authority.zip(host.as_deref()).is_some_and(|(it, host)| it.eq_ignore_ascii_case(host)) {
             return Err(foreign(format!(
-                "the request comes from the foreign origin {origin:?}; a proxy must pass on the header Host unchanged"
+                "the request comes from the foreign origin {origin:?}; the broker's setting http_origins admits other pages \
+                 to the API, and a proxy must pass on the header Host unchanged"
             )));
         }
     }

@@ -2,7 +2,7 @@
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::http::header::{ACCEPT, CONTENT_TYPE, SET_COOKIE, WWW_AUTHENTICATE};
+use axum::http::header::{ACCEPT, CONTENT_TYPE, COOKIE, SET_COOKIE, WWW_AUTHENTICATE};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn_with_state};
@@ -14,6 +14,7 @@ use crate::caller::{Credentials, Visitor};
 use crate::changes::guard_changes;
 use crate::error::HttpError;
 use crate::options::{Access, Options};
+use crate::origin::ListedOrigin;
 use crate::route::{API_PREFIX, Route};
 use crate::web::Web;
 use crate::{api, link, openapi, origin, pages};
@@ -57,10 +58,17 @@ async fn unknown_method(method: Method, uri: Uri) -> HttpError {
 }
 
 async fn serve(State(web): State<Web>, request: Request, next: Next) -> Response {
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
+    let listed = ListedOrigin::of(&parts, web.options());
+    if listed.is_some() {
+        // A browser adds the console's cookie even to the requests of a page on another port.
+        parts.headers.remove(COOKIE);
+    }
     let audience = Audience::of(&parts);
     let response = if let Err(error) = origin::check(&parts, web.options()) {
         error.into_response()
+    } else if let Some(allowed) = listed.as_ref().and_then(|_| ListedOrigin::preflight(&parts)) {
+        allowed
     } else if let Some(token) = token_in_link(&parts, &web) {
         trade_token(token, &parts, &web).await.into_response()
     } else {
@@ -68,6 +76,9 @@ async fn serve(State(web): State<Web>, request: Request, next: Next) -> Response
     };
     let mut response = audience.present(response, &web);
     origin::protect(response.headers_mut());
+    if let Some(listed) = listed {
+        listed.share(response.headers_mut());
+    }
     response
 }
 

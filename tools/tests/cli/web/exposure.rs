@@ -7,6 +7,7 @@ use serde_json::json;
 use thalweg_harness::{Broker, until_blocking};
 
 use super::http::Http;
+use crate::access::Secured;
 
 #[test]
 fn foreign_page_neither_reads_nor_changes() {
@@ -56,6 +57,46 @@ fn foreign_page_neither_reads_nor_changes() {
         assert_eq!(reply.header("x-content-type-options"), Some("nosniff"));
         assert_eq!(reply.header("cross-origin-resource-policy"), Some("same-origin"));
         assert_eq!(reply.header("access-control-allow-origin"), None);
+    }
+}
+
+#[test]
+fn listed_origin_uses_the_api_but_not_the_cookie() {
+    const SHOP: &str = "https://shop.test";
+    let origins = format!("http_origins={SHOP}");
+    let secured = Secured::start_with(
+        &["tls.mode=required", "access.mode=enforce", "http_api=write", &origins]
+            .map(str::to_owned),
+    );
+    secured.add("reader", "--read orders");
+    let password = std::fs::read_to_string(secured.path("reader.password")).unwrap();
+    let from =
+        |http: &Http, origin| http.header("Origin", origin).header("Sec-Fetch-Site", "cross-site");
+    let own = Http::secured(&secured);
+
+    let asking = from(&own, SHOP).header("Access-Control-Request-Method", "POST");
+    let preflight = asking.send("OPTIONS", "/v1/topics", b"").good();
+    assert!(preflight.header("access-control-allow-headers").unwrap().contains("authorization"));
+    let user = own.basic("reader", password.trim());
+    let session = own.logged_in("reader", password.trim());
+    session.get("/v1/topics").good();
+    let replies = [
+        preflight,
+        from(&user, SHOP).get("/v1/topics").good(),
+        from(&session, SHOP).get("/v1/topics").failed(401, &[]),
+    ];
+    for reply in replies {
+        assert_eq!(reply.header("access-control-allow-origin"), Some(SHOP));
+        assert_eq!(reply.header("access-control-allow-credentials"), None);
+    }
+    for (origin, path) in [
+        (SHOP, "/topics"),
+        ("http://shop.test", "/v1/topics"),
+        ("https://shop.test:8443", "/v1/topics"),
+        ("https://shop.test.other.test", "/v1/topics"),
+    ] {
+        let refused = from(&user, origin).get(path).failed(403, &["http_origins"]);
+        assert_eq!(refused.header("access-control-allow-origin"), None);
     }
 }
 
