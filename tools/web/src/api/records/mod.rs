@@ -1,6 +1,7 @@
 //! The routes that publish, read, follow and find records.
 
 mod download;
+mod event_id;
 mod find;
 mod parameter;
 mod publish;

@@ -21,6 +21,7 @@ use thalweg_operations::read::{
 use thalweg_schemas::Decoder;
 
 use super::download::{Download, FileFormat};
+use super::event_id::{self, EVENT_PARTITIONS_MAX};
 use super::parameter::{at_most_one, optional};
 use super::stream::{Chunk, Framing, SILENCE_MAX, Source, respond};
 use crate::caller::Caller;
@@ -30,9 +31,6 @@ use crate::web::Web;
 
 /// The largest `last`. These records are collected before the response begins.
 const LAST_MAX: usize = 10_000;
-
-/// The most partitions in a stream of events, whose ids have to fit into a header.
-const EVENT_PARTITIONS_MAX: usize = 1_000;
 
 /// How long the headers of a followed topic wait for a refusal of the first fetch. No record may come for hours.
 const FOLLOW_PATIENCE: Duration = Duration::from_millis(250);
@@ -49,7 +47,8 @@ pub(super) struct ReadQuery {
     last: Option<usize>,
     /// Start at the committed offsets of this group, and at `from` where it has none. Nothing is committed.
     group: Option<String>,
-    /// Start at these positions, such as `0:12,1:40`. They replace `from`, `last` and `group`, as the header `Last-Event-ID` does.
+    /// Start at these positions, such as `0:12,1:40`, or at the id of an event.
+    /// They replace `from`, `last` and `group`, as the header `Last-Event-ID` does.
     /// A position beyond the end of its log gets the status 404 with `offset_out_of_range`.
     resume: Option<String>,
     /// Stop after this number of records.
@@ -95,8 +94,8 @@ impl ReadQuery {
     fn start(&self, headers: &HeaderMap) -> Result<Start, HttpError> {
         let event = headers.get("last-event-id").filter(|id| !id.is_empty());
         let event = event.map(|id| String::from_utf8_lossy(id.as_bytes()));
-        let event = optional("Last-Event-ID", event.as_deref(), str::parse)?;
-        let resume = optional("resume", self.resume.as_deref(), str::parse)?;
+        let event = optional("Last-Event-ID", event.as_deref(), event_id::parse)?;
+        let resume = optional("resume", self.resume.as_deref(), event_id::parse)?;
         let from = optional("from", self.from.as_deref(), str::parse)?;
         let from = from.map_or(StartAt::Earliest, |StartFrom(start)| start);
         Ok(match (event.or(resume), self.last, &self.group) {
@@ -135,7 +134,7 @@ pub(super) async fn read(
     }
     // With this id, a client that reconnects before its first record misses nothing.
     let mut opening = file.as_ref().map_or(Ok(Chunk::new(framing)), Download::opening)?;
-    opening.identify(|| positions.to_string());
+    opening.identify(|| event_id::print(&positions));
     let records = Records {
         reader,
         decoder: web.decoder().clone(),
@@ -204,7 +203,7 @@ impl Source for Records {
             }
         }
         if self.left < left_before {
-            chunk.identify(|| self.reader.positions().to_string());
+            chunk.identify(|| event_id::print(&self.reader.positions()));
         }
         let (goes_on, gaps) = (has_more && self.left > 0, self.reader.gaps());
         if !goes_on && !gaps.is_empty() {
